@@ -27,6 +27,8 @@ pub(crate) fn all() -> Vec<File> {
     vec![
         served!("app.js"),
         served!("app.css"),
+        served!("app.js.map"),
+        served!("app.css.map"),
         served!("grid.js"),
         served!("zh.json"),
         served!("worker.js"),

@@ -4,7 +4,7 @@
 
 import { build } from "esbuild";
 import { cpSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
-import { join, resolve } from "node:path";
+import { join, relative, resolve } from "node:path";
 import { parseArgs } from "node:util";
 import { client, shared } from "./bundle.mjs";
 
@@ -40,9 +40,18 @@ const options = {
   target: ["chrome114", "firefox126", "safari17"],
 };
 const results = await Promise.all([
-  build({ ...options, format: "esm", entryPoints: { app: "src/main.tsx", grid: "src/calendar/grid_library.ts" } }),
+  build({ ...options, format: "esm", entryPoints: { app: "src/main.tsx" }, sourcemap: true, sourcesContent: false }),
+  build({ ...options, format: "esm", entryPoints: { grid: "src/calendar/grid_library.ts" } }),
   build({ ...options, format: "iife", entryPoints: { boot: "src/boot.ts", worker: "src/worker/worker.ts" } }),
 ]);
+
+// The maps name each source from the client's folder, wherever the output and the packages are.
+for (const path of ["app.js.map", "app.css.map"].map((name) => join(outdir, name))) {
+  /** @type {{ sources: string[] }} */
+  const map = JSON.parse(readFileSync(path, "utf8"));
+  const sources = map.sources.map((source) => /node_modules\/.*/.exec(source)?.[0] ?? relative(client, resolve(outdir, source)));
+  writeFileSync(path, JSON.stringify({ ...map, sources }));
+}
 
 const texts = await build({ ...shared, format: "esm", write: false, stdin: { contents: 'export * from "sterna:chinese";' } });
 const { chinese } = await import(`data:text/javascript,${encodeURIComponent(texts.outputFiles[0]?.text ?? "")}`);
