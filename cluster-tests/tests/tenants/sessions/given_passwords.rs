@@ -146,6 +146,30 @@ fn password_from_administrator_ends_only_its_credentials() {
 }
 
 #[test]
+fn restore_returns_nothing_of_given_password() {
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    let (server, admin, helpdesk) = start(&format!(
+        "[backup]\nstore = \"folder\"\nfolder = {:?}\ninterval_seconds = 0\n",
+        folder.path().join("backups")
+    ));
+    for name in ["restored", "undeleted"] {
+        let account = address(name);
+        add_account(&helpdesk, name);
+        let mut access = Access::set_up(&server, name, PASSWORD);
+        server.cli(&["backup", "run"]);
+        change_password(&server, name, PASSWORD, OWN);
+        server.cli(&["account", "delete", &account, "--yes"]);
+        if name == "undeleted" {
+            server.cli(&["account", "undelete", &account]);
+        }
+        server.cli(&["backup", "restore", "--account", &account]);
+        let phone = admin.ok("POST", &at(name, "/app-passwords"), &json!({ "name": "Phone" }));
+        access.jmap = JmapClient::log_in_with(&server, &account, &text(&phone["password"])).expect("a login");
+        assert_eq!(access.remaining(&server), [""; 0], "{name}");
+    }
+}
+
+#[test]
 fn setting_keeps_what_given_password_has_made() {
     let (server, _, helpdesk) = start("end_with_given_password = false\n");
     add_account(&helpdesk, "ann");

@@ -87,6 +87,15 @@ impl Directory {
         Ok(())
     }
 
+    /// Returns whether `old`, an account in a backup, may hold something that has ended with a helpdesk's password.
+    /// `restored` is the account that takes its place.
+    pub fn has_helpdesk_password_ended(&self, old: &Account, restored: &Account) -> bool {
+        let is_removed = old.password_hash.is_some() && restored.password_hash.is_none();
+        let has_ended = old.password_origin == PasswordOrigin::Helpdesk
+            && (is_removed || restored.password_origin != PasswordOrigin::Helpdesk);
+        old.has_shares_to_end || (has_ended && self.shared.config.end_with_given_password)
+    }
+
     /// Reads [`Account::has_shares_to_end`] without the cache.
     pub async fn has_shares_to_end(&self, id: AccountId) -> Result<bool> {
         let record = ACCOUNTS.at(id).get_snapshot(&mut self.shared.database.begin()).await?;

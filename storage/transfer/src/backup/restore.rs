@@ -168,7 +168,7 @@ impl AccountRestore<'_> {
             copy_account(self.tables, &self.backup.databases, old.id, self.databases, account.id).await?;
             let last = self.directory.last_access(&old).await?;
             totals.is_script_inactive = self.restore_scripts(old.id, account.id, last.as_ref()).await?;
-            self.restore_identities(old.id, account.id).await?;
+            self.restore_identities(&old, &account).await?;
             restore_preferences(&self.backup.mail, old.id, self.mail, account.id).await?;
             self.restore_aliases(&old, &account, last.as_ref()).await?;
             self.directory.finish_restore(account.id).await?;
@@ -345,12 +345,18 @@ impl AccountRestore<'_> {
         Ok(is_left_inactive)
     }
 
-    /// Adds the identities that the account lacks, with their signatures.
-    async fn restore_identities(&self, old: AccountId, account: AccountId) -> Result<()> {
-        for (id, identity) in self.backup.mail.identities(old).await? {
+    /// Adds the identities that the account lacks, with their signatures. Leaves out a Reply-To and Bcc that
+    /// have ended with a helpdesk's password.
+    async fn restore_identities(&self, old: &Account, account: &Account) -> Result<()> {
+        let has_ended = self.directory.has_helpdesk_password_ended(old, account);
+        for (id, mut identity) in self.backup.mail.identities(old.id).await? {
+            if has_ended {
+                identity.reply_to = None;
+                identity.bcc = None;
+            }
             match self
                 .mail
-                .change_identity(account, id, |present| Ok(present.or(Some(identity.clone()))))
+                .change_identity(account.id, id, |present| Ok(present.or(Some(identity.clone()))))
                 .await
             {
                 // The user's own identities have reached the limit.
