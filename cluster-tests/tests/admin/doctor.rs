@@ -33,6 +33,18 @@ fn finding(findings: &Value, check: &str) -> Value {
 }
 
 #[test]
+fn doctor_lists_leavers_who_forward() {
+    let names = NameServer::start();
+    let options = Options { name_server: Some(names.address()), ..Options::default() };
+    let server = TestServer::start_with(&["lea"], &options);
+    let lea = format!("lea@{DOMAIN}");
+    server.cli(&["account", "set", &lea, "--disable"]);
+    server.cli(&["account", "set", &lea, "--forward", "lea@away.test"]);
+    let found = finding(&json(&server, &["doctor"]), "forwarding");
+    assert!(found["text"].as_str().is_some_and(|text| text.contains(&lea)), "{found}");
+}
+
+#[test]
 fn one_node_runs_doctor_at_two_and_alerts() {
     require!(needs::faketime());
     let names = NameServer::start();

@@ -28,7 +28,7 @@ const ACCEPTED_COLUMNS: &[ApiColumn<AcceptanceView>] = &[
 
 /// The checks of a domain that are taken from the server. An earlier release ignores `records=false`, and also
 /// returns those that run on this machine.
-const SETTING_CHECKS: [&str; 2] = ["phishing checks", "groups"];
+const SETTING_CHECKS: [&str; 3] = ["phishing checks", "groups", "forwarding"];
 
 impl ApiCommands {
     pub(in crate::cli) async fn doctor(&self, config: &Config, given: DoctorArgs) -> anyhow::Result<()> {
