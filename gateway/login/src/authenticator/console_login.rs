@@ -2,6 +2,7 @@
 //! the user's groups grant.
 
 use std::net::IpAddr;
+use std::time::Duration;
 
 use sterna_gateway_net::ip_network::source_networks;
 use sterna_storage_directory::{AdminRole, RoleParts};
@@ -31,7 +32,10 @@ impl Authenticator {
         let is_current = |id: &str| {
             let Some(provider) = self.console_provider(id) else { return false };
             let Some(lifetime) = provider.config().role_lifetime else { return true };
-            parts.confirmed.get(id).is_some_and(|at| Timestamp::now().since(*at) < lifetime)
+            let now = Timestamp::now();
+            // Clocks differ a little. A time that is further ahead would extend the role without bound.
+            let tolerance = Duration::from_secs(300);
+            parts.confirmed.get(id).is_some_and(|at| now.since(*at) < lifetime && at.since(now) <= tolerance)
         };
         let mut current = parts.clone();
         current.providers.retain(|id, _| is_current(id));
