@@ -118,6 +118,36 @@ fn shortened_last_copy_needs_accepted_loss() {
 }
 
 #[test]
+fn lost_only_log_needs_restore() {
+    let bodies = tempfile::tempdir().expect("a folder");
+    let settings = format!("[metadata]\nengine = \"local\"\n[bodies]\nfolder = {:?}\n", bodies.path());
+    let mut server = TestServer::start_with(&["ann"], &Options { settings, ..Options::default() });
+    server.stop();
+    let store = server.data().join("metadata");
+    // Sterna 1.0 writes no `log.end`.
+    for lost in [store.join("log").join(SEGMENT), store.join("log.end")] {
+        fs::remove_file(lost).expect("removes");
+        assert!(!starts(&mut server, "has lost all metadata"), "the server runs without its data");
+        let told = programs::run(&mut server.command(&["restored"])).failed().all();
+        assert!(told.contains("backup restore --all"), "{told}");
+    }
+}
+
+#[test]
+fn missing_cluster_key_is_not_replaced() {
+    let mut server = single_server();
+    server.stop();
+    let key = server.data().join("cluster.key");
+    let copy = key.with_extension("copy");
+    fs::rename(&key, &copy).expect("moves");
+    assert!(!starts(&mut server, "cluster.key is missing"));
+    assert!(!key.exists(), "a new key was written");
+    fs::rename(copy, key).expect("moves");
+    server.run();
+    assert_eq!(mail::count(&server, "ann"), 1);
+}
+
+#[test]
 fn shortened_holding_store_needs_accepted_loss() {
     let bodies = tempfile::tempdir().expect("a folder");
     let mut node = only_voter(&bodies);

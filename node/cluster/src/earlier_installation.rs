@@ -2,6 +2,7 @@
 //! first start, so the server looks for the bodies and backups of an earlier installation before it creates a key
 //! and metadata. A place that cannot be read does not prevent the start.
 
+use std::path::Path;
 use std::time::Duration;
 
 use anyhow::bail;
@@ -10,7 +11,7 @@ use sterna_node_config::{BackupLocation, Config, body_storage};
 use sterna_storage_bodies::ObjectName;
 use sterna_storage_bodies::objects::ObjectClient;
 use sterna_storage_transfer::backup::BackupTarget;
-use sterna_storage_types::{ClusterKey, Result};
+use sterna_storage_types::{ClusterKey, Result, boxed};
 use tokio::time::timeout;
 
 /// How long a first start waits for each of the two places.
@@ -21,6 +22,7 @@ const REMEDY: &str =
 
 /// Fails if a single server has no metadata, and finds the bodies or backups of an installation.
 pub(crate) async fn check_single_server(config: &Config) -> anyhow::Result<()> {
+    check_lost_log(config).await?;
     let data = &config.server.data;
     let has_metadata = match std::fs::read_dir(data.join("metadata")) {
         Ok(mut entries) => entries.next().is_some(),
@@ -38,6 +40,40 @@ pub(crate) async fn check_single_server(config: &Config) -> anyhow::Result<()> {
         );
     }
     check_backups(config).await
+}
+
+/// Fails if the store of a single server has neither a log nor tables, although there are bodies or backups.
+#[boxed]
+pub async fn check_lost_log(config: &Config) -> anyhow::Result<()> {
+    let store = config.server.data.join("metadata");
+    let log = store.join("log");
+    let is_emptied =
+        store.join("tree").is_dir() && holds_nothing(&log) && holds_nothing(&store.join("tree/tables"));
+    if !is_emptied || !config.metadata.is_alone() {
+        return Ok(());
+    }
+    let mut found = timeout(LOOK_TIMEOUT, Box::pin(used_bodies(config))).await;
+    if !matches!(found, Ok(Ok(Some(_)))) {
+        found = timeout(LOOK_TIMEOUT, Box::pin(used_backups(config))).await;
+    }
+    if let Ok(Ok(Some(place))) = found {
+        bail!(
+            "{} is missing or empty, so this server has lost all metadata, but {place} has been used: stop this \
+             service, move the data folder aside, and run `sterna backup restore --all` with its cluster.key",
+            log.display()
+        );
+    }
+    Ok(())
+}
+
+/// Returns whether a folder is missing or has only empty files.
+fn holds_nothing(folder: &Path) -> bool {
+    match std::fs::read_dir(folder) {
+        Ok(mut entries) => {
+            entries.all(|entry| entry.and_then(|it| it.metadata()).is_ok_and(|it| it.len() == 0))
+        }
+        Err(error) => error.kind() == std::io::ErrorKind::NotFound,
+    }
 }
 
 /// Fails if a new installation finds backups in its target. With a cluster key in the data folder it only warns,

@@ -30,7 +30,7 @@
 
 mod checked_json;
 pub mod copies;
-mod earlier_installation;
+pub mod earlier_installation;
 mod engines;
 pub mod files;
 pub mod formation;

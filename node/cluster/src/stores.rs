@@ -182,7 +182,10 @@ impl Metadata {
         let formats = if sole_node { CommonFormat::single_node() } else { CommonFormat::without_node_list() };
         let database = Database::shared(engines.mail, formats.clone());
         let key_file = config.server.data.join("cluster.key");
-        if database.is_external() && !key_file.exists() && identity(&database).await?.is_some() {
+        if !key_file.exists() && identity(&database).await?.is_some() {
+            if !database.is_external() {
+                bail!("{} is missing: put your newest copy of it back", key_file.display());
+            }
             bail!(
                 "FoundationDB has an installation under metadata.prefix: copy its cluster.key to {}",
                 key_file.display()

@@ -5,6 +5,7 @@
 
 use anyhow::bail;
 use sterna_gateway_delivery::backup_mx::hold_overdue;
+use sterna_node_cluster::earlier_installation::check_lost_log;
 use sterna_node_cluster::merge::region_merge::CLEANUP_BATCH;
 use sterna_node_cluster::stores::Stores;
 use sterna_node_config::{Config, MetadataEngine, cluster_key};
@@ -22,6 +23,7 @@ use crate::migrate::Installation;
 #[boxed]
 pub async fn mark_restored(config: &Config) -> anyhow::Result<()> {
     if config.metadata.engine == MetadataEngine::Local {
+        check_lost_log(config).await?;
         crate::shortened_stores::accept_metadata(&config.server.data).await?;
     }
     if config.metadata.engine == MetadataEngine::Raft {
