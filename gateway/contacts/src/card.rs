@@ -124,9 +124,12 @@ impl Card {
 
     /// Writes `VERSION` as the first line, and adds the names that the version requires.
     pub(crate) fn complete(&mut self, version: Version) {
+        /// The name can come from a line of any length, and [`memory_octets`] does not count its two copies.
+        const ADDED_NAME_OCTETS: usize = 1_024;
         self.tree.remove("VERSION");
         self.tree.properties.insert(0, Property::new("VERSION", version.name()));
-        let name = self.name();
+        let mut name = self.name();
+        name.truncate(name.floor_char_boundary(ADDED_NAME_OCTETS));
         if self.tree.value("FN").is_none_or(str::is_empty) {
             match self.tree.property_mut("FN") {
                 Some(empty) => empty.set_text(&name),

@@ -22,6 +22,16 @@ fn converted(from: &str, line: &str, to: Version) -> String {
 }
 
 #[test]
+fn added_names_do_not_repeat_long_line() {
+    for name in ["FN", "N", "NICKNAME", "ORG", "EMAIL", "TEL"] {
+        let line = format!("{name}:a{}", "é".repeat(5_000));
+        let lines = lines(&card("4.0", &[&line]).into_version(Version::V3));
+        assert!(lines.contains(&line), "{name}");
+        assert!(lines.concat().len() < line.len() + 3_000, "{name}");
+    }
+}
+
+#[test]
 fn properties_convert_in_both_directions() {
     for (three, four) in [
         ("PHOTO;ENCODING=b;TYPE=JPEG:/9j/AA==", "PHOTO:data:image/jpeg;base64,/9j/AA=="),
