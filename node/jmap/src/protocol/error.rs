@@ -193,6 +193,8 @@ impl From<GroupwareError> for SetError {
 
 impl From<MethodError> for SetError {
     fn from(error: MethodError) -> Self {
-        Self::new(error.kind, error.description.unwrap_or_default())
+        // Only a whole call can fail with `requestTooLarge` (RFC 8620 §5.3).
+        let kind = if error.kind == ErrorType::RequestTooLarge { ErrorType::TooLarge } else { error.kind };
+        Self::new(kind, error.description.unwrap_or_default())
     }
 }
