@@ -26,10 +26,6 @@ const ACCEPTED_COLUMNS: &[ApiColumn<AcceptanceView>] = &[
     ("NOTE", |item| shown!(item, note)),
 ];
 
-/// The checks of a domain that are taken from the server. An earlier release ignores `records=false`, and also
-/// returns those that run on this machine.
-const SETTING_CHECKS: [&str; 3] = ["phishing checks", "groups", "forwarding"];
-
 impl ApiCommands {
     pub(in crate::cli) async fn doctor(&self, config: &Config, given: DoctorArgs) -> anyhow::Result<()> {
         let DoctorArgs { domains, last, store, accept, note, accepted, reopen } = given;
@@ -70,13 +66,13 @@ impl ApiCommands {
         let checker = Checker::new(&CheckSettings::of(config))?;
         let mut findings = self.check_server(config).await?;
         let mut zones = Vec::new();
-        let mut of_settings = Vec::new();
+        let mut of_settings: Vec<Finding> = Vec::new();
         for name in names {
             let records = self.client.send(&requests::dns_records(&name, None)).await?;
             let domain = self.client.send(&requests::domain(&name)).await?;
             let found: Vec<Finding> =
                 self.client.send(&requests::check_domain(&name, false)).await?.parse()?;
-            of_settings.extend(found.into_iter().filter(|one| SETTING_CHECKS.contains(&one.check.as_str())));
+            of_settings.extend(found);
             zones.push((name.to_string(), records.parse()?, field!(domain, relay_to).parse()?));
         }
         let mut hosts: Vec<String> = Vec::new();
@@ -89,6 +85,9 @@ impl ApiCommands {
         let checks = stream::iter(&zones)
             .map(async |(name, records, relay_to)| checker.domain(name, records, relay_to.as_ref()).await);
         findings.extend(checks.buffered(DOCTOR_PARALLEL).concat().await);
+        // An earlier release ignores `records=false`, and also returns the checks that have run on this machine.
+        let local: HashSet<_> = findings.iter().map(|one| (one.subject.clone(), one.check.clone())).collect();
+        of_settings.retain(|one| !local.contains(&(one.subject.clone(), one.check.clone())));
         findings.extend(of_settings);
         let published: HashSet<&str> =
             findings.iter().filter(|one| shows_pending_key(one)).map(|one| one.subject.as_str()).collect();
