@@ -138,22 +138,30 @@ fn keys_rotate_in_knot_while_dkimpy_verifies() {
 }
 
 #[test]
-fn keys_dated_in_future_still_rotate() {
+fn only_wrongly_dated_keys_rotate_early() {
     require!(needs::faketime(), needs::knot());
     let knot =
         Knot::start_at((Ipv4Addr::LOCALHOST, free_port()).into(), DOMAIN, &zone(&[Ipv4Addr::LOCALHOST], 2));
     let name_server = Some(knot.address());
     let clock = FakeClock::default();
-    clock.set(365 * 86_400);
     let settings = format!(
         "[dkim]\nname_server_port = {}\nrotate_without_zone = true\nrotation_seconds = 86400\n",
         knot.address().port()
     );
     let options = Options { name_server, settings, environment: clock.environment(), ..Options::default() };
     let server = TestServer::start_with(&[], &options);
-    let pending = in_state(&check(&server), "pending").len();
+    let pending =
+        |name: &str| in_state(&json(&server, &["domain", "keys", name, "--check"]), "pending").len();
+    let before = pending(DOMAIN);
+    clock.set(-365 * 86_400);
+    assert_eq!(pending(DOMAIN), before, "the clock is behind");
+
+    let other = "other.example.test";
+    clock.set(365 * 86_400);
+    server.cli(&["domain", "add", other]);
+    let before = pending(other);
     clock.set(0);
-    wait_for("the rotation", || (in_state(&check(&server), "pending").len() > pending).then_some(()));
+    wait_for("the rotation", || (pending(other) > before).then_some(()));
 }
 
 #[test]
@@ -256,6 +264,10 @@ fn deleted_key_loses_record_after_failed_update() {
     wait_for("the finding", || {
         let findings = ApiCaller::token(&server).get(&format!("/domains/{DOMAIN}/checks")).to_string();
         findings.contains("the zone cannot be changed").then_some(())
+    });
+    wait_for("the finding of the command", || {
+        let printed = run(&mut server.command(&["doctor"])).stdout;
+        printed.contains("DKIM rotation: the zone cannot be changed").then_some(())
     });
     fs::write(knot.key(), tsig_key).expect("written");
     wait_for("the deletion", || (!check(&server)["keys"].to_string().contains("rsa1")).then_some(()));

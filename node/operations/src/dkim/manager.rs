@@ -134,12 +134,12 @@ impl KeyManager {
         domain.relay.is_none() && self.zones.of(&domain.name).is_some()
     }
 
-    /// Returns the time until the schedule rotates the domain's keys.
-    pub fn until_rotation(&self, domain: &Domain) -> Option<Duration> {
+    /// Returns the time until the schedule rotates the domain's keys. `now` is of the store clock.
+    pub fn until_rotation(&self, domain: &Domain, now: Timestamp) -> Option<Duration> {
         let period = Duration::from_secs(self.settings.rotation_seconds);
         let applies =
             self.is_automatic(domain) || (self.settings.rotate_without_zone && domain.relay.is_none());
-        rules::until_rotation(domain, period, Timestamp::now()).filter(|_| applies && !period.is_zero())
+        rules::until_rotation(domain, period, now, Timestamp::now()).filter(|_| applies && !period.is_zero())
     }
 
     /// Returns until when a key is kept that is retired at `now`.
@@ -219,8 +219,11 @@ impl KeyManager {
         let mut next = DkimTask::due_at(now);
         let outcome = Box::pin(self.change_keys(&domain, now, &mut next)).await;
         let retry = next.update_error.is_some().then_some(DKIM_SHORTEST_RETRY);
-        let waits =
-            [rules::until_next_step(&domain, now, Timestamp::now()), self.until_rotation(&domain), retry];
+        let waits = [
+            rules::until_next_step(&domain, now, Timestamp::now()),
+            self.until_rotation(&domain, now),
+            retry,
+        ];
         // A change has made the task due again, so these waits apply only if nothing has changed.
         let wait = match &outcome {
             Ok(_) => waits.into_iter().flatten().min(),
@@ -282,7 +285,7 @@ impl KeyManager {
             self.directory.update_domain(&domain.name, apply).await?;
             return Ok(changes.into_inner());
         }
-        if self.until_rotation(domain) != Some(Duration::ZERO) {
+        if self.until_rotation(domain, now) != Some(Duration::ZERO) {
             return Ok(Vec::new());
         }
         self.rotate(&self.directory, domain).await?;

@@ -74,11 +74,23 @@ pub(super) fn is_rotating(domain: &Domain) -> bool {
 }
 
 /// Returns the time until the scheduled rotation, or `None` if none can begin. `wall_now` is of the wall clock,
-/// like the creation times of keys. A key that is dated more than a day ahead has no known age, and is due.
-pub(super) fn until_rotation(domain: &Domain, period: Duration, wall_now: Timestamp) -> Option<Duration> {
+/// like the creation times of keys.
+pub(super) fn until_rotation(
+    domain: &Domain,
+    period: Duration,
+    now: Timestamp,
+    wall_now: Timestamp,
+) -> Option<Duration> {
     let fits = domain.dkim_keys().count() + active_by_algorithm(domain).len() <= DKIM_KEYS;
     let oldest = domain.dkim.iter().map(|key| key.created).min()?;
-    let age = if oldest.since(wall_now).as_secs() > 24 * 60 * 60 { period } else { wall_now.since(oldest) };
+    let is_ahead = |time: Timestamp| time.since(wall_now).as_secs() > 24 * 60 * 60;
+    let age = match (is_ahead(oldest), is_ahead(now)) {
+        (false, _) => wall_now.since(oldest),
+        // The wall clock has gone back since the store was created, so the store clock measures the age.
+        (true, true) => now.since(oldest),
+        // The key's date is wrong. It has no known age, and is due.
+        (true, false) => period,
+    };
     (fits && !is_rotating(domain)).then(|| period.saturating_sub(age))
 }
 

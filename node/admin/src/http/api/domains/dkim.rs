@@ -54,7 +54,7 @@ pub(in crate::http) async fn list(
     Ok(Json(DkimKeysView {
         keys: domain.dkim_keys().map(view).collect(),
         automatic: state.dkim.is_automatic(&domain),
-        next_rotation: state.dkim.until_rotation(&domain).map(|wait| wall_now.plus(wait)),
+        next_rotation: state.dkim.until_rotation(&domain, now).map(|wait| wall_now.plus(wait)),
         missing,
         lookup_error,
         update_error,
