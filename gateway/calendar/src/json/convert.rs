@@ -14,7 +14,7 @@ use serde_json::{Value, json};
 use super::error::Error;
 use super::lines::{self, is_converted};
 use super::patch::{Json, entries_mut, members, text};
-use super::schema::{is_extension, is_id, is_own};
+use super::schema::{has_reserved_id, is_extension, is_id, is_own};
 use super::{masking, typed};
 use crate::content::{Component, Property, unescape};
 use crate::library::cost::{self, CONVERSION_OCTETS};
@@ -205,6 +205,9 @@ pub(super) fn to_lines(mut event: Json) -> Result<Lines, Error> {
     let first = event.keys().next().cloned().unwrap_or_default();
     let octets =
         cost::of_json(&mut event.iter()).filter(|it| *it <= CONVERSION_OCTETS).ok_or(Error::TooLarge)?;
+    if let Some((name, _)) = event.iter().find(|(name, value)| has_reserved_id(name, value)) {
+        return Err(Error::Property(name.clone(), "has an entry with a reserved id"));
+    }
     prepare(&mut event);
     masking::mask_json(&mut event);
     event.insert("@type".into(), "Event".into());

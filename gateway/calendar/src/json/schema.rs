@@ -83,6 +83,10 @@ const UNSUPPORTED: [&str; 21] = [
     "entries",
 ];
 
+/// calcard takes these ids for the properties of the same names, and then drops the members of their entries.
+const RESERVED_IDS: [&str; 7] =
+    ["calendarIds", "convertedProperties", "display", "features", "recurrenceOverrides", "relation", "roles"];
+
 /// Returns whether this module converts the property without calcard.
 pub(super) fn is_own(name: &str) -> bool {
     let is_listed =
@@ -155,9 +159,19 @@ fn is_within(value: &Value, most: usize) -> bool {
     }
 }
 
-/// Returns whether this is an Id (JSCalendar §1.5.1).
+/// Returns whether a property is a map in which an entry, or one of its links or relations, has a reserved id.
+pub(super) fn has_reserved_id(name: &str, value: &Value) -> bool {
+    ["participants", "locations", "virtualLocations", "links", "alerts", "relatedTo"].contains(&name)
+        && value.as_object().into_iter().flatten().any(|(id, entry)| {
+            RESERVED_IDS.contains(&id.as_str())
+                || ["links", "relatedTo"].into_iter().any(|inner| has_reserved_id(inner, &entry[inner]))
+        })
+}
+
+/// Returns whether this is an Id (JSCalendar §1.5.1) that calcard can convert.
 pub(super) fn is_id(id: &str) -> bool {
     (1..=255).contains(&id.len())
+        && !RESERVED_IDS.contains(&id)
         && id.bytes().all(|octet| octet.is_ascii_alphanumeric() || b"-_".contains(&octet))
 }
 
