@@ -97,8 +97,8 @@ async function add(account, isOwn, done) {
  */
 export function sharing(account, isOwn) {
   const path = { address: account.address };
-  const set = (/** @type {Share} */ { paused: _paused, ...share }, /** @type {string} */ level) =>
-    call('PUT /accounts/{address}/shares', { path, body: { ...share, ...rightsAt(level) } });
+  const set = (/** @type {Share} */ share, /** @type {string} */ level) =>
+    call('PUT /accounts/{address}/shares', { path, body: { ...share, paused: undefined, ...rightsAt(level) } });
   const rightsOf = (/** @type {Share} */ share) => {
     if (share.negative) return badge(t('Denied: {rights}', { rights: share.rights }), 'warn');
     if (share.paused) return badge(t('Paused'), 'warn');
