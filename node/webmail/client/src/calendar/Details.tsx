@@ -74,12 +74,13 @@ export function Details({ entry, anchor, onClose }: { entry: Entry; anchor: DOMR
         <div class="event-heading" aria-busy={!isCurrent}>
           <span class="calendar-dot" style={{ "--color": calendar.color }} />
           <h2><bdi>{title}</bdi></h2>
-          {mayWrite(entry) && <IconButton icon={Pencil} label={t("Edit")} onClick={closingFor(editEntry)} />}
+          {mayWrite(entry) && !event.isShortened && <IconButton icon={Pencil} label={t("Edit")} onClick={closingFor(editEntry)} />}
           {mayWrite(entry) && <IconButton icon={Trash2} label={t("Delete")} onClick={closingFor(deleteEntry)} />}
           <IconButton icon={X} label={t("Close")} onClick={onClose} />
         </div>
         {error !== undefined && <Failure error={error} onRetry={reload} />}
         <Notices event={event} />
+        {event.isShortened && <Banner tone="warn">{t("This event is too large to show in full or to edit here.")}</Banner>}
         <Facts event={event} series={series}>
           {guests.length > 0 && (
             <Fact icon={Users} label={plural(guests.length, "{count} guest", "{count} guests")}>

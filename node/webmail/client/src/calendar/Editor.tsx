@@ -184,6 +184,7 @@ export async function editEntry(entry: Pick<Entry, "event" | "calendar">): Promi
   try {
     const [opened, all] = await Promise.all([openEntry(entry), knownCalendars()]);
     const { calendar, event, series } = opened;
+    if (event.isShortened) throw new Error(t("This event is too large to show in full or to edit here."));
     const choices = all.filter(({ owner, myRights }) => owner.accountId === calendar.owner.accountId && myRights.mayWriteAll);
     await show({ before: { ...draftOf(event, series), description: descriptionOf(event) }, calendar, choices, opened });
   } catch (error) {

@@ -159,7 +159,8 @@ export const mayWrite = (placed: Placed): boolean =>
   (!placed.event.organizerCalendarAddress || actsAsOwner(placed.calendar));
 
 /** Returns whether the user may change time and title of an event. */
-export const mayEdit = (placed: Placed): boolean => mayWrite(placed) && placed.event.isOrigin !== false;
+export const mayEdit = (placed: Placed): boolean =>
+  mayWrite(placed) && placed.event.isOrigin !== false && !placed.event.isShortened;
 
 /** Returns the answer of the calendar's owner, if it is invited. */
 export function answerOf({ event, calendar }: Placed): string | undefined {

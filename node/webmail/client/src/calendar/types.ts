@@ -56,6 +56,7 @@ export interface EventData {
   calendarIds?: Record<Id, boolean>;
   baseEventId?: Id | null;
   isOrigin?: boolean | null;
+  isShortened?: boolean | null;
   method?: string | null;
   sequence?: number | null;
   title?: string | null;

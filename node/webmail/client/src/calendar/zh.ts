@@ -150,6 +150,7 @@ export const zh: Record<string, string> = {
   "This event": "仅此日程",
   "This event is in your calendar.": "此日程已在你的日历中。",
   "This event no longer exists.": "此日程已不存在。",
+  "This event is too large to show in full or to edit here.": "此日程过大，无法在此完整显示或编辑。",
   "This event was cancelled.": "此日程已取消。",
   "This event was updated. Your calendar has this version.": "此日程已更新，你的日历中已是此版本。",
   "This file has {count} events. My account can import all of them.": "此文件包含 {count} 个日程，可在“我的账户”中全部导入。",
