@@ -2,11 +2,13 @@
 
     make.py STERNA FOLDER
 
-STERNA is the binary of the version to keep, FOLDER the new folder. Takes about two minutes.
+STERNA is the binary of the version to keep, FOLDER the new folder. Needs libfaketime, and takes a few minutes.
 """
 import base64
+import contextlib
 import imaplib
 import json
+import os
 import pathlib
 import random
 import smtplib
@@ -17,6 +19,8 @@ import tempfile
 import time
 import urllib.parse
 import urllib.request
+from collections.abc import Callable, Iterator
+from typing import Any
 
 HERE = pathlib.Path(__file__).parent
 sys.path.append(str(HERE.resolve().parent / "clients"))
@@ -96,6 +100,33 @@ def entries(command):
     return json.loads(command("queue", "list", "--json").stdout)
 
 
+@contextlib.contextmanager
+def serving(sterna: str, folder: pathlib.Path, **variables: str) -> Iterator[None]:
+    """Runs the server with further environment variables. Its output replaces the file `log`."""
+    with (folder / "log").open("w") as output:
+        arguments = [sterna, "serve", "--config", "sterna.toml"]
+        server = subprocess.Popen(arguments, cwd=folder, env=os.environ | variables, stdout=output, stderr=output)
+    try:
+        wait_for("the server", is_ready)
+        yield
+    finally:
+        server.terminate()
+        server.wait()
+
+
+def recover_with_wrong_clock(sterna: str, folder: pathlib.Path, command: Callable[..., object]) -> None:
+    """Records a data loss on an empty single server, and dates a backup ahead, so that the next one begins an era."""
+    library = next(pathlib.Path("/usr/lib").glob("*/faketime/libfaketimeMT.so.1"), None)
+    if library is None:
+        sys.exit("install the package faketime")
+    # The first start sets the store clock.
+    with serving(sterna, folder):
+        pass
+    with serving(sterna, folder, LD_PRELOAD=str(library), FAKETIME="+1h", FAKETIME_DONT_FAKE_MONOTONIC="1"):
+        command("backup", "run")
+    command("restored")
+
+
 def fill(command):
     """Creates domains, accounts and an alias, and delivers messages."""
     for domain in ("example.org", "example.net"):
@@ -137,11 +168,13 @@ def fill(command):
         # Longer than `staging_octets`: each gets an object of its own.
         for number in (31, 32):
             mx.sendmail("someone@example.com", [ANN], message(number, 70_000))
+    command("alias", "add", "away@example.org", "someone@elsewhere.example")
     unverified = ssl._create_unverified_context()
     with smtplib.SMTP_SSL("127.0.0.1", SUBMISSIONS, context=unverified) as submission:
         submission.login(BOB, PASSWORD)
-        for number, octets in ((33, 300), (34, 70_000)):
-            submission.sendmail(BOB, ["someone@elsewhere.example"], message(number, octets))
+        # Scheduled mail records that both recipients lead to one target.
+        submission.sendmail(BOB, ["someone@elsewhere.example", "away@example.org"], message(33, 300), ["HOLDFOR=1"])
+        submission.sendmail(BOB, ["someone@elsewhere.example"], message(34, 70_000))
     # Nothing refers to the object of the long one any more: garbage collection will delete it later.
     command("queue", "cancel", max(entries(command), key=lambda entry: entry["size_octets"])["id"])
 
@@ -186,11 +219,12 @@ def jmap(method, owner=ANN, **arguments):
 
 
 def submit():
-    """Stores an identity and two submissions, one of them cancelled."""
+    """Stores an identity, an unsent draft, and two submissions, one of them cancelled."""
     identity = jmap("Identity/set", create={"i": {"email": ANN, "textSignature": "Ann"}})["created"]["i"]["id"]
     drafts = jmap("Mailbox/query", filter={"role": "drafts"})["ids"][0]
     draft = {"mailboxIds": {drafts: True}, "from": [{"email": ANN}], "to": [{"email": BOB}], "subject": "sent"}
     email = jmap("Email/set", create={"e": draft})["created"]["e"]["id"]
+    jmap("Email/set", create={"e": draft | {"subject": "unsent", "keywords": {"$draft": True}}})
     now = {"identityId": identity, "emailId": email}
     envelope = {"mailFrom": {"email": ANN, "parameters": {"HOLDFOR": "3600"}}, "rcptTo": [{"email": BOB}]}
     created = jmap("EmailSubmission/set", create={"now": now, "later": now | {"envelope": envelope}})["created"]
@@ -295,6 +329,38 @@ def meet(command):
     wait_for("the answer", lambda: answers() == 2)
 
 
+def post_as(login: str, path: str, **body: str) -> None:
+    """Sends one request to the admin API in a new session of `login`."""
+    headers = {"Content-Type": "application/json"}
+
+    def post(path: str, **body: str) -> Any:
+        url = f"http://127.0.0.1:{HTTP}/v1{path}"
+        return urllib.request.urlopen(urllib.request.Request(url, json.dumps(body).encode(), headers))
+
+    session = post("/session", login=login, password=PASSWORD)
+    headers["Cookie"] = session.headers["Set-Cookie"].split(";")[0]
+    headers["X-CSRF-Token"] = json.load(session)["csrf_token"]
+    post(path, **body)
+
+
+def join_and_leave(command: Callable[..., object]) -> None:
+    """Stores a helpdesk's password, credentials that end with a password, a paused share, and paused forwarding."""
+    helpdesk = "help@example.net"
+    newcomer = "newcomer@example.net"
+    leaver = "leaver@example.net"
+    for account in (helpdesk, leaver):
+        command("account", "add", account, "--password-stdin", text=PASSWORD + "\n")
+    command("account", "role", helpdesk, "--domains", "example.net", "--no-mail-access")
+    post_as(helpdesk, "/accounts", address=newcomer, password=PASSWORD)
+    post_as(helpdesk, f"/accounts/{helpdesk}/tokens", name="sample", password=PASSWORD)
+    post_as(newcomer, f"/accounts/{newcomer}/app-passwords", name="sample", password=PASSWORD)
+    # An administrator's share outlasts the helpdesk's password. The move pauses it.
+    command("account", "share", newcomer, "--with", leaver, "--read-only")
+    command("account", "rename", newcomer, "newcomer@example.org")
+    command("account", "set", leaver, "--forward", "home@elsewhere.example")
+    command("account", "set", leaver, "--disable")
+
+
 def move_in(command):
     """Imports an account with a hash of the password "correct horse"."""
     command("account", "import", "-", text="imported@example.org:{SSHA}gVo0yCOuyMbdYUdEQLBgnpwPTl2nALep::::::\n")
@@ -319,19 +385,17 @@ def make(sterna, target, engine, bodies):
         (folder / "backup").mkdir(mode=0o700)
         if engine == "raft":
             command("cluster", "init")
+        else:
+            recover_with_wrong_clock(sterna, folder, command)
         log = folder / "log"
-        with log.open("w") as output:
-            server = subprocess.Popen(
-                [sterna, "serve", "--config", "sterna.toml"], cwd=folder, stdout=output, stderr=output
-            )
-        try:
-            wait_for("the server", is_ready)
+        with serving(sterna, folder):
             fill(command)
             sort()
             submit()
             filter_mail(command)
             administer(command)
             meet(command)
+            join_and_leave(command)
             move_in(command)
             command("backup", "run")
             help_themselves(command, folder)
@@ -349,9 +413,6 @@ def make(sterna, target, engine, bodies):
             state = subprocess.run(state, check=True, stdout=subprocess.PIPE).stdout
             calendars = [sys.executable, HERE / "calendars.py", str(HTTP)]
             calendars = subprocess.run(calendars, check=True, stdout=subprocess.PIPE).stdout
-        finally:
-            server.terminate()
-            server.wait()
         log.unlink()
         (folder / "sterna.toml").write_text(CONFIGURATION + bodies)
         (target / f"{engine}.json").write_bytes(state)
