@@ -371,7 +371,8 @@ fn moved_elsewhere(left: &Option<SourceMarker>) -> Error {
 fn not_empty() -> Error {
     refused(
         "the new installation is not empty: it contains data that this migration did not write. One start of \
-         a server is enough for that: stop it, and use an empty data folder, or an unused metadata.prefix",
+         a server is enough for that: stop it, and move its data folder aside, or choose an unused \
+         metadata.prefix",
     )
 }
 
