@@ -124,12 +124,25 @@ fn lost_only_log_needs_restore() {
     let mut server = TestServer::start_with(&["ann"], &Options { settings, ..Options::default() });
     server.stop();
     let store = server.data().join("metadata");
-    // Sterna 1.0 writes no `log.end`.
-    for lost in [store.join("log").join(SEGMENT), store.join("log.end")] {
-        fs::remove_file(lost).expect("removes");
+    let segment = store.join("log").join(SEGMENT);
+    let sound = fs::read(&segment).expect("a log");
+    let zeros = vec![0_u8; sound.len()];
+    let mut assert_refused = || {
         assert!(!starts(&mut server, "has lost all metadata"), "the server runs without its data");
         let told = programs::run(&mut server.command(&["restored"])).failed().all();
         assert!(told.contains("backup restore --all"), "{told}");
+    };
+    // Sterna 1.0 writes no `log.end`.
+    for has_end in [true, false] {
+        if !has_end {
+            fs::remove_file(store.join("log.end")).expect("removes");
+        }
+        for left in [&zeros[..], &sound[..10], &sound[..32]] {
+            fs::write(&segment, left).expect("writes");
+            assert_refused();
+        }
+        fs::remove_file(&segment).expect("removes");
+        assert_refused();
     }
 }
 

@@ -2,6 +2,8 @@
 //! first start, so the server looks for the bodies and backups of an earlier installation before it creates a key
 //! and metadata. A place that cannot be read does not prevent the start.
 
+use std::fs::File;
+use std::io::{self, Read};
 use std::path::Path;
 use std::time::Duration;
 
@@ -27,7 +29,7 @@ pub(crate) async fn check_single_server(config: &Config) -> anyhow::Result<()> {
     let has_metadata = match std::fs::read_dir(data.join("metadata")) {
         Ok(mut entries) => entries.next().is_some(),
         // The engine reports any other error.
-        Err(error) => error.kind() != std::io::ErrorKind::NotFound,
+        Err(error) => error.kind() != io::ErrorKind::NotFound,
     };
     if has_metadata || !config.metadata.is_alone() {
         return Ok(());
@@ -47,8 +49,9 @@ pub(crate) async fn check_single_server(config: &Config) -> anyhow::Result<()> {
 pub async fn check_lost_log(config: &Config) -> anyhow::Result<()> {
     let store = config.server.data.join("metadata");
     let log = store.join("log");
-    let is_emptied =
-        store.join("tree").is_dir() && holds_nothing(&log) && holds_nothing(&store.join("tree/tables"));
+    let is_emptied = store.join("tree").is_dir()
+        && holds_only(&log, has_no_record)
+        && holds_only(&store.join("tree/tables"), |table| Ok(table.metadata()?.len() == 0));
     if !is_emptied || !config.metadata.is_alone() {
         return Ok(());
     }
@@ -67,12 +70,21 @@ pub async fn check_lost_log(config: &Config) -> anyhow::Result<()> {
 }
 
 /// Returns whether a folder is missing or has only empty files.
-fn holds_nothing(folder: &Path) -> bool {
+fn holds_only(folder: &Path, is_empty: fn(&Path) -> io::Result<bool>) -> bool {
     match std::fs::read_dir(folder) {
-        Ok(mut entries) => {
-            entries.all(|entry| entry.and_then(|it| it.metadata()).is_ok_and(|it| it.len() == 0))
-        }
-        Err(error) => error.kind() == std::io::ErrorKind::NotFound,
+        Ok(mut entries) => entries.all(|entry| entry.and_then(|it| is_empty(&it.path())).unwrap_or(false)),
+        Err(error) => error.kind() == io::ErrorKind::NotFound,
+    }
+}
+
+/// Returns whether the header of a log file's first record is incomplete or zeroed.
+fn has_no_record(segment: &Path) -> io::Result<bool> {
+    // The file's header and a record's header have 32 octets each.
+    let mut start = [0_u8; 64];
+    match File::open(segment)?.read_exact(&mut start) {
+        Ok(()) => Ok(start.ends_with(&[0; 32])),
+        Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => Ok(true),
+        Err(error) => Err(error),
     }
 }
 
