@@ -4,6 +4,7 @@ use serde_json::{Value, json};
 use sterna_cluster_tests::admin_api::ApiCaller;
 use sterna_cluster_tests::cluster::{node, refused};
 use sterna_cluster_tests::host::{TIMEOUT, wait_for, wait_within};
+use sterna_cluster_tests::jmap_client::JmapClient;
 use sterna_cluster_tests::programs::{run, run_with};
 use sterna_cluster_tests::server::{DOMAIN, PASSWORD, Service, TestServer, address};
 
@@ -12,6 +13,7 @@ use super::pair::{Places, await_copies};
 use super::promotion::{await_merge, rejoin};
 use crate::admin::restored_access::{logs_in, scim};
 use crate::support::incoming::json;
+use crate::support::jmap_objects::{all, update};
 use crate::support::keys::{deliver_long, key, rotate, wait_for_subjects};
 use crate::support::mail;
 
@@ -219,14 +221,28 @@ pub(super) fn merge(north: &TestServer, south: &TestServer) -> String {
     north.cli(&["region", "merge", south.data().to_str().expect("a path")]).all()
 }
 
+/// Lets a helpdesk create an account, and set a Bcc with its password.
+fn add_with_bcc(node: &TestServer, name: &str) {
+    let help = address("bob");
+    let role = json!({ "domains": [DOMAIN], "mail_access": false });
+    ApiCaller::token(node).ok("PUT", &format!("/accounts/{help}/role"), &role);
+    let account = json!({ "address": address(name), "password": PASSWORD });
+    ApiCaller::log_in(node, &help).ok("POST", "/accounts", &account);
+    let jmap = JmapClient::log_in_with(node, &address(name), PASSWORD).expect("a login");
+    let identities = all(&jmap, "Identity");
+    let id = identities[0]["id"].as_str().expect("an id");
+    assert_eq!(update(&jmap, "Identity", id, json!({ "bcc": [{ "email": help }] })), Ok(()));
+}
+
 #[test]
 fn undelete_after_merge_keeps_revocations_of_gap() {
     let places = Places::new();
     let (mut south, [mut north]) = places.start();
     ["leaver", "reset", "both", "there"].into_iter().for_each(|name| south.add_account(name));
     cli(&south, "group add team@ --owner ann@ --owner leaver@ --member leaver@ --member reset@");
+    add_with_bcc(&south, "given");
     begin_gap(&mut north);
-    ["reset", "both", "there"]
+    ["reset", "both", "there", "given"]
         .into_iter()
         .for_each(|name| set_password(&south, name, "the password of the gap"));
     for line in [
@@ -240,16 +256,19 @@ fn undelete_after_merge_keeps_revocations_of_gap() {
         cli(&south, line);
     }
     take_over(&mut south, &mut north);
-    for name in ["leaver", "reset", "both"] {
+    for name in ["leaver", "reset", "both", "given"] {
         cli(&north, &format!("account delete {name}@ --yes"));
     }
     let shown = merge(&north, &south);
 
-    for name in ["leaver", "reset", "both", "there"] {
+    for name in ["leaver", "reset", "both", "there", "given"] {
         cli(&north, &format!("account undelete {name}@"));
         assert!(!logs_in(&north, name, PASSWORD), "{name} has its access back");
         assert_eq!(logs_in(&north, name, "the password of the gap"), name != "leaver", "{name}");
     }
+    let jmap =
+        JmapClient::log_in_with(&north, &address("given"), "the password of the gap").expect("a login");
+    assert!(!json!(all(&jmap, "Identity")).to_string().contains("bob@"), "the helpdesk's Bcc is back");
     let team = cli(&north, "group show team@") + &cli(&north, "group members team@");
     assert!(team.contains("reset@") && !team.contains("leaver@"), "{team}");
     assert!(shown.contains(&format!("account {}: changed: quota", address("reset"))), "{shown}");

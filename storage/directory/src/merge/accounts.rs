@@ -162,8 +162,13 @@ async fn restrict_closed(
     let here = closed::read(&mut database.begin(), &key).await?;
     let revoked = revoked_password(directory, &here, change).await?;
     let write = database.run_idempotent(async |tx| {
-        let mut account = closed::read(tx, &key).await?;
+        let before = closed::read(tx, &key).await?;
+        let mut account = before.clone();
         restrict_account(&mut account, former, change, revoked);
+        if directory.follow_password(&before, &mut account) {
+            // Shares and identities follow when an undelete settles the account.
+            directory.end_with_password(tx, before.password_origin, &mut account).await?;
+        }
         account.drop_old_scram_keys();
         account.is_forward_paused |= change.adds(FORWARD_PAUSED, true) && !account.enabled;
         // Above the former region's values, to which a session or a link may be bound.
