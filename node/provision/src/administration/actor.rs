@@ -92,6 +92,28 @@ impl<'a> Actor<'a> {
 /// Returns until when the session is confirmed, or `None` if it is not confirmed now.
 pub fn confirmed_until(session: &WebSession) -> Option<Timestamp> {
     let authenticated = session.single_sign_on.as_ref().and_then(|login| login.authenticated);
-    let until = authenticated.max(session.confirmed)?.plus(CONFIRMATION_LIFETIME);
-    (until > Timestamp::now()).then_some(until)
+    end_of_latest([authenticated, session.confirmed], Timestamp::now())
+}
+
+fn end_of_latest(confirmations: [Option<Timestamp>; 2], now: Timestamp) -> Option<Timestamp> {
+    // Clocks differ a little. A time that is further ahead would extend the confirmation without bound.
+    let tolerance = Duration::from_secs(300);
+    let latest = confirmations.into_iter().flatten().filter(|at| at.since(now) <= tolerance).max()?;
+    let until = latest.plus(CONFIRMATION_LIFETIME);
+    (until > now).then_some(until)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn confirmation_from_future_does_not_count() {
+        let at = |seconds| Some(Timestamp::from_secs(seconds));
+        let now = Timestamp::from_secs(1_000);
+        assert_eq!(end_of_latest([None, at(1_300)], now), at(1_600));
+        assert_eq!(end_of_latest([None, at(1_301)], now), None);
+        assert_eq!(end_of_latest([at(9_000), at(900)], now), at(1_200));
+        assert_eq!(end_of_latest([at(700), None], now), None);
+    }
 }
