@@ -48,6 +48,10 @@ const MAPS: [(&str, Option<&str>); 19] = [
     ("titles", Some("name")),
 ];
 
+/// The library takes these ids for the properties of the same names, and then misreads the members of their entries.
+const RESERVED_IDS: [&str; 6] =
+    ["addressBookIds", "contexts", "convertedProperties", "features", "localizations", "sortAs"];
+
 /// Why JSON does not become a card. The texts are fit for users.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Error {
@@ -62,10 +66,14 @@ pub enum Error {
     Unconvertible,
 }
 
-/// Returns whether a text is an Id (RFC 9553 §1.4.1).
+/// Returns whether a text is an Id (RFC 9553 §1.4.1) that the library can convert.
 pub(super) fn is_id(text: &str) -> bool {
     let is_allowed = |octet: u8| octet.is_ascii_alphanumeric() || matches!(octet, b'-' | b'_');
-    (1..=KEY_OCTETS).contains(&text.len()) && text.bytes().all(is_allowed)
+    (1..=KEY_OCTETS).contains(&text.len()) && text.bytes().all(is_allowed) && !RESERVED_IDS.contains(&text)
+}
+
+fn has_reserved_id(map: &Value) -> bool {
+    RESERVED_IDS.into_iter().any(|id| map.get(id).is_some())
 }
 
 fn is_short(pointer: &str) -> bool {
@@ -156,7 +164,9 @@ pub(super) fn property(name: &str, value: &Value) -> Result<(), Error> {
         ("keywords" | "members", _) => {
             value.as_object().is_some_and(|set| set.iter().all(|(key, one)| !key.is_empty() && one == true))
         }
-        ("name" | "speakToAs", _) => value.is_object(),
+        ("name", _) => value.is_object(),
+        ("speakToAs", _) => value.is_object() && !has_reserved_id(&value["pronouns"]),
+        ("relatedTo", _) if has_reserved_id(value) => false,
         // The library's own property, with which a client could write any line.
         ("vCard", _) => false,
         (_, Some((_, required))) => value.as_object().is_some_and(|map| {

@@ -148,6 +148,22 @@ fn wrong_and_large_json_is_refused() {
 }
 
 #[test]
+fn reserved_ids_are_refused_or_replaced() {
+    for id in ["addressBookIds", "contexts", "convertedProperties", "features", "localizations", "sortAs"] {
+        for (name, value) in [
+            ("emails", json!({id: {"address": "one@a.test"}})),
+            ("relatedTo", json!({id: {"relation": {"friend": true}}})),
+            ("speakToAs", json!({"pronouns": {id: {"pronouns": "she"}}})),
+        ] {
+            let json = json!({name: value});
+            assert_eq!(Card::from_json("1", json.as_object().unwrap()), Err(Error::Invalid(name.to_owned())));
+        }
+        let stored = card("4.0", &["FN:Ann", &format!("EMAIL;PROP-ID={id}:one@a.test")]);
+        assert_ne!(key_of(&shown(&stored), "emails", "address", "one@a.test"), id);
+    }
+}
+
+#[test]
 fn card_beyond_limit_shows_its_name() {
     let card = card("4.0", &["FN:Ann", &format!("CATEGORIES:{}", "a,".repeat(CARD_JSON_ITEMS))]);
     let json = card.to_json();
