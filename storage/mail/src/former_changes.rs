@@ -249,7 +249,10 @@ mod tests {
         let north = south.promoted(false).await;
         north.set(ann, "same", true).await;
         south.set(ann, "same", false).await;
-        assert_eq!(north.merge(&south, PROMOTED + 1).await, ["account ann@a.example: differs: enabled"]);
+        assert_eq!(
+            north.merge(&south, PROMOTED + 1).await,
+            ["account ann@a.example: differs: enabled, forwarding paused"]
+        );
         assert!(north.state(ann).await.1);
     }
 
