@@ -67,6 +67,8 @@ impl Pebble {
         command.arg("-config").arg(path).arg("-dnsserver").arg(options.name_server.to_string());
         // Without this setting Pebble waits for up to 15 seconds before each validation.
         command.env("PEBBLE_VA_NOSLEEP", "1");
+        // By default it refuses good nonces at random, without a seed. Three in a row fail an order.
+        command.env("PEBBLE_WFE_NONCEREJECT", "0");
         let program = Background::start(&mut command, folder.path());
         let pebble = Self { program, folder, port, management, files, front: None };
         wait_for("pebble", || pebble.get(management, "/roots/0").status.success().then_some(()));
