@@ -97,8 +97,11 @@ async function add(account, isOwn, done) {
  */
 export function sharing(account, isOwn) {
   const path = { address: account.address };
-  const set = (/** @type {Share} */ share, /** @type {string} */ level) =>
-    call('PUT /accounts/{address}/shares', { path, body: { ...share, paused: undefined, ...rightsAt(level) } });
+  const set = (/** @type {Share} */ share, /** @type {string} */ level) => {
+    // Only responses have the field `paused`.
+    const body = { ...share, paused: undefined, ...rightsAt(level) };
+    return call('PUT /accounts/{address}/shares', { path, body });
+  };
   const rightsOf = (/** @type {Share} */ share) => {
     if (share.negative) return badge(t('Denied: {rights}', { rights: share.rights }), 'warn');
     if (share.paused) return badge(t('Paused'), 'warn');
