@@ -2,4 +2,7 @@
 
 pub mod cli;
 pub mod demo;
+mod run;
 pub mod witness;
+
+pub use run::run;

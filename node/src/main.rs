@@ -5,7 +5,6 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use sterna_node::cli::{self, Cli, Command, GlobalOptions};
-use sterna_node::{demo, witness};
 use sterna_node_cluster::Restart;
 use sterna_node_server::node::Node;
 use sterna_node_server::telemetry::{self, SpanExport};
@@ -55,13 +54,7 @@ fn main() -> ExitCode {
 async fn run(options: GlobalOptions, command: Command) -> anyhow::Result<()> {
     match command {
         Command::Serve => Box::pin(serve(&options)).await.map_err(restart_if_due),
-        Command::Witness(arguments) => witness::run(arguments).await,
-        Command::Demo(arguments) => demo::run(arguments).await,
-        Command::Probe(arguments) => demo::probe(arguments).await,
-        command => {
-            Box::pin(cli::run(&options, command)).await?;
-            Ok(cli::complete_json()?)
-        }
+        command => sterna_node::run(&options, command).await,
     }
 }
 
