@@ -1,6 +1,7 @@
 //! The clocks of the process. They jump to the simulator's time at each turn. Within a turn, each system call and each
 //! reading advances them a little, so that a loop that waits for a time ends.
 
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::Relaxed;
 
@@ -43,6 +44,13 @@ pub(crate) fn read(clock: libc::clockid_t) -> u64 {
         libc::CLOCK_THREAD_CPUTIME_ID | libc::CLOCK_PROCESS_CPUTIME_ID => BUSY_NS.load(Relaxed),
         _ => now(),
     }
+}
+
+/// Reads the time stamp counter, which runs at 1 GHz. Its steps are irregular, though equal in each run: with its
+/// default settings, AWS-LC takes entropy from them, and aborts if it finds none.
+pub(crate) fn read_counter() -> u64 {
+    let time = read(libc::CLOCK_MONOTONIC);
+    time + BuildHasherDefault::<DefaultHasher>::new().hash_one(time) % READING_NS
 }
 
 /// Reads a clock as a `timespec`.

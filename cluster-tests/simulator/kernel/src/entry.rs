@@ -63,7 +63,7 @@ unsafe extern "C" fn on_system_call(_: c_int, _: *mut siginfo_t, context: *mut u
     }
 }
 
-/// Answers a reading of the time stamp counter, which runs at 1 GHz. Any other fault ends the process.
+/// Answers a reading of the time stamp counter. Any other fault ends the process.
 unsafe extern "C" fn on_fault(_: c_int, details: *mut siginfo_t, context: *mut ucontext_t) {
     // SAFETY: Linux passes both pointers. With `SI_KERNEL` the instruction was fetched, so it can be read.
     unsafe {
@@ -78,7 +78,7 @@ unsafe extern "C" fn on_fault(_: c_int, details: *mut siginfo_t, context: *mut u
                 return;
             }
         };
-        let count = clock::read(libc::CLOCK_MONOTONIC) as i64;
+        let count = clock::read_counter() as i64;
         registers[REG_RAX as usize] = count & 0xffff_ffff;
         registers[REG_RDX as usize] = count >> 32;
         registers[REG_RIP as usize] += length as i64;
