@@ -5,7 +5,6 @@ use std::collections::{HashMap, VecDeque};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use async_trait::async_trait;
 use parking_lot::Mutex;
 use sterna_gateway_smtp::codec::{MailDomain, SmtpAddress};
 use sterna_storage_auxiliary::statistics::{Measure, Observation, Resolution, StatisticsStore, Subject};
@@ -110,7 +109,7 @@ struct Writer {
     unstored: Unstored,
 }
 
-#[async_trait]
+#[boxed]
 impl Work for Writer {
     async fn round(&mut self, _: &Shards) -> Result<Outcome> {
         self.tally.store(&mut self.unstored).await?;

@@ -7,7 +7,6 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use async_trait::async_trait;
 use bytes::Bytes;
 use parking_lot::Mutex;
 use sterna_gateway_net::ip_network::source_key;
@@ -90,7 +89,7 @@ struct HintRemoval {
     hints: usize,
 }
 
-#[async_trait]
+#[boxed]
 impl Work for HintRemoval {
     async fn round(&mut self, _: &Shards) -> Result<Outcome> {
         let (removed, next) = match self.store.remove_password_hints(self.after.as_ref()).await {
@@ -123,7 +122,7 @@ struct Writer {
     began: Instant,
 }
 
-#[async_trait]
+#[boxed]
 impl Work for Writer {
     async fn round(&mut self, _: &Shards) -> Result<Outcome> {
         if self.began.elapsed() >= LOGIN_RECORD_INTERVAL {

@@ -6,7 +6,6 @@
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use async_trait::async_trait;
 use bytes::Bytes;
 use sterna_storage_raft::{Channel, GroupRegistry, NodeId, RequestHandler, Transport};
 use sterna_storage_transfer::standby::OBJECT_CALL;
@@ -151,7 +150,7 @@ impl RpcHandler {
     }
 }
 
-#[async_trait]
+#[boxed]
 impl RequestHandler for RpcHandler {
     async fn handle(&self, from: NodeId, lane: Channel, request: Bytes) -> Bytes {
         match lane {

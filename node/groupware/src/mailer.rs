@@ -1,12 +1,11 @@
 //! How the messages about meetings leave and arrive as mail (RFC 6047).
 
-use async_trait::async_trait;
 use sterna_gateway_calendar::content::Component;
 use sterna_gateway_calendar::itip::Delivery;
 use sterna_gateway_delivery::trace::Trace;
 use sterna_gateway_net::dns::Resolver;
 use sterna_storage_directory::Account;
-use sterna_storage_types::{Address, OperationId, Result, Timestamp};
+use sterna_storage_types::{Address, OperationId, Result, Timestamp, boxed};
 
 /// One iTIP message, to be sent as one mail.
 #[derive(Debug, Clone, Copy)]
@@ -29,7 +28,7 @@ pub struct Letter<'a> {
 }
 
 /// Sends mail for the service.
-#[async_trait]
+#[boxed]
 pub trait Mailer: Send + Sync {
     /// Queues a mail durably, and returns what has become of it for each recipient, in their order. After a
     /// temporary error the call is repeated, and later messages of the owner wait. A daily limit is therefore no error,

@@ -4,7 +4,6 @@
 use std::collections::HashSet;
 use std::sync::Arc;
 
-use async_trait::async_trait;
 use sterna_node_api::{MembersChange, NewGroupView, TypedAddress};
 use sterna_storage_directory::{
     AccountCreation, AddressGroup, Directory, GROUP_MEMBERS_BATCH, LinkEdit, LinkKind, Linked, NewAccount,
@@ -25,7 +24,7 @@ use crate::source::{SyncSource, Wanted};
 const EDIT_BATCH: usize = 100;
 
 /// Records what sources change.
-#[async_trait]
+#[boxed]
 pub trait AuditLog: Send + Sync {
     /// Records steps that are done.
     async fn record(&self, actor: &str, steps: &[Step]);

@@ -5,7 +5,6 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use async_trait::async_trait;
 use metrics::{counter, describe_counter, describe_gauge, gauge};
 use sterna_node_api::{SyncPreviewView, SyncSourceView};
 use sterna_node_config::LdapSource;
@@ -387,7 +386,7 @@ struct Schedule {
     changed: Option<Watch>,
 }
 
-#[async_trait]
+#[boxed]
 impl Work for Schedule {
     async fn round(&mut self, shards: &Shards) -> Result<shards::Outcome> {
         let source = &self.service.0.sources[self.place];

@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use async_trait::async_trait;
 use futures::FutureExt;
 use sterna_gateway_delivery::deliver::invitations::HasCalendars;
 use sterna_gateway_delivery::inbound::submission::Submission;
@@ -16,7 +15,7 @@ use sterna_node_groupware::{
 };
 use sterna_node_operations::audit_log::{self, AUDIT_VALUES, RecordedChange};
 use sterna_storage_auxiliary::trace::TraceStore;
-use sterna_storage_types::{Address, Error as StorageError};
+use sterna_storage_types::{Address, Error as StorageError, boxed};
 
 use crate::context::NodeContext;
 
@@ -47,7 +46,7 @@ pub(crate) fn service(
 /// Records changes of proxies in the audit log.
 struct ProxyAudit(TraceStore);
 
-#[async_trait]
+#[boxed]
 impl ProxyLog for ProxyAudit {
     async fn record(&self, user: &Address, owner: &Address, proxies: &[(String, Option<Level>)]) {
         for proxies in proxies.chunks(AUDIT_VALUES) {

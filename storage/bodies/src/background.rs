@@ -4,11 +4,10 @@
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use async_trait::async_trait;
 use bytes::Bytes;
 use sterna_storage_kv::lease::Lease;
 use sterna_storage_kv::shards::{Duty, FailureLog, Outcome, Shards, Work, WorkSharing, Worker};
-use sterna_storage_types::{Backoff, BodyId, Error, Result};
+use sterna_storage_types::{Backoff, BodyId, Error, Result, boxed};
 use tokio::time::Instant;
 
 use super::config::BodyStoreConfig;
@@ -74,7 +73,7 @@ impl Packer {
     }
 }
 
-#[async_trait]
+#[boxed]
 impl Work for Packer {
     async fn round(&mut self, shards: &Shards) -> Result<Outcome> {
         let mut outcome = Outcome::CAUGHT_UP;

@@ -2,37 +2,55 @@
 //!
 //! Rust compiles an async function again in each crate that awaits it, with everything that it awaits in turn.
 //! A function that returns a boxed future is compiled once, in its own crate. Each call then costs an allocation.
+//!
+//! The signatures avoid bounds such as `'a: 'call`, which `async_trait` gives to each method. Under such a bound
+//! the compiler does not cache its proofs that types are `Send`, and a single function can take it seconds.
 
 use proc_macro::TokenStream;
 use quote::{ToTokens, quote};
 use syn::visit_mut::{self, VisitMut};
 use syn::{
-    Attribute, Block, FnArg, ImplItem, Item, Lifetime, Pat, ReturnType, Signature, Type, Visibility,
-    parse_macro_input, parse_quote,
+    Attribute, Block, FnArg, ImplItem, Item, Lifetime, Pat, ReturnType, Signature, TraitItem, Type,
+    Visibility, parse_macro_input, parse_quote,
 };
 
 /// Makes an async function return a boxed future that is `Send`. On an `impl` block, it does so for each `pub`
-/// async function without type parameters; generic functions are compiled by their callers in any case.
+/// async function without type parameters; generic functions are compiled by their callers in any case. On a
+/// trait and its implementations, it does so for each async function, so the trait can be used with `dyn`.
 #[proc_macro_attribute]
 pub fn boxed(_: TokenStream, item: TokenStream) -> TokenStream {
     let mut item = parse_macro_input!(item as Item);
     match &mut item {
         Item::Fn(function) if function.sig.asyncness.is_some() => {
-            box_future(&mut function.attrs, &mut function.sig, &mut function.block);
+            box_future(&mut function.attrs, &mut function.sig, Some(&mut function.block));
+        }
+        Item::Trait(definition) => {
+            for member in &mut definition.items {
+                if let TraitItem::Fn(function) = member
+                    && function.sig.asyncness.is_some()
+                {
+                    box_future(&mut function.attrs, &mut function.sig, function.default.as_mut());
+                }
+            }
         }
         Item::Impl(block) => {
+            let may_borrow = block.self_ty.to_token_stream().to_string().contains('<');
             for member in &mut block.items {
                 if let ImplItem::Fn(function) = member
-                    && matches!(function.vis, Visibility::Public(_))
+                    && (block.trait_.is_some() || matches!(function.vis, Visibility::Public(_)))
                     && function.sig.asyncness.is_some()
                     && !is_generic(&function.sig)
                 {
-                    box_future(&mut function.attrs, &mut function.sig, &mut function.block);
+                    box_future(&mut function.attrs, &mut function.sig, Some(&mut function.block));
+                    if may_borrow && function.sig.receiver().is_some_and(|this| this.reference.is_none()) {
+                        function.sig.generics.make_where_clause().predicates.push(parse_quote!(Self: 'call));
+                    }
                 }
             }
         }
         other => {
-            let error = syn::Error::new_spanned(other, "expected an async function or an `impl` block");
+            let error =
+                syn::Error::new_spanned(other, "expected an async function, a trait or an `impl` block");
             return error.into_compile_error().into();
         }
     }
@@ -73,7 +91,7 @@ impl VisitMut for Borrows<'_> {
     }
 }
 
-fn box_future(attributes: &mut Vec<Attribute>, signature: &mut Signature, body: &mut Block) {
+fn box_future(attributes: &mut Vec<Attribute>, signature: &mut Signature, body: Option<&mut Block>) {
     let call: Lifetime = parse_quote!('call);
     signature.asyncness = None;
     signature.generics.lifetimes_mut().for_each(|named| named.bounds.push(call.clone()));
@@ -86,8 +104,6 @@ fn box_future(attributes: &mut Vec<Attribute>, signature: &mut Signature, body: 
             FnArg::Receiver(receiver) => {
                 if let Some((_, lifetime)) = &mut receiver.reference {
                     lifetime.get_or_insert_with(|| call.clone());
-                } else {
-                    signature.generics.make_where_clause().predicates.push(parse_quote!(Self: #call));
                 }
                 Borrows(&call).visit_type_mut(&mut receiver.ty);
                 let this = receiver.self_token;
@@ -116,6 +132,8 @@ fn box_future(attributes: &mut Vec<Attribute>, signature: &mut Signature, body: 
     signature.output = parse_quote! {
         -> ::std::pin::Pin<::std::boxed::Box<dyn ::std::future::Future<Output = #output> + Send + #call>>
     };
+    attributes.push(parse_quote!(#[allow(clippy::redundant_locals, clippy::type_complexity)]));
+    let Some(body) = body else { return };
     let statements = std::mem::take(&mut body.stmts);
     let future = parse_quote! {
         ::std::boxed::Box::pin(async move {
@@ -129,5 +147,4 @@ fn box_future(attributes: &mut Vec<Attribute>, signature: &mut Signature, body: 
     };
     body.stmts.push(syn::Stmt::Expr(future, None));
     attributes.push(parse_quote!(#[inline(never)]));
-    attributes.push(parse_quote!(#[allow(clippy::redundant_locals, clippy::type_complexity)]));
 }

@@ -4,10 +4,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use async_trait::async_trait;
 use bytes::Bytes;
 use futures::future::try_join_all;
-use sterna_storage_types::Result;
+use sterna_storage_types::{Result, boxed};
 
 use super::range::KeyRange;
 
@@ -286,7 +285,7 @@ pub type Watch = futures::future::BoxFuture<'static, Result<()>>;
 /// Read-only local replica of a store. It shows a state that the store had at some moment. That state may be
 /// very old, but is never older than a state read from this replica before. Transactions cannot use the
 /// replica, because commits based on stale reads would be wrong.
-#[async_trait]
+#[boxed]
 pub trait LocalReplica: Send + Sync {
     /// Returns the value of a key. Fails with `Unavailable` or `Closed` if the replica can no longer be used.
     async fn get(&self, key: &[u8]) -> Result<Option<Bytes>>;
@@ -296,7 +295,7 @@ pub trait LocalReplica: Send + Sync {
 }
 
 /// Transactional store. Every engine must pass the suite in `kv/conformance`.
-#[async_trait]
+#[boxed]
 pub trait Engine: Send + Sync + 'static {
     /// Returns a version that includes every commit acknowledged before this call, on any node.
     async fn read_version(&self) -> Result<Version>;

@@ -2,16 +2,15 @@
 
 use std::sync::Arc;
 
-use async_trait::async_trait;
 use bytes::Bytes;
-use sterna_storage_types::Result;
+use sterna_storage_types::{Result, boxed};
 
 use crate::engine::{Chunk, ChunkLimit, Engine, LocalReplica};
 use crate::range::KeyRange;
 
 pub(crate) struct LatestState(pub(crate) Arc<dyn Engine>);
 
-#[async_trait]
+#[boxed]
 impl LocalReplica for LatestState {
     async fn get(&self, key: &[u8]) -> Result<Option<Bytes>> {
         self.0.get(self.0.read_version().await?, key).await

@@ -5,10 +5,9 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use async_trait::async_trait;
 use bytes::Bytes;
 use parking_lot::Mutex;
-use sterna_storage_types::{Error, Result};
+use sterna_storage_types::{Error, Result, boxed};
 
 use super::atomic::Atomic;
 use super::engine::{
@@ -139,7 +138,7 @@ fn keys_within(keys: &BTreeMap<Bytes, History>, range: &KeyRange) -> Vec<Bytes> 
     keys.range::<Bytes, _>(&range.begin..&range.end).map(|(key, _)| key.clone()).collect()
 }
 
-#[async_trait]
+#[boxed]
 impl Engine for MemoryEngine {
     async fn read_version(&self) -> Result<Version> {
         let store = self.store.lock();

@@ -4,9 +4,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use async_trait::async_trait;
 use bytes::Bytes;
-use sterna_storage_types::{Error, Result};
+use sterna_storage_types::{Error, Result, boxed};
 
 use super::database::Database;
 use super::engine::{Chunk, ChunkLimit, CommitRequest, Committed, Engine, LocalReplica, Version, Watch};
@@ -22,7 +21,7 @@ pub fn read_replica(replica: Arc<dyn LocalReplica>) -> Database {
     Database::new(Arc::new(ReplicaEngine(replica)))
 }
 
-#[async_trait]
+#[boxed]
 impl Engine for ReplicaEngine {
     async fn read_version(&self) -> Result<Version> {
         Ok(Version(1))

@@ -6,7 +6,6 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
-use async_trait::async_trait;
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use sterna_storage_kv::engine::{
@@ -15,7 +14,7 @@ use sterna_storage_kv::engine::{
 };
 use sterna_storage_kv::range::KeyRange;
 use sterna_storage_kv::watches::watch_key;
-use sterna_storage_types::{Error, Result};
+use sterna_storage_types::{Error, Result, boxed};
 
 use super::group::Group;
 use super::rpc::message::{Request, Response, unexpected_response};
@@ -152,7 +151,7 @@ impl Group {
     }
 }
 
-#[async_trait]
+#[boxed]
 impl Engine for Group {
     async fn read_version(&self) -> Result<Version> {
         self.check_open()?;

@@ -3,7 +3,6 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use async_trait::async_trait;
 use bytes::Bytes;
 use openraft::RaftMetrics;
 use sterna_storage_kv::engine::{Chunk, ChunkLimit, LocalReplica, Version};
@@ -88,7 +87,7 @@ impl Group {
     }
 }
 
-#[async_trait]
+#[boxed]
 impl LocalReplica for Group {
     async fn get(&self, key: &[u8]) -> Result<Option<Bytes>> {
         self.read_newest(|store, at| store.get(at, key))

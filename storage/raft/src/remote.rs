@@ -4,14 +4,13 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Duration;
 
-use async_trait::async_trait;
 use bytes::Bytes;
 use sterna_storage_kv::engine::{
     Answers, Chunk, ChunkLimit, CommitRequest, Committed, Distance, Engine, Read, Version, WATCHED_KEYS,
     Watch, read_each,
 };
 use sterna_storage_kv::range::KeyRange;
-use sterna_storage_types::{Error, Result};
+use sterna_storage_types::{Error, Result, boxed};
 
 use super::rpc::client::GroupClient;
 use super::rpc::coalescer::Coalescer;
@@ -89,7 +88,7 @@ impl Drop for Watching {
     }
 }
 
-#[async_trait]
+#[boxed]
 impl Engine for RemoteEngine {
     async fn read_version(&self) -> Result<Version> {
         self.check_open()?;

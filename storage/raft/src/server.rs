@@ -4,7 +4,6 @@ use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use async_trait::async_trait;
 use bytes::Bytes;
 use openraft::ReadPolicy;
 use openraft::async_runtime::WatchReceiver;
@@ -13,7 +12,7 @@ use parking_lot::RwLock;
 use sterna_storage_kv::engine::{CommitRequest, Engine, RANGE_CHUNK_OCTETS, READ_BATCH_OCTETS, Read};
 use sterna_storage_kv::lsm::commit_queue::{CommitError, PendingCommit};
 use sterna_storage_kv::validation::check_key;
-use sterna_storage_types::{Error, Result};
+use sterna_storage_types::{Error, Result, boxed};
 use tokio::sync::{Semaphore, SemaphorePermit};
 
 use super::transport::{Channel, NodeId, RequestHandler};
@@ -140,7 +139,7 @@ fn overloaded() -> Error {
     Error::Overloaded("too many requests from other nodes".into())
 }
 
-#[async_trait]
+#[boxed]
 impl RequestHandler for GroupRegistry {
     async fn handle(&self, from: NodeId, channel: Channel, request: Bytes) -> Bytes {
         self.answer_octets(from, channel, &request).await.unwrap_or_else(Response::Failed).encode()
@@ -152,7 +151,7 @@ impl RequestHandler for GroupRegistry {
     }
 }
 
-#[async_trait]
+#[boxed]
 impl LocalMember for Group {
     fn known_leader(&self) -> Option<NodeId> {
         if self.is_serving() { self.current_leader() } else { None }

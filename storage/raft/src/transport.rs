@@ -3,8 +3,8 @@
 
 use std::time::Duration;
 
-use async_trait::async_trait;
 use bytes::Bytes;
+use sterna_storage_types::boxed;
 
 /// Node id, assigned when the node joins the cluster and never reused.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
@@ -65,7 +65,7 @@ impl From<Duration> for CallTimeouts {
 }
 
 /// Sends requests to other nodes.
-#[async_trait]
+#[boxed]
 pub trait Transport: Send + Sync + 'static {
     /// Returns the other node's response. Requests on one channel to one node are sent in the order of the
     /// calls; responses may arrive in any order. Requests and responses have at most
@@ -80,7 +80,7 @@ pub trait Transport: Send + Sync + 'static {
 }
 
 /// Handles requests from other nodes.
-#[async_trait]
+#[boxed]
 pub trait RequestHandler: Send + Sync + 'static {
     /// Returns the response, which also carries errors. The caller has verified `from` by the node's
     /// certificate.

@@ -5,7 +5,6 @@ use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
-use async_trait::async_trait;
 use futures::{StreamExt, stream};
 use parking_lot::Mutex;
 use sterna_gateway_message::header;
@@ -15,7 +14,7 @@ use sterna_storage_auxiliary::spam::{
 use sterna_storage_directory::Directory;
 use sterna_storage_kv::shards::{Outcome, Shards, Work, Worker};
 use sterna_storage_mail::mailstore::MailStore;
-use sterna_storage_types::{AccountId, Address, Cache, Error, Result, Timestamp};
+use sterna_storage_types::{AccountId, Address, Cache, Error, Result, Timestamp, boxed};
 
 use super::actions::{Act, UserAction, lessons};
 use super::example::{LIMITS, Label, example, seconds};
@@ -81,7 +80,7 @@ struct Shared {
     recent_senders: Cache<AccountId, ()>,
 }
 
-#[async_trait]
+#[boxed]
 impl Work for Intake {
     async fn round(&mut self, _: &Shards) -> Result<Outcome> {
         let is_stored = Box::pin(self.store_all()).await;

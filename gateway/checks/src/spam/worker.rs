@@ -3,12 +3,11 @@
 use std::collections::HashMap;
 use std::time::Duration;
 
-use async_trait::async_trait;
 use sterna_gateway_net::budget::Payer;
 use sterna_storage_auxiliary::spam::{ExampleClass, Learner, Owner, Task, TaskKind};
 use sterna_storage_kv::in_background;
 use sterna_storage_kv::shards::{Duty, FailureLog, FairSlots, FairTasks, Outcome, Shards, Work, Worker};
-use sterna_storage_types::Result;
+use sterna_storage_types::{Result, boxed};
 use tokio::time::Instant;
 
 use super::mailboxes::SpamTrainer;
@@ -41,7 +40,7 @@ struct Learning {
     resting: HashMap<Job, Instant>,
 }
 
-#[async_trait]
+#[boxed]
 impl Work for Learning {
     /// Starts each job, except those that run or rest.
     async fn round(&mut self, shards: &Shards) -> Result<Outcome> {

@@ -4,7 +4,6 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use async_trait::async_trait;
 use bytes::Bytes;
 use sterna_gateway_checks::ObservedMessage;
 use sterna_gateway_checks::dmarc::report_addresses::{mail_addresses, report_target};
@@ -16,7 +15,7 @@ use sterna_storage_directory::{Directory, Domain};
 use sterna_storage_kv::Database;
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::shards::{FailureLog, Outcome, Shards, Work, Worker};
-use sterna_storage_types::{Error, Result, Timestamp};
+use sterna_storage_types::{Error, Result, Timestamp, boxed};
 
 use super::address::{ADDRESS, is_report_address};
 use super::compose::{self, ReportContext};
@@ -66,7 +65,7 @@ struct Reporting {
     drain: Drain,
 }
 
-#[async_trait]
+#[boxed]
 impl Work for Reporting {
     async fn round(&mut self, _: &Shards) -> Result<Outcome> {
         let today = Timestamp::now().day();

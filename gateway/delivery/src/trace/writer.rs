@@ -3,10 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use async_trait::async_trait;
 use sterna_storage_auxiliary::trace::TracedSteps;
 use sterna_storage_kv::shards::{FailureLog, Outcome, Shards, Work, Worker};
-use sterna_storage_types::{Backoff, Result};
+use sterna_storage_types::{Backoff, Result, boxed};
 
 use super::recorder::{Inner, TRACE_BATCH_OCTETS, Trace};
 
@@ -40,7 +39,7 @@ impl Trace {
     }
 }
 
-#[async_trait]
+#[boxed]
 impl Work for Writer {
     async fn round(&mut self, _: &Shards) -> Result<Outcome> {
         self.store_all().await?;

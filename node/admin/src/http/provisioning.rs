@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use async_trait::async_trait;
 use futures::future::join_all;
 use serde_json::Value;
 use sterna_node_operations::audit_log::{RecordedChange, store};
@@ -10,6 +9,7 @@ use sterna_node_provision::administration::Administration;
 use sterna_node_provision::plan::{Action, Step};
 use sterna_node_provision::{AuditLog, Provisioner};
 use sterna_storage_auxiliary::trace::TraceStore;
+use sterna_storage_types::boxed;
 
 use super::state::ApiState;
 
@@ -30,7 +30,7 @@ impl ApiState {
 
 struct SyncSourceAudit(TraceStore);
 
-#[async_trait]
+#[boxed]
 impl AuditLog for SyncSourceAudit {
     async fn record(&self, actor: &str, steps: &[Step]) {
         for steps in steps.chunks(CONCURRENT_ENTRIES) {

@@ -7,7 +7,6 @@ use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 use anyhow::Context;
-use async_trait::async_trait;
 use bytes::Bytes;
 use parking_lot::Mutex;
 use sterna_gateway_net::log_rate_limit::LogRateLimit;
@@ -271,7 +270,7 @@ impl Standby {
     }
 }
 
-#[async_trait]
+#[boxed]
 impl RequestHandler for Standby {
     async fn handle(&self, _: NodeId, _: Channel, request: Bytes) -> Bytes {
         let Some(copy) = self.bodies() else { return Bytes::new() };

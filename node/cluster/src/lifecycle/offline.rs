@@ -5,7 +5,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context, bail};
-use async_trait::async_trait;
 use bytes::Bytes;
 use sterna_node_config::Config;
 use sterna_storage_kv::Database;
@@ -35,7 +34,7 @@ pub struct OfflineGroups {
 /// A transport that reaches no node.
 pub(crate) struct NoTransport;
 
-#[async_trait]
+#[boxed]
 impl Transport for NoTransport {
     async fn call(&self, to: NodeId, _: Channel, _: Bytes, _: CallTimeouts) -> Result<Bytes, CallError> {
         Err(CallError::NotSent(to, "offline: no other node is called".into()))

@@ -4,12 +4,12 @@ use std::collections::BTreeMap;
 use std::sync::Weak;
 use std::time::{Duration, Instant};
 
-use async_trait::async_trait;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use sterna_node_config::body_storage;
 use sterna_storage_raft::{Channel, NodeId, RequestHandler, Transport};
 use sterna_storage_transfer::standby::BodyCopy;
+use sterna_storage_types::boxed;
 
 use crate::node::ClusterNode;
 use crate::propagation::REGION_CALL;
@@ -64,7 +64,7 @@ pub(super) struct Report {
 /// Answers the calls of other nodes.
 pub(super) struct RegionHandler(pub(super) Weak<ClusterNode>);
 
-#[async_trait]
+#[boxed]
 impl RequestHandler for RegionHandler {
     async fn handle(&self, _: NodeId, _: Channel, request: Bytes) -> Bytes {
         let call = request.get(1..).and_then(|text| serde_json::from_slice(text).ok());

@@ -5,11 +5,11 @@ use std::collections::hash_map::Entry;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use async_trait::async_trait;
 use bytes::Bytes;
 use parking_lot::Mutex;
 use sterna_storage_raft::cluster::NodeAddress;
 use sterna_storage_raft::{CALL_OCTETS, CallError, CallTimeouts, Channel, NodeId, Transport};
+use sterna_storage_types::boxed;
 
 use super::call_queue::CallQueue;
 use super::connect::Dialer;
@@ -78,7 +78,7 @@ impl RpcClient {
     }
 }
 
-#[async_trait]
+#[boxed]
 impl Transport for RpcClient {
     async fn call(
         &self,

@@ -18,7 +18,7 @@ pub(super) struct NeverReply {
     asked: Notify,
 }
 
-#[async_trait]
+#[boxed]
 impl RequestHandler for NeverReply {
     async fn handle(&self, _: NodeId, _: Channel, _: Bytes) -> Bytes {
         self.asked.notify_one();
@@ -34,7 +34,7 @@ struct RecordOrder {
     seen: Mutex<Vec<u64>>,
 }
 
-#[async_trait]
+#[boxed]
 impl RequestHandler for RecordOrder {
     async fn handle(&self, _: NodeId, _: Channel, request: Bytes) -> Bytes {
         let number = u64::from_be_bytes(request[..8].try_into().expect("eight octets"));
@@ -54,7 +54,7 @@ struct Crowd {
     most: AtomicUsize,
 }
 
-#[async_trait]
+#[boxed]
 impl RequestHandler for Crowd {
     async fn handle(&self, _: NodeId, _: Channel, _: Bytes) -> Bytes {
         let now = 1 + self.now.fetch_add(1, Ordering::Relaxed);
@@ -111,7 +111,7 @@ struct Host {
     missed: mpsc::UnboundedSender<(NodeId, oneshot::Receiver<()>)>,
 }
 
-#[async_trait]
+#[boxed]
 impl RequestHandler for Host {
     async fn handle(&self, _: NodeId, _: Channel, request: Bytes) -> Bytes {
         request
@@ -225,7 +225,7 @@ async fn longest_calls_pass_beside_short_ones() {
 /// Responds with the request itself.
 struct Echo;
 
-#[async_trait]
+#[boxed]
 impl RequestHandler for Echo {
     async fn handle(&self, _: NodeId, _: Channel, request: Bytes) -> Bytes {
         request
@@ -274,7 +274,7 @@ async fn calls_in_flight_are_limited() {
 /// Responds after a delay that exceeds the timeout of some callers.
 struct Late;
 
-#[async_trait]
+#[boxed]
 impl RequestHandler for Late {
     async fn handle(&self, _: NodeId, _: Channel, request: Bytes) -> Bytes {
         tokio::time::sleep(Duration::from_millis(u64::from(request[0]))).await;

@@ -14,14 +14,13 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use async_trait::async_trait;
 use bytes::Bytes;
 use rcgen::KeyPair;
 use sterna_gateway_net::{ConnectionLimits, Drain, Listener, TlsMode};
 use sterna_storage_kv::{DataFormat, Database, MemoryEngine};
 use sterna_storage_raft::cluster::{ClusterBootstrap, ClusterId, NodeAddress, Roster};
 use sterna_storage_raft::{CallError, CallTimeouts, Channel, NodeId, RequestHandler, Transport};
-use sterna_storage_types::{Secret, Timestamp};
+use sterna_storage_types::{Secret, Timestamp, boxed};
 
 use super::pki::certificate::{Authority, CertificateInfo, CertificateRequest};
 use super::*;
@@ -138,7 +137,7 @@ async fn call(caller: &RpcClient, text: &str) -> Result<Bytes, CallError> {
 /// Responds with the caller's number, the channel and the request.
 struct EchoWithSender;
 
-#[async_trait]
+#[boxed]
 impl RequestHandler for EchoWithSender {
     async fn handle(&self, from: NodeId, lane: Channel, request: Bytes) -> Bytes {
         let head = format!("{from} {lane:?} ");

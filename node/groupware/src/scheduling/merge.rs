@@ -1,6 +1,5 @@
 //! Decides about meetings in the merge of a former primary region.
 
-use async_trait::async_trait;
 use sterna_gateway_calendar::Object as CalendarObject;
 use sterna_gateway_calendar::content::{self, Component};
 use sterna_gateway_calendar::itip::{self, Addresses, Combined, Fork, Planned, working_octets};
@@ -14,7 +13,7 @@ use crate::error::{Error, Result};
 use crate::index::{attributes_of, next_schedule_tag};
 use crate::service::Groupware;
 
-#[async_trait]
+#[boxed]
 impl MergeRules for Groupware {
     async fn combine(
         &self,

@@ -4,7 +4,6 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use async_trait::async_trait;
 use sterna_gateway_calendar::content;
 use sterna_gateway_calendar::itip::{Delivery, Refusal};
 use sterna_storage_directory::{Alias, GroupSenders, NewGroup};
@@ -12,7 +11,7 @@ use sterna_storage_groupware::Lane;
 use sterna_storage_kv::Transaction;
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::shards::{Shards, Work};
-use sterna_storage_types::{AccountId, Address, Error as StorageError, Result as StorageResult};
+use sterna_storage_types::{AccountId, Address, Error as StorageError, Result as StorageResult, boxed};
 
 use super::task::Progress;
 use super::worker::Scheduler;
@@ -28,7 +27,7 @@ pub(super) struct Post {
     is_down: AtomicBool,
 }
 
-#[async_trait]
+#[boxed]
 impl Mailer for Post {
     async fn send(&self, letter: &Letter<'_>) -> StorageResult<Vec<Delivery>> {
         if self.is_down.load(Ordering::Relaxed) {

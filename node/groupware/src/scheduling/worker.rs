@@ -2,11 +2,10 @@
 
 use std::time::Duration;
 
-use async_trait::async_trait;
 use sterna_gateway_net::budget::Payer;
 use sterna_storage_groupware::Lane;
 use sterna_storage_kv::shards::{Duty, FairSlots, FairTasks, Outcome, Shards, Work, Worker};
-use sterna_storage_types::{AccountId, Result};
+use sterna_storage_types::{AccountId, Result, boxed};
 use tokio::time::Instant;
 
 use super::outbox::{SCHEDULING_TURN, Turn};
@@ -60,7 +59,7 @@ impl Scheduler {
     }
 }
 
-#[async_trait]
+#[boxed]
 impl Work for Scheduler {
     async fn round(&mut self, shards: &Shards) -> Result<Outcome> {
         tokio::time::sleep_until(self.next_round).await;

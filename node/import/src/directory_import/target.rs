@@ -2,10 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use async_trait::async_trait;
 use sterna_node_api::client::Refusal;
 use sterna_node_api::{AccountChange, AccountDetails, AliasView};
-use sterna_storage_types::Address;
+use sterna_storage_types::{Address, boxed};
 
 use crate::directory_files::account_line::FileAccount;
 
@@ -50,7 +49,7 @@ pub enum Event<'a> {
 
 /// A directory, and the administrator's view of the import. A [`Refusal`] from a method for aliases concerns only
 /// that alias. Any other error ends the import.
-#[async_trait]
+#[boxed]
 pub trait Target: Send {
     /// Creates those accounts that do not exist. Their addresses differ. The server hashes plaintext passwords, since
     /// only it can derive their SCRAM keys.

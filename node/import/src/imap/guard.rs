@@ -3,10 +3,10 @@
 use std::fmt;
 use std::net::SocketAddr;
 
-use async_trait::async_trait;
+use sterna_storage_types::boxed;
 
 /// Decides where an import connects, and how much memory the responses may take. Errors are texts for the user.
-#[async_trait]
+#[boxed]
 pub trait Guard: Send + Sync {
     /// Returns the addresses of the server that may be used.
     async fn addresses(&self, host: &str, port: u16) -> Result<Vec<SocketAddr>, String>;

@@ -4,7 +4,6 @@ use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use async_trait::async_trait;
 use bytes::Bytes;
 use sterna_gateway_net::budget::{Budget, Payer};
 use sterna_node_groupware::Groupware;
@@ -14,7 +13,7 @@ use sterna_storage_kv::shards::{
     Duty, FailureLog, FairSlots, Outcome, ShardSet, Shards, Work, Worker, wait_for_watch,
 };
 use sterna_storage_mail::mailstore::MailStore;
-use sterna_storage_types::{AccountId, Result};
+use sterna_storage_types::{AccountId, Result, boxed};
 use tokio::sync::Semaphore;
 use tokio_util::task::AbortOnDropHandle;
 
@@ -46,7 +45,7 @@ struct PushWorker {
     watch: Option<Watch>,
 }
 
-#[async_trait]
+#[boxed]
 impl Work for PushWorker {
     async fn round(&mut self, shards: &Shards) -> Result<Outcome> {
         match self.update(shards.owned()).await {

@@ -6,14 +6,13 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use async_trait::async_trait;
 use sterna_gateway_net::dns::{DnsConfig, Resolver};
 use sterna_gateway_net::is_valid_for;
 use sterna_node_config::{AcmeSection, Config};
 use sterna_storage_auxiliary::certificates::IssuedCertificate;
 use sterna_storage_directory::Directory;
 use sterna_storage_kv::shards::{FailureLog, Outcome, Shards, Work, Worker};
-use sterna_storage_types::{DomainName, Error, Result, Timestamp};
+use sterna_storage_types::{DomainName, Error, Result, Timestamp, boxed};
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
@@ -59,7 +58,7 @@ pub(super) struct NameSearch {
     last_alias: Option<DomainName>,
 }
 
-#[async_trait]
+#[boxed]
 impl Work for NameSearch {
     async fn round(&mut self, _: &Shards) -> Result<Outcome> {
         let (mut stored, _) = self.certificates.store.certificates().await?;

@@ -4,14 +4,13 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use async_trait::async_trait;
 use metrics::counter;
 use sterna_node_config::AcmeSection;
 use sterna_storage_auxiliary::certificates::{CertificateId, CertificateStore, IssuedCertificate};
 use sterna_storage_kv::Lease;
 use sterna_storage_kv::lease::RENEW_INTERVAL;
 use sterna_storage_kv::shards::{FailureLog, Outcome, Shards, Work, Worker};
-use sterna_storage_types::{Result, Timestamp};
+use sterna_storage_types::{Result, Timestamp, boxed};
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
@@ -54,7 +53,7 @@ struct Rounds {
     is_asked: bool,
 }
 
-#[async_trait]
+#[boxed]
 impl Work for Rounds {
     async fn round(&mut self, _: &Shards) -> Result<Outcome> {
         let is_asked = std::mem::take(&mut self.is_asked);

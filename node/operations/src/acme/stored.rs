@@ -4,13 +4,12 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use async_trait::async_trait;
 use parking_lot::Mutex;
 use sterna_gateway_net::{IssuedCertificates, ServerTls, certified_key};
 use sterna_storage_auxiliary::certificates::{CertificateId, CertificateStore, IssuedCertificate};
 use sterna_storage_kv::Watch;
 use sterna_storage_kv::shards::{FailureLog, Outcome, Shards, Work, Worker, wait_for_watch};
-use sterna_storage_types::{Result, Timestamp};
+use sterna_storage_types::{Result, Timestamp, boxed};
 
 use super::automatic_names::{AutomaticNames, is_page};
 use super::renewal::{ACME_STORE_RETRY, CERTIFICATES_INTERVAL};
@@ -115,7 +114,7 @@ struct Loading {
     changed: Option<Watch>,
 }
 
-#[async_trait]
+#[boxed]
 impl Work for Loading {
     async fn round(&mut self, _: &Shards) -> Result<Outcome> {
         self.changed = Some(self.stored.load().await?);

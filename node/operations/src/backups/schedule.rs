@@ -3,11 +3,10 @@
 
 use std::time::Duration;
 
-use async_trait::async_trait;
 use metrics::{describe_gauge, gauge};
 use sterna_storage_kv::shards::{Duty, FailureLog, Outcome, Shard, Shards, Work, Worker};
 use sterna_storage_transfer::backup::BackupState;
-use sterna_storage_types::{Error, Result};
+use sterna_storage_types::{Error, Result, boxed};
 use tokio::time::Instant;
 
 use super::service::{BackupService, PointOutcome, is_interval_over};
@@ -140,7 +139,7 @@ impl Schedule {
     }
 }
 
-#[async_trait]
+#[boxed]
 impl Work for Schedule {
     async fn round(&mut self, shards: &Shards) -> Result<Outcome> {
         let backups = &self.backups;

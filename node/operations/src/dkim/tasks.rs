@@ -3,12 +3,11 @@
 use std::collections::HashMap;
 use std::time::Duration;
 
-use async_trait::async_trait;
 use sterna_node_api::DkimState;
 use sterna_storage_auxiliary::trace::TraceStore;
 use sterna_storage_kv::in_background;
 use sterna_storage_kv::shards::{Duty, FailureLog, Outcome, Shard, ShardSet, Shards, Work, Worker};
-use sterna_storage_types::{DomainId, Result};
+use sterna_storage_types::{DomainId, Result, boxed};
 use tokio::task::{AbortHandle, JoinSet};
 
 use super::manager::{KeyChange, KeyManager};
@@ -43,7 +42,7 @@ struct KeyTasks {
     running: Running,
 }
 
-#[async_trait]
+#[boxed]
 impl Work for KeyTasks {
     async fn round(&mut self, shards: &Shards) -> Result<Outcome> {
         let owned = shards.owned();

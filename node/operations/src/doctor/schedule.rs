@@ -3,11 +3,10 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use async_trait::async_trait;
 use metrics::{describe_gauge, gauge};
 use sterna_storage_auxiliary::doctor::LastRun;
 use sterna_storage_kv::shards::{FailureLog, Outcome, Shards, Work, Worker};
-use sterna_storage_types::{Error, Result, Timestamp};
+use sterna_storage_types::{Error, Result, Timestamp, boxed};
 use tokio::sync::watch;
 
 use super::history::Tally;
@@ -101,7 +100,7 @@ struct Daily {
     schedule: Schedule,
 }
 
-#[async_trait]
+#[boxed]
 impl Work for Daily {
     async fn round(&mut self, _: &Shards) -> Result<Outcome> {
         match self.schedule.run_if_due(&self.doctor, &*self.installation, Timestamp::now()).await {

@@ -3,7 +3,6 @@
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::sync::Arc;
 
-use async_trait::async_trait;
 use bytes::Bytes;
 use futures::future::join_all;
 use sterna_node_api::finding::Finding;
@@ -23,7 +22,7 @@ use super::history::{self, Tally};
 pub const DOCTOR_PAGE_SUBJECTS: usize = 100;
 
 /// The installation that a run checks.
-#[async_trait]
+#[boxed]
 pub trait Installation: Send + Sync {
     /// Checks the server and its mail hosts.
     async fn check_server(&self, checker: &Checker) -> Result<Vec<Finding>>;

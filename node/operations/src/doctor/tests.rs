@@ -4,14 +4,13 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
-use async_trait::async_trait;
 use parking_lot::Mutex;
 use sterna_node_api::Text;
 use sterna_node_api::finding::ADDRESS;
 use sterna_node_config::Config;
 use sterna_storage_auxiliary::doctor::{Acceptance, DoctorStore};
 use sterna_storage_kv::{Database, MemoryEngine};
-use sterna_storage_types::{DomainName, Error, Result, Timestamp};
+use sterna_storage_types::{DomainName, Error, Result, Timestamp, boxed};
 use tokio::sync::watch;
 
 use super::schedule::Schedule;
@@ -33,7 +32,7 @@ impl Scripted {
     }
 }
 
-#[async_trait]
+#[boxed]
 impl Installation for Scripted {
     async fn check_server(&self, _: &Checker) -> Result<Vec<Finding>> {
         self.runs.fetch_add(1, Ordering::Relaxed);

@@ -5,7 +5,6 @@ use std::collections::hash_map::Entry;
 use std::collections::{BTreeSet, HashMap};
 use std::time::Duration;
 
-use async_trait::async_trait;
 use serde_json::json;
 use sterna_gateway_delivery::trace::steps::SUBJECT;
 use sterna_storage_auxiliary::trace::{FeedEntry, FeedStep, Step, TraceStore};
@@ -14,7 +13,7 @@ use sterna_storage_directory::Directory;
 use sterna_storage_kv::Database;
 use sterna_storage_kv::shards::{Duty, FailureLog, Outcome, ShardSet, Shards, Work, Worker};
 use sterna_storage_mail::mailstore::MailStore;
-use sterna_storage_types::{DomainId, DomainName, Error, OperationId, Result};
+use sterna_storage_types::{DomainId, DomainName, Error, OperationId, Result, boxed};
 
 use super::message::body;
 use super::metrics::count_events;
@@ -61,7 +60,7 @@ struct Event {
     body: String,
 }
 
-#[async_trait]
+#[boxed]
 impl Work for WebhookEvents {
     async fn round(&mut self, shards: &Shards) -> Result<Outcome> {
         let audit = Box::pin(self.read_feed(Log::Audit, shards.owned())).await;

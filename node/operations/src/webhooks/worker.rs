@@ -4,14 +4,13 @@
 use std::collections::HashMap;
 use std::time::Duration;
 
-use async_trait::async_trait;
 use futures::future::join_all;
 use reqwest::StatusCode;
 use sterna_gateway_net::guarded_http::PostError;
 use sterna_node_api::shown_id;
 use sterna_storage_auxiliary::webhooks::{Attempt, DeliveryState, Webhook, WebhookId};
 use sterna_storage_kv::shards::{Duty, FailureLog, Outcome, Shards, Work, Worker};
-use sterna_storage_types::{Backoff, Result, Timestamp};
+use sterna_storage_types::{Backoff, Result, Timestamp, boxed};
 use tokio::task::{AbortHandle, JoinSet};
 use tokio::time::{Instant, timeout};
 
@@ -50,7 +49,7 @@ struct Sending {
     tasks: Tasks,
 }
 
-#[async_trait]
+#[boxed]
 impl Work for Sending {
     async fn round(&mut self, shards: &Shards) -> Result<Outcome> {
         self.webhooks.start_due(&self.owners, shards, &mut self.tasks).await?;

@@ -3,7 +3,6 @@
 use std::collections::BTreeSet;
 
 use anyhow::{Context as _, bail};
-use async_trait::async_trait;
 use sterna_node_admin::http::ADMIN_REQUEST_OCTETS;
 use sterna_node_api::client::{Refusal, requests};
 use sterna_node_api::{
@@ -11,7 +10,7 @@ use sterna_node_api::{
     TypedAddress, WithPropagation, field,
 };
 use sterna_node_import::directory_import::{Created, Event, Target, ValidLine};
-use sterna_storage_types::Address;
+use sterna_storage_types::{Address, boxed};
 
 use super::import_preview::Preview;
 use crate::cli::api_commands::ApiCommands;
@@ -135,7 +134,7 @@ fn parts(lines: &[ValidLine], has_plaintext: bool) -> anyhow::Result<Vec<Part>> 
     Ok(parts)
 }
 
-#[async_trait]
+#[boxed]
 impl Target for ApiTarget<'_> {
     async fn create_accounts(&mut self, lines: &[ValidLine]) -> anyhow::Result<Created> {
         if let Some(preview) = &mut self.preview {

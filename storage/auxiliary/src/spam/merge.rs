@@ -1,13 +1,12 @@
 //! The spam filter in the merge of a former primary region. Its records are among the keys of the directory, so both
 //! are compared in one pass. Only changed lists of senders are reported.
 
-use async_trait::async_trait;
 use bytes::Bytes;
 use sterna_storage_directory::{DIRECTORY_RANGE, DirectoryMerger};
 use sterna_storage_kv::merge::ComparedRange;
 use sterna_storage_kv::merge::baseline::Baseline;
 use sterna_storage_kv::merge::compare::{Change, Merger};
-use sterna_storage_types::Result;
+use sterna_storage_types::{Result, boxed};
 
 use super::tables::{SENDER_LISTS, TABLES};
 
@@ -23,7 +22,7 @@ pub const CONFIG_RANGE: ComparedRange = ComparedRange {
 /// Merges [`CONFIG_RANGE`]: names the lists of senders, and leaves all else to the directory.
 pub struct ConfigMerger<'a>(pub &'a DirectoryMerger<'a>);
 
-#[async_trait]
+#[boxed]
 impl Merger for ConfigMerger<'_> {
     async fn apply(&self, change: &Change) -> Result<()> {
         self.0.apply(change).await

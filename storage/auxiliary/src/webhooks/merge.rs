@@ -1,11 +1,10 @@
 //! Webhooks in the merge of a former primary region: a URL that no longer got events there gets none here.
 
-use async_trait::async_trait;
 use sterna_storage_kv::merge::ComparedRange;
 use sterna_storage_kv::merge::compare::{Change, Merger};
 use sterna_storage_kv::moving::DatabaseRole;
 use sterna_storage_kv::record::Record;
-use sterna_storage_types::Result;
+use sterna_storage_types::{Result, boxed};
 
 use super::store::WebhookStore;
 use crate::subscribers::{TABLES, Webhook};
@@ -14,7 +13,7 @@ use crate::subscribers::{TABLES, Webhook};
 pub const WEBHOOK_RANGE: ComparedRange =
     ComparedRange { role: DatabaseRole::Mail, prefix: b"Oh", read: |key, value| TABLES.facts(key, value) };
 
-#[async_trait]
+#[boxed]
 impl Merger for WebhookStore {
     async fn apply(&self, change: &Change) -> Result<()> {
         let Some(here) = &change.here else { return Ok(()) };

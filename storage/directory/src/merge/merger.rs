@@ -1,6 +1,5 @@
 //! Passes each changed record of the directory to the code for its kind, and names it in a report.
 
-use async_trait::async_trait;
 use bytes::Bytes;
 use sterna_storage_kv::Database;
 use sterna_storage_kv::merge::ComparedRange;
@@ -160,7 +159,7 @@ fn name_of_part(key: &[u8], value: &[u8]) -> Result<Option<String>> {
     }))
 }
 
-#[async_trait]
+#[boxed]
 impl Merger for DirectoryMerger<'_> {
     async fn apply(&self, change: &Change) -> Result<()> {
         let directory = self.directory;

@@ -1,8 +1,7 @@
 //! What a merge asks its caller, because the store knows no format.
 
-use async_trait::async_trait;
 use bytes::Bytes;
-use sterna_storage_types::{AccountId, Result, Timestamp};
+use sterna_storage_types::{AccountId, Result, Timestamp, boxed};
 
 use crate::model::{Attributes, Object};
 
@@ -29,7 +28,7 @@ pub struct Rewritten {
 }
 
 /// Decides about meetings, which are the objects with a schedule tag.
-#[async_trait]
+#[boxed]
 pub trait MergeRules: Send + Sync {
     /// Makes one meeting of the versions of both regions. `here` is the object in this installation. With `None`, one
     /// version wins as a whole.
@@ -51,7 +50,7 @@ pub trait MergeRules: Send + Sync {
 #[derive(Debug, Clone, Copy)]
 pub struct NoMeetings;
 
-#[async_trait]
+#[boxed]
 impl MergeRules for NoMeetings {
     async fn combine(&self, _: AccountId, _: &Object, _: [Side<'_>; 2]) -> Result<Option<Rewritten>> {
         Ok(None)

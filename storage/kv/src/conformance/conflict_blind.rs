@@ -2,9 +2,8 @@
 
 use std::sync::Arc;
 
-use async_trait::async_trait;
 use bytes::Bytes;
-use sterna_storage_types::Result;
+use sterna_storage_types::{Result, boxed};
 
 use crate::KeyRange;
 use crate::engine::{Chunk, ChunkLimit, CommitRequest, Committed, Engine, Version, Watch};
@@ -12,7 +11,7 @@ use crate::engine::{Chunk, ChunkLimit, CommitRequest, Committed, Engine, Version
 /// Engine with a deliberate bug: it drops read conflicts.
 pub struct ConflictBlindEngine(pub Arc<dyn Engine>);
 
-#[async_trait]
+#[boxed]
 impl Engine for ConflictBlindEngine {
     async fn read_version(&self) -> Result<Version> {
         self.0.read_version().await

@@ -6,7 +6,6 @@ use std::sync::{Arc, OnceLock, Weak};
 
 use ::foundationdb::options::{DatabaseOption, StreamingMode, TransactionOption};
 use ::foundationdb::{Database, FdbError, FdbResult, KeySelector, RangeOption, Transaction};
-use async_trait::async_trait;
 use bytes::Bytes;
 use futures::FutureExt;
 use futures::future::BoxFuture;
@@ -227,7 +226,7 @@ impl FoundationDbEngine {
     }
 }
 
-#[async_trait]
+#[boxed]
 impl Engine for FoundationDbEngine {
     async fn read_version(&self) -> Result<Version> {
         self.layout().await?;

@@ -6,7 +6,6 @@ use std::sync::Arc;
 use std::thread::JoinHandle;
 use std::time::Duration;
 
-use async_trait::async_trait;
 use bytes::Bytes;
 use parking_lot::Mutex;
 use sterna_storage_types::{Error, Result, boxed, spawn_blocking};
@@ -222,7 +221,7 @@ impl Drop for LocalEngine {
     }
 }
 
-#[async_trait]
+#[boxed]
 impl Engine for LocalEngine {
     async fn read_version(&self) -> Result<Version> {
         Ok(Version(self.parts.workers.store.latest_version()))

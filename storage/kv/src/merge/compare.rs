@@ -4,7 +4,6 @@
 use std::collections::BTreeSet;
 use std::fmt::Debug;
 
-use async_trait::async_trait;
 use bytes::Bytes;
 use sterna_storage_types::{Result, boxed};
 
@@ -91,7 +90,7 @@ impl Change {
 }
 
 /// The part of a store in a merge.
-#[async_trait]
+#[boxed]
 pub trait Merger: Sync {
     /// Applies those parts of a change that take access away. Must be safe to repeat, also on several nodes at once.
     async fn apply(&self, change: &Change) -> Result<()>;

@@ -6,7 +6,6 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use async_trait::async_trait;
 use bytes::Bytes;
 use sterna_storage_types::{Error, Result, boxed};
 use tokio::time::Instant;
@@ -159,7 +158,7 @@ fn after_move(version: Version) -> Version {
     Version(version.0 + Version::MOVED)
 }
 
-#[async_trait]
+#[boxed]
 impl Engine for MovingEngine {
     async fn read_version(&self) -> Result<Version> {
         if !self.has_moved() {

@@ -136,7 +136,6 @@ fn longest_pause(intervals: &str, worker: &str) -> Duration {
 
 #[cfg(test)]
 mod tests {
-    use async_trait::async_trait;
     use futures::future::BoxFuture;
     use futures::poll;
     use sterna_storage_types::Result;
@@ -154,7 +153,7 @@ mod tests {
         results: mpsc::UnboundedReceiver<Result<Outcome>>,
     }
 
-    #[async_trait]
+    #[boxed]
     impl Work for Scripted {
         async fn round(&mut self, _: &Shards) -> Result<Outcome> {
             self.started.send(if is_background() { "background" } else { "round" }).expect("open");

@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use async_trait::async_trait;
 use futures::future::BoxFuture;
 use sterna_storage_types::{Result, boxed};
 use tokio::time::{Instant, sleep};
@@ -11,7 +10,7 @@ use super::duty::Shards;
 use crate::engine::Watch;
 
 /// Background work that is repeated in rounds.
-#[async_trait]
+#[boxed]
 pub trait Work: Send + 'static {
     /// Does what is due in `shards`. A worker without a duty has all shards. The future may be dropped at shutdown.
     async fn round(&mut self, shards: &Shards) -> Result<Outcome>;
@@ -43,7 +42,7 @@ pub type RoundFn<S> = for<'a> fn(&'a mut S, &'a Shards) -> BoxFuture<'a, Result<
 /// Work that consists of its rounds alone.
 pub(super) struct Rounds<S>(pub(super) S, pub(super) RoundFn<S>);
 
-#[async_trait]
+#[boxed]
 impl<S: Send + 'static> Work for Rounds<S> {
     async fn round(&mut self, shards: &Shards) -> Result<Outcome> {
         (self.1)(&mut self.0, shards).await

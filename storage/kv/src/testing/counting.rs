@@ -2,10 +2,9 @@
 
 use std::sync::Arc;
 
-use async_trait::async_trait;
 use bytes::Bytes;
 use parking_lot::Mutex;
-use sterna_storage_types::Result;
+use sterna_storage_types::{Result, boxed};
 
 use crate::engine::{Chunk, ChunkLimit, CommitRequest, Committed, Engine, Mutation, Version, Watch};
 use crate::memory::MemoryEngine;
@@ -98,7 +97,7 @@ fn written_octets(mutation: &Mutation) -> usize {
     }
 }
 
-#[async_trait]
+#[boxed]
 impl Engine for CountingEngine {
     async fn read_version(&self) -> Result<Version> {
         self.engine.read_version().await

@@ -3,10 +3,9 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use async_trait::async_trait;
 use bytes::Bytes;
 use parking_lot::Mutex;
-use sterna_storage_types::Result;
+use sterna_storage_types::{Result, boxed};
 
 use crate::engine::{
     Answers, Chunk, ChunkLimit, CommitRequest, Committed, Distance, Engine, Read, Version, Watch,
@@ -39,7 +38,7 @@ impl DistantEngine {
     }
 }
 
-#[async_trait]
+#[boxed]
 impl Engine for DistantEngine {
     async fn read_version(&self) -> Result<Version> {
         self.count(THROUGH_LEADER);

@@ -4,12 +4,11 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use async_trait::async_trait;
 use bytes::Bytes;
 use parking_lot::Mutex;
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
-use sterna_storage_types::{Error, Result};
+use sterna_storage_types::{Error, Result, boxed};
 
 use crate::engine::{Chunk, ChunkLimit, CommitRequest};
 use crate::{Committed, Engine, KeyRange, MemoryEngine, Version, Watch};
@@ -118,7 +117,7 @@ impl FaultyEngine {
     }
 }
 
-#[async_trait]
+#[boxed]
 impl Engine for FaultyEngine {
     async fn read_version(&self) -> Result<Version> {
         self.pause().await;

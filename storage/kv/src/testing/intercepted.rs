@@ -4,11 +4,10 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use async_trait::async_trait;
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
-use sterna_storage_types::Result;
+use sterna_storage_types::{Result, boxed};
 
 use crate::engine::{Chunk, ChunkLimit, CommitRequest, Distance};
 use crate::key::subspace;
@@ -86,7 +85,7 @@ impl InterceptedEngine {
     }
 }
 
-#[async_trait]
+#[boxed]
 impl LocalReplica for FrozenReplica {
     async fn get(&self, key: &[u8]) -> Result<Option<Bytes>> {
         Ok(self.0.get(key).cloned())
@@ -102,7 +101,7 @@ impl LocalReplica for FrozenReplica {
     }
 }
 
-#[async_trait]
+#[boxed]
 impl Engine for InterceptedEngine {
     async fn read_version(&self) -> Result<Version> {
         (self.guard)(EngineCall::ReadVersion).await?;

@@ -2,11 +2,10 @@
 
 use std::sync::Arc;
 
-use async_trait::async_trait;
 use bytes::Bytes;
 use futures::FutureExt;
 use parking_lot::Mutex;
-use sterna_storage_types::Result;
+use sterna_storage_types::{Result, boxed};
 
 use crate::engine::{Chunk, ChunkLimit, CommitRequest, Committed, Distance, Engine, Version, Watch};
 use crate::memory::MemoryEngine;
@@ -48,7 +47,7 @@ impl VoterEngine {
     }
 }
 
-#[async_trait]
+#[boxed]
 impl Engine for VoterEngine {
     async fn read_version(&self) -> Result<Version> {
         self.calls.lock().read_versions += 1;

@@ -1,6 +1,5 @@
 //! Legal holds, shares and push subscriptions in the merge of a former primary region.
 
-use async_trait::async_trait;
 use sterna_storage_directory::DirectoryMerger;
 use sterna_storage_kv::merge::ComparedRange;
 use sterna_storage_kv::merge::compare::{Change, Merger};
@@ -8,7 +7,7 @@ use sterna_storage_kv::moving::DatabaseRole;
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::table::facts::Facts;
 use sterna_storage_kv::{Database, Transaction};
-use sterna_storage_types::{AccountId, MailboxKey, Result};
+use sterna_storage_types::{AccountId, MailboxKey, Result, boxed};
 
 use super::commands::push::{PUSH_SUBSCRIPTIONS, PushSubscriptions, SUBSCRIPTION};
 use super::records::hold::{LEGAL_HOLDS, LegalHold};
@@ -134,7 +133,7 @@ impl RightsMerger<'_> {
     }
 }
 
-#[async_trait]
+#[boxed]
 impl Merger for RightsMerger<'_> {
     async fn apply(&self, change: &Change) -> Result<()> {
         match kind_of(&change.key) {

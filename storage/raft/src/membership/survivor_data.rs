@@ -3,7 +3,6 @@
 
 use std::sync::Arc;
 
-use async_trait::async_trait;
 use bytes::Bytes;
 use openraft::EntryPayload;
 use sterna_storage_kv::engine::{Chunk, ChunkLimit, LocalReplica, Version};
@@ -97,7 +96,7 @@ fn add(tx: &mut Transaction, write: &WriteOp) {
     }
 }
 
-#[async_trait]
+#[boxed]
 impl LocalReplica for PersistedTree {
     async fn get(&self, key: &[u8]) -> Result<Option<Bytes>> {
         self.0.get(Version(self.0.latest_version()), key)

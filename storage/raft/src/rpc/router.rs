@@ -5,9 +5,8 @@ use std::collections::HashMap;
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::{Duration, Instant};
 
-use async_trait::async_trait;
 use parking_lot::Mutex;
-use sterna_storage_types::{Backoff, Error, Result};
+use sterna_storage_types::{Backoff, Error, Result, boxed};
 
 use super::client::{GroupClient, Target};
 use super::message::{Request, Response};
@@ -24,7 +23,7 @@ const FAILURE_REMEMBERED: Duration = Duration::from_secs(3);
 const OLD_VOTER_REMEMBERED: Duration = Duration::from_secs(30);
 
 /// This node's own replica, as the router uses it.
-#[async_trait]
+#[boxed]
 pub(crate) trait LocalMember: Send + Sync {
     /// Returns the leader that this replica knows, or `None` if the replica is not serving.
     fn known_leader(&self) -> Option<NodeId>;

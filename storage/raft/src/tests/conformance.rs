@@ -5,7 +5,6 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use async_trait::async_trait;
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use sterna_storage_kv::conformance::ConflictBlindEngine;
@@ -14,7 +13,7 @@ use sterna_storage_kv::engine::{
     Answers, Chunk, ChunkLimit, CommitRequest, Committed, Distance, LocalReplica, Read, Version, Watch,
 };
 use sterna_storage_kv::{Engine, KeyRange};
-use sterna_storage_types::{Error, Result};
+use sterna_storage_types::{Error, Result, boxed};
 
 use super::{Cluster, NodeId, wait_until};
 
@@ -33,7 +32,7 @@ struct Owned {
     cluster: Cluster,
 }
 
-#[async_trait]
+#[boxed]
 impl Engine for Owned {
     async fn read_version(&self) -> Result<Version> {
         patiently(|| self.engine.read_version()).await

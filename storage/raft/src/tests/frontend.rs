@@ -2,11 +2,11 @@
 
 use std::sync::Arc;
 
-use async_trait::async_trait;
 use bytes::Bytes;
 use futures::FutureExt;
 use parking_lot::Mutex;
 use sterna_storage_kv::{Database, KeyRange, Watch};
+use sterna_storage_types::boxed;
 
 use super::{Cluster, PATIENCE, count_surely, wait_until};
 use crate::rpc::message::{GroupRequest, Request};
@@ -22,7 +22,7 @@ struct Recorder {
     has_old_voters: bool,
 }
 
-#[async_trait]
+#[boxed]
 impl Transport for Recorder {
     async fn call(
         &self,

@@ -5,11 +5,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use async_trait::async_trait;
 use bytes::Bytes;
 use parking_lot::Mutex;
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
+use sterna_storage_types::boxed;
 
 use crate::rpc::client::CALL_OCTETS;
 use crate::rpc::message::{GroupRequest, Request};
@@ -176,7 +176,7 @@ struct Caller {
     node: NodeId,
 }
 
-#[async_trait]
+#[boxed]
 impl Transport for Caller {
     async fn call(
         &self,

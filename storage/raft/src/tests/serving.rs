@@ -83,7 +83,7 @@ async fn commit_is_retried_if_never_applied() {
 /// Accepts every request and never responds, like a stalled process.
 struct Still;
 
-#[async_trait::async_trait]
+#[sterna_storage_types::boxed]
 impl RequestHandler for Still {
     async fn handle(&self, _: NodeId, _: Channel, _: Bytes) -> Bytes {
         std::future::pending().await

@@ -3,12 +3,11 @@
 
 use std::sync::Arc;
 
-use async_trait::async_trait;
 use bytes::Bytes;
 use sterna_storage_kv::engine::{Chunk, ChunkLimit, CommitRequest, Committed, Engine, Version, Watch};
 use sterna_storage_kv::range::KeyRange;
 use sterna_storage_mail::mailstore::Usage;
-use sterna_storage_types::{Cache, Error, Result};
+use sterna_storage_types::{Cache, Error, Result, boxed};
 
 use super::foreign_message::is_damage;
 use super::layers::{Layers, Step};
@@ -106,7 +105,7 @@ impl BackupEngine {
     }
 }
 
-#[async_trait]
+#[boxed]
 impl Engine for BackupEngine {
     async fn read_version(&self) -> Result<Version> {
         Ok(Version(1))

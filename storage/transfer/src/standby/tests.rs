@@ -6,7 +6,6 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
-use async_trait::async_trait;
 use bytes::Bytes;
 use futures::TryStreamExt;
 use parking_lot::Mutex;
@@ -21,7 +20,7 @@ use sterna_storage_raft::membership::survivor_data::SurvivorData;
 use sterna_storage_raft::{
     CallError, CallTimeouts, Channel, ElectionTiming, Group, GroupConfig, NodeId, Transport,
 };
-use sterna_storage_types::{AccountId, DomainId, Flags, MailboxId, Secret, Timestamp, Uid};
+use sterna_storage_types::{AccountId, DomainId, Flags, MailboxId, Secret, Timestamp, Uid, boxed};
 use tempfile::TempDir;
 use tokio::time::Instant;
 
@@ -36,7 +35,7 @@ const OWNER: [u8; 16] = [9; 16];
 /// A transport that reaches no other node.
 struct Alone;
 
-#[async_trait]
+#[boxed]
 impl Transport for Alone {
     async fn call(&self, to: NodeId, _: Channel, _: Bytes, _: CallTimeouts) -> Result<Bytes, CallError> {
         Err(CallError::NotSent(to, "there is no other node".into()))
@@ -47,7 +46,7 @@ impl Transport for Alone {
 #[derive(Default)]
 struct Answering(Mutex<BTreeMap<u64, Database>>);
 
-#[async_trait]
+#[boxed]
 impl Transport for Answering {
     async fn call(
         &self,

@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use async_trait::async_trait;
 use sterna_node_api::TypedAddress;
 use sterna_node_operations::audit_log::RecordedChange;
 use sterna_node_provision::plan::{Action, Kind, Step};
@@ -11,7 +10,7 @@ use sterna_node_provision::{
 };
 use sterna_node_scim::error::ScimError;
 use sterna_storage_directory::{Holder, Occupant};
-use sterna_storage_types::{Address, DomainName};
+use sterna_storage_types::{Address, DomainName, boxed};
 
 use super::endpoint::Endpoint;
 use super::failure::{Failure, Outcome};
@@ -187,7 +186,7 @@ pub(super) struct Audit {
     uses_mail_access: bool,
 }
 
-#[async_trait]
+#[boxed]
 impl AuditLog for Audit {
     async fn record(&self, source: &str, steps: &[Step]) {
         for step in steps {

@@ -3,14 +3,13 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use async_trait::async_trait;
 use sterna_gateway_calendar::content::Component;
 use sterna_gateway_calendar::itip::{Delivery, Method};
 use sterna_gateway_delivery::inbound::meeting_mail::MeetingMail;
 use sterna_gateway_delivery::inbound::submission::Submission;
 use sterna_gateway_net::budget::{Budget, compute};
 use sterna_gateway_smtp::codec::{EnhancedCode, Reply};
-use sterna_storage_types::{Address, Error, OperationId, QueueId, Result};
+use sterna_storage_types::{Address, Error, OperationId, QueueId, Result, boxed};
 use tracing::info;
 
 use super::readable::Readable;
@@ -33,7 +32,7 @@ pub struct SubmittingMailer {
     pub budget: Budget,
 }
 
-#[async_trait]
+#[boxed]
 impl Mailer for SubmittingMailer {
     async fn send(&self, letter: &Letter<'_>) -> Result<Vec<Delivery>> {
         let methods = [Method::Request, Method::Cancel, Method::Reply];

@@ -8,7 +8,6 @@
 use std::ops::Range;
 use std::time::Duration;
 
-use async_trait::async_trait;
 use bytes::Bytes;
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::shards::{FailureLog, Outcome, Shards, Work, Worker};
@@ -120,7 +119,7 @@ impl MailStore {
 
 struct MarkWriter(MailStore);
 
-#[async_trait]
+#[boxed]
 impl Work for MarkWriter {
     async fn round(&mut self, _: &Shards) -> Result<Outcome> {
         self.0.store_recent_marks().await?;

@@ -1,19 +1,18 @@
 //! This server's directory as the target of an import, with the rights of the caller.
 
-use async_trait::async_trait;
 use serde_json::json;
 use sterna_node_api::client::Refusal;
 use sterna_node_api::{AccountChange, AccountDetails, AliasView, ErrorView, ImportEntryView};
 use sterna_node_import::directory_import::{Created, Event, Target, ValidLine};
 use sterna_node_operations::audit_log::RecordedChange;
 use sterna_storage_directory::{AccountCreation, Alias, NewAccount, Precondition};
-use sterna_storage_types::Address;
+use sterna_storage_types::{Address, boxed};
 
 use super::job::{BATCH_LINES, Job, shown};
 use crate::http::api::account::details;
 use crate::http::error::{ApiError, ApiResult};
 
-#[async_trait]
+#[boxed]
 impl Target for Job {
     async fn create_accounts(&mut self, lines: &[ValidLine]) -> anyhow::Result<Created> {
         self.create_batch(lines).await.map_err(anyhow::Error::msg)

@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use async_trait::async_trait;
 use axum::Json;
 use axum::extract::State as Shared;
 use sterna_node_api::{ChecksQuery, DomainChecksQuery, RelayTarget, Text, text};
@@ -12,7 +11,7 @@ use sterna_node_operations::doctor::{
     check_open_groups, check_server, check_sync, check_versions, shows_pending_key, without_phishing_checks,
 };
 use sterna_storage_directory::Domain;
-use sterna_storage_types::{DomainName, Error};
+use sterna_storage_types::{DomainName, Error, boxed};
 
 use super::cluster;
 use crate::http::api::account::ADMIN_PAGE_ITEMS;
@@ -123,7 +122,7 @@ async fn setting_findings(state: &ApiState, domain: &Domain, name: &DomainName) 
 /// The installation of this server, as the scheduled checks see it.
 pub struct CheckedInstallation(pub Arc<ApiState>);
 
-#[async_trait]
+#[boxed]
 impl Installation for CheckedInstallation {
     async fn check_server(&self, checker: &Checker) -> Result<Vec<Finding>, Error> {
         let findings = server_findings(&self.0, checker, true).await;

@@ -3,11 +3,10 @@
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-use async_trait::async_trait;
 use sterna_node_api::{ImapImportView, MailImportQuery, MailImportView};
 use sterna_node_import::imap::{Guard, ImapServer, ImapSource, LoginProof, Security};
 use sterna_node_import::text;
-use sterna_storage_types::{Address, OperationId, Secret};
+use sterna_storage_types::{Address, OperationId, Secret, boxed};
 
 use super::account::OwnFailure;
 use super::job::Job;
@@ -25,7 +24,7 @@ use crate::http::state::Context;
 /// Test: `imap_imports_are_limited`.
 const IMPORT_FAILED_LOGINS: i64 = 60;
 
-#[async_trait]
+#[boxed]
 impl Guard for Job {
     async fn addresses(&self, host: &str, port: u16) -> Result<Vec<SocketAddr>, String> {
         self.target.state.imports.addresses(host, port).await
