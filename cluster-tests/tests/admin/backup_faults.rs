@@ -105,12 +105,16 @@ fn repeated_restores_reuse_no_numbers() {
         mail::deliver(&server, "ann", "new");
         mail::wait_for_messages(&server, "ann", 1);
         seen = mail::numbers(&server, "ann");
-        if round == 1 {
+        if round == 0 {
+            fs::remove_file(folder.path().join("losses/1")).expect("removed");
+        } else if round == 1 {
             wait_for("the note of the loss", || folder.path().join("losses/3").exists().then_some(()));
         } else if round == 2 {
             // Sterna 1.0 leaves only a later backup.
             back_up(&server);
-            fs::remove_dir_all(folder.path().join("losses")).expect("removed");
+            for name in ["losses", "spare/losses"] {
+                fs::remove_dir_all(folder.path().join(name)).expect("removed");
+            }
         }
     }
 }
@@ -181,6 +185,41 @@ fn damaged_objects_cost_only_listed_messages() {
     }
 }
 
+/// Leaves the backups as Sterna 1.0 writes them.
+fn remove_spares(folder: &Path) {
+    if folder.join("spare").exists() {
+        fs::remove_dir_all(folder.join("spare")).expect("removed");
+    }
+}
+
+#[test]
+fn damaged_shared_metadata_costs_nothing() {
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    let mut server = TestServer::start_with(&["ann"], &options(folder.path()));
+    back_up(&server);
+    remove_spares(folder.path());
+    deliver(&server, 0..1, 600_000);
+    mail::wait_for_empty_queue(&server);
+    back_up(&server);
+    let mut objects = ["metadata", "backups"].map(|name| files(&folder.path().join(name))).concat();
+    objects.push(folder.path().join("backup"));
+    let mut next_uid = 0;
+    for damage in ["flip", "remove"] {
+        lose(&mut server);
+        for file in &objects {
+            match damage {
+                "flip" => flip_bit(file),
+                _ => fs::remove_file(file).expect("removed"),
+            }
+        }
+        assert!(restore_all(&server, &[]).succeeded().stdout.contains("Everything is restored"), "{damage}");
+        server.run();
+        assert!(mail::count(&server, "ann") == 1 && is_readable(&server, 1), "{damage}");
+        let before = std::mem::replace(&mut next_uid, mail::numbers(&server, "ann")[1]);
+        assert!(next_uid > before, "{damage}: the earlier restore was not counted");
+    }
+}
+
 #[test]
 fn damaged_metadata_leads_to_sound_backup() {
     let folder = tempfile::tempdir().expect("a temporary folder");
@@ -191,6 +230,7 @@ fn damaged_metadata_leads_to_sound_backup() {
     deliver(&server, 0..1, 600_000);
     mail::wait_for_empty_queue(&server);
     back_up(&server);
+    remove_spares(folder.path());
     let mut complete = 0;
     for file in metadata().into_iter().filter(|file| !shared.contains(file)) {
         lose(&mut server);

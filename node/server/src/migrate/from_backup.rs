@@ -288,14 +288,20 @@ impl Restore<'_> {
         mover.carry_clocks().await.map_err(into_anyhow)?;
         match owner {
             Some(owner) if is_trial => set_owner(&databases.mail, owner).await?,
-            _ => target.pass_to(&databases.mail).await.map_err(into_anyhow)?,
+            _ => {
+                // Only later backups need the marker.
+                let passed = target.pass_to(&databases.mail).await.map_err(into_anyhow);
+                if !skips_unreadable {
+                    passed.context("reading the marker `backup` (--skip-unreadable leaves it out)")?;
+                }
+            }
         }
         let losses = target.losses_since(&databases.mail).await.map_err(into_anyhow)?.saturating_add(1);
         record_data_losses(&databases.mail, losses).await?;
         if !databases.mail.same_engine(&databases.config) {
             record_data_losses(&databases.config, losses).await?;
         }
-        let is_counted = is_trial || target.note_losses(&databases.mail).await.unwrap_or(false);
+        let is_counted = is_trial || target.note_restore(&databases.mail).await.unwrap_or(false);
         mover.activate_target(true).await.map_err(into_anyhow)?;
         Ok((lost, is_counted))
     }

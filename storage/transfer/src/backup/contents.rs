@@ -69,16 +69,16 @@ impl BackupTarget {
         let moments = self.moments().await?;
         let Some(&backup) = moments.iter().rfind(|moment| !moment.is_point) else { return Ok(None) };
         let later_point = moments.last().filter(|last| last.is_point).map(|last| last.at);
-        Ok(Some((self.open_moment(backup).await?, later_point)))
+        Ok(Some((self.with_spares().open_moment(backup).await?, later_point)))
     }
 
     /// Opens the newest backup or restore point that was taken at or before `at`, or the newest of all if `at`
     /// is `None`. Fails with `NotFound` if there is none.
     pub async fn open(&self, at: Option<Timestamp>) -> Result<BackupContents> {
-        let moments = self.moments().await?;
+        let moments = self.restorable_moments().await?;
         let found = choose(&moments, at)
             .ok_or_else(|| Error::NotFound("a backup from that time or earlier".into()))?;
-        self.open_moment(found).await
+        self.with_spares().open_moment(found).await
     }
 
     async fn open_moment(&self, found: Moment) -> Result<BackupContents> {

@@ -92,9 +92,9 @@ impl CopiedObjects {
         Ok(true)
     }
 
-    /// Copies the body objects again that a verification has marked as damaged. Removes damaged pieces of
-    /// metadata from `written`, so that the backup writes them again if it needs them. A marker stays for as
-    /// long as a backup could reuse the damaged object.
+    /// Copies the body objects again that a verification has marked as damaged. Removes pieces of metadata
+    /// without a sound copy from `written`, so that the backup writes them again if it needs them. A marker stays
+    /// for as long as a backup could reuse the damaged object.
     pub(super) async fn repair(&mut self, target: &BackupTarget, written: &WrittenBlobs) -> Result<()> {
         for path in target.damaged().await? {
             if let Some(name) = ObjectName::from_path(&path) {
@@ -106,6 +106,7 @@ impl CopiedObjects {
                     self.octets += copied.octets;
                 }
             } else if let Some(id) = path.filename().and_then(BlobId::parse) {
+                target.repair_copies(&path).await?;
                 match target.blob(id).await {
                     Ok(_) | Err(Error::NotFound(_)) => {}
                     Err(Error::Corrupt(_)) => {
@@ -114,6 +115,8 @@ impl CopiedObjects {
                     }
                     Err(error) => return Err(error),
                 }
+            } else {
+                target.repair_copies(&path).await?;
             }
             target.unmark_damaged(&path).await?;
         }

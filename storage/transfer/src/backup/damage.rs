@@ -93,13 +93,13 @@ pub enum MetadataHealth {
 impl BackupTarget {
     /// Reads all metadata of what [`Self::open`] chooses for `at`.
     pub async fn metadata_health(&self, at: Option<Timestamp>) -> Result<MetadataHealth> {
-        let moments = self.moments().await?;
+        let moments = self.restorable_moments().await?;
         let Some(chosen) = choose(&moments, at) else { return Ok(MetadataHealth::Sound) };
         let (earlier, later) = moments.split_at(moments.partition_point(|moment| *moment <= chosen));
         let candidates: Vec<Moment> = earlier.iter().rev().chain(later).copied().collect();
         let mut read = HashMap::new();
         for moment in candidates {
-            match self.read_metadata(moment, &mut read).await {
+            match self.with_spares().read_metadata(moment, &mut read).await {
                 Ok(()) if moment == chosen => return Ok(MetadataHealth::Sound),
                 Ok(()) => return Ok(MetadataHealth::Damaged(Some(moment.at))),
                 Err(error) if is_damage(&error) => {}

@@ -7,8 +7,9 @@ use sterna_storage_bodies::ObjectName;
 use sterna_storage_types::Result;
 
 use super::keep_rule::KeepRule;
+use super::moment::Moment;
 use super::sealing::BlobId;
-use super::target::{BACKUP_CONCURRENCY, BackupTarget};
+use super::target::{BACKUP_CONCURRENCY, BackupTarget, blob_path};
 
 /// The pieces of metadata and the body objects that the remaining backups need.
 #[derive(Default)]
@@ -25,9 +26,14 @@ pub(super) async fn expire(target: &BackupTarget, keep: KeepRule) -> Result<()> 
     let times: Vec<_> = backups.iter().map(|moment| moment.at).collect();
     let kept = keep.select(&times);
     let Some(&recent) = backups.get(backups.len().saturating_sub(keep.last.max(1))) else { return Ok(()) };
+    let is_kept = |moment: Moment| if moment.is_point { moment > recent } else { kept.contains(&moment.at) };
+    for moment in target.spare_moments().await? {
+        if !is_kept(moment) {
+            target.delete_spare(moment.path()).await?;
+        }
+    }
     for moment in moments {
-        let is_kept = if moment.is_point { moment > recent } else { kept.contains(&moment.at) };
-        if !is_kept {
+        if !is_kept(moment) {
             target.delete_manifest(moment).await?;
         }
     }
@@ -46,6 +52,9 @@ pub(super) async fn delete_unneeded(target: &BackupTarget) -> Result<()> {
     }
     let blobs = target.blobs().await?.into_iter().filter(|id| !needed.blobs.contains(id));
     let deletions = blobs.map(|id| target.delete_blob(id));
+    stream::iter(deletions).buffer_unordered(BACKUP_CONCURRENCY).try_collect::<Vec<()>>().await?;
+    let spares = target.spare_blobs().await?.into_iter().filter(|id| !needed.blobs.contains(id));
+    let deletions = spares.map(|id| target.delete_spare(blob_path(id)));
     stream::iter(deletions).buffer_unordered(BACKUP_CONCURRENCY).try_collect::<Vec<()>>().await?;
     for folder in &ObjectName::FOLDERS[..2] {
         let listed = target.objects.list(folder);

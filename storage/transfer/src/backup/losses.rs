@@ -8,7 +8,7 @@ use sterna_storage_types::{Result, boxed};
 
 use super::engine::BackupEngine;
 use super::moment::Moment;
-use super::target::BackupTarget;
+use super::target::{BackupTarget, SPARE, spare_path};
 
 const LOSSES: &str = "losses";
 
@@ -18,8 +18,8 @@ impl BackupTarget {
     pub async fn losses_since(&self, restored: &Database) -> Result<u16> {
         let mut known = self.noted_losses().await?;
         // Sterna 1.0 has noted none, but its later backups show them. An unreadable one must block no restore.
-        for moment in self.moments().await?.into_iter().rev() {
-            if let Ok(losses) = self.with_brief_retries().losses_at(moment).await {
+        for moment in self.restorable_moments().await?.into_iter().rev() {
+            if let Ok(losses) = self.with_brief_retries().with_spares().losses_at(moment).await {
                 known = known.max(losses);
                 break;
             }
@@ -31,19 +31,31 @@ impl BackupTarget {
     /// Notes the number of data losses that the mail database `db` has had. Returns `false` if the target does not
     /// have the backups of that installation.
     pub async fn note_losses(&self, db: &Database) -> Result<bool> {
-        let target = self.with_brief_retries();
-        if !target.belongs_to(db).await? {
+        if !self.with_brief_retries().belongs_to(db).await? {
             return Ok(false);
         }
+        self.note_restore(db).await
+    }
+
+    /// Like [`Self::note_losses`], for a database that was restored from this target, whose marker may be damaged.
+    pub async fn note_restore(&self, db: &Database) -> Result<bool> {
+        if self.is_read_only {
+            return Ok(false);
+        }
+        let target = self.with_brief_retries();
         let losses = data_loss::count(&mut db.begin()).await?;
         if target.noted_losses().await? < losses {
-            target.objects.put_named(&Path::from(format!("{LOSSES}/{losses}")), Bytes::new()).await?;
+            let path = Path::from(format!("{LOSSES}/{losses}"));
+            target.objects.put_named(&spare_path(&path), Bytes::new()).await?;
+            target.objects.put_named(&path, Bytes::new()).await?;
         }
         Ok(true)
     }
 
     async fn noted_losses(&self) -> Result<u64> {
-        let names = self.names(LOSSES).await?;
+        let spares = format!("{SPARE}/{LOSSES}");
+        let mut names = self.names(LOSSES).await?;
+        names.extend(self.names(&spares).await?);
         Ok(names.iter().filter_map(|name| name.parse::<u16>().ok()).max().map_or(0, u64::from))
     }
 

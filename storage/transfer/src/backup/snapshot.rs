@@ -74,7 +74,10 @@ impl SnapshotCopier<'_> {
     /// Lists the target, once, and repairs what a verification has marked.
     pub(super) async fn list_target(&mut self) -> Result<()> {
         if !self.has_listed {
-            let blobs = self.target.blobs().await?;
+            // A piece without a spare, as Sterna 1.0 writes it, is written again if this backup needs it.
+            let spares = self.target.spare_blobs().await?;
+            let mut blobs = self.target.blobs().await?;
+            blobs.retain(|id| spares.contains(id));
             *self.written.known.lock() = blobs;
             self.copied.list(self.target, &self.written).await?;
             self.copied.repair(self.target, &self.written).await?;
@@ -87,7 +90,8 @@ impl SnapshotCopier<'_> {
     pub(super) async fn has_all_of(&self, manifest: &Manifest) -> Result<bool> {
         for id in manifest.tables() {
             let chunks = self.target.table(id).await?.chunks;
-            if !chunks.iter().all(|chunk| self.written.known.lock().contains(&chunk.id)) {
+            let is_known = |blob| self.written.known.lock().contains(&blob);
+            if !is_known(id) || !chunks.iter().all(|chunk| is_known(chunk.id)) {
                 return Ok(false);
             }
         }

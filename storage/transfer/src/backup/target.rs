@@ -10,6 +10,7 @@
 //! | `unfinished/NUMBER` | objects that a running or interrupted backup has copied |
 //! | `losses/NUMBER` | empty marker: the installation has had so many restores and other data losses |
 //! | `damaged/OBJECT` | empty marker: a verification has found that this object is damaged |
+//! | `spare/OBJECT` | second copy of a manifest, of metadata or of a count of losses. Sterna 1.0 ignores it |
 
 use std::collections::HashSet;
 use std::path::Path as FilePath;
@@ -29,6 +30,7 @@ use sterna_storage_kv::durable_fs;
 use sterna_storage_kv::record::Record;
 use sterna_storage_types::{BodyId, ClusterKey, Error, Result, boxed, spawn_blocking};
 
+use super::foreign_message::is_damage;
 use super::gaps::Gaps;
 use super::moment::Moment;
 use super::records::{ChunkEntry, Manifest, TableIndex};
@@ -49,6 +51,7 @@ const BACKUPS: &str = "backups";
 const POINTS: &str = "points";
 const UNFINISHED: &str = "unfinished";
 const DAMAGED: &str = "damaged";
+pub(super) const SPARE: &str = "spare";
 const MARKER: &str = "backup";
 /// Prefix of the text in the marker object `backup`. The id of the installation follows it.
 const MARKER_START: &str = "sterna backup of ";
@@ -60,7 +63,9 @@ pub struct BackupTarget {
     pub(super) bucket: Bucket,
     pub(super) cluster_key: ClusterKey,
     key: BackupKey,
-    is_read_only: bool,
+    pub(super) is_read_only: bool,
+    /// Whether a spare stands in for an unreadable object. Backups and verifications must see the damage instead.
+    reads_spares: bool,
     /// If set, open backups leave out the damaged metadata that they can do without.
     pub(super) gaps: Option<Arc<Gaps>>,
 }
@@ -129,6 +134,7 @@ impl BackupTarget {
             key: BackupKey::new(cluster_key.clone()),
             cluster_key,
             is_read_only: false,
+            reads_spares: false,
             gaps: None,
         }
     }
@@ -136,6 +142,11 @@ impl BackupTarget {
     /// Returns a handle that gives up sooner, and whose failures do not open the circuit breaker of this one.
     pub(super) fn with_brief_retries(&self) -> Self {
         Self { objects: ObjectClient::new(self.bucket.clone(), BRIEF_RETRIES, None), ..self.clone() }
+    }
+
+    /// Returns a handle for restores, which reads the spare of each unreadable object.
+    pub(super) fn with_spares(&self) -> Self {
+        Self { reads_spares: true, ..self.clone() }
     }
 
     /// Returns whether the installation with the database `db` has claimed the target, and may write to it.
@@ -212,7 +223,7 @@ impl BackupTarget {
             return Err(Error::Invalid(text.into()));
         }
         let is_used = self.objects.mark().await?.is_some();
-        for folder in ObjectName::FOLDERS.into_iter().chain([METADATA, BACKUPS]) {
+        for folder in ObjectName::FOLDERS.into_iter().chain([METADATA, BACKUPS, SPARE]) {
             if is_used || self.objects.list(folder).try_next().await?.is_some() {
                 let text = format!("{name} is not empty, and contains no backups: choose another target");
                 return Err(Error::Invalid(text.into()));
@@ -231,11 +242,26 @@ impl BackupTarget {
         self.moments_in(&[BACKUPS, POINTS]).await
     }
 
+    /// Like [`Self::moments`], with the newest ones of which only the spare manifest is left. An older spare
+    /// without its manifest may belong to a backup that has expired.
+    pub(super) async fn restorable_moments(&self) -> Result<Vec<Moment>> {
+        let mut moments = self.moments().await?;
+        let last = moments.last().copied();
+        moments.extend(self.spare_moments().await?.into_iter().filter(|spare| Some(*spare) > last));
+        Ok(moments)
+    }
+
+    pub(super) async fn spare_moments(&self) -> Result<Vec<Moment>> {
+        let backups = format!("{SPARE}/{BACKUPS}");
+        let points = format!("{SPARE}/{POINTS}");
+        self.moments_in(&[backups.as_str(), points.as_str()]).await
+    }
+
     async fn moments_in(&self, folders: &[&str]) -> Result<Vec<Moment>> {
         let mut moments = Vec::new();
         for folder in folders {
             let names = self.names(folder).await?;
-            moments.extend(names.iter().filter_map(|name| Moment::parse(name, *folder == POINTS)));
+            moments.extend(names.iter().filter_map(|name| Moment::parse(name, folder.ends_with(POINTS))));
         }
         moments.sort_unstable();
         Ok(moments)
@@ -258,7 +284,7 @@ impl BackupTarget {
 
     /// Writes the manifest, which completes a backup or a restore point.
     pub(super) async fn put_manifest(&self, manifest: &Manifest, moment: Moment) -> Result<()> {
-        self.write(&moment.path(), &manifest.encode()).await.map(drop)
+        self.write_twice(&moment.path(), &manifest.encode()).await.map(drop)
     }
 
     pub(super) async fn delete_manifest(&self, moment: Moment) -> Result<()> {
@@ -282,7 +308,9 @@ impl BackupTarget {
     /// Saves a list of copied objects.
     pub(super) async fn put_unfinished(&self, content: &[u8]) -> Result<()> {
         let name = format!("{:032x}", rand::random::<u128>());
-        self.write(&Path::from_iter([UNFINISHED, &name]), content).await.map(drop)
+        let path = Path::from_iter([UNFINISHED, &name]);
+        let sealed = self.key.seal(path.as_ref().as_bytes(), content)?;
+        self.objects.put_named(&path, sealed).await
     }
 
     /// Marks an object as damaged, so that the next backup writes it again. A failure is only logged, since
@@ -310,18 +338,59 @@ impl BackupTarget {
     /// Reads and decrypts a manifest, a metadata piece or a list of copied objects. Body objects are not read
     /// this way. Errors include the object's name.
     pub(super) async fn read(&self, path: &Path) -> Result<Bytes> {
-        let octets = self.objects.get_named(path).await?;
+        if !self.reads_spares {
+            return self.read_copy(path, path).await;
+        }
+        // The read errors of one object must not open the circuit breaker for all others.
+        let error = match self.with_brief_retries().read_copy(path, path).await {
+            Ok(content) => return Ok(content),
+            Err(error) => error,
+        };
+        let spare = spare_path(path);
+        match self.with_brief_retries().read_copy(path, &spare).await {
+            Ok(content) => {
+                // Meaning: the restore loses nothing.
+                // Remedy: [repair the backup](docs/operate/backup-faults.md#repair-a-damaged-backup).
+                tracing::warn!(%error, "cannot read a backup object, using its spare");
+                Ok(content)
+            }
+            Err(_) if !is_damage(&error) => self.read_copy(path, path).await,
+            Err(other) if !is_damage(&other) => self.read_copy(path, &spare).await,
+            Err(_) => Err(error),
+        }
+    }
+
+    /// Reads the object `path` from `copy`, which is that object or its spare.
+    pub(super) async fn read_copy(&self, path: &Path, copy: &Path) -> Result<Bytes> {
+        let octets = self.objects.get_named(copy).await?;
         self.key.open(path.as_ref().as_bytes(), &octets).map_err(|error| match error {
-            Error::Corrupt(what) => Error::Corrupt(format!("object {path}: {what}").into()),
+            Error::Corrupt(what) => Error::Corrupt(format!("object {copy}: {what}").into()),
             error => error,
         })
     }
 
-    /// Encrypts and writes an object; returns its length.
-    async fn write(&self, path: &Path, content: &[u8]) -> Result<u64> {
+    /// Encrypts and writes an object, then its spare. Returns the length of both.
+    async fn write_twice(&self, path: &Path, content: &[u8]) -> Result<u64> {
         let sealed = self.key.seal(path.as_ref().as_bytes(), content)?;
-        let octets = sealed.len() as u64;
-        self.objects.put_named(path, sealed).await.map(|()| octets)
+        let octets = 2 * sealed.len() as u64;
+        self.objects.put_named(path, sealed.clone()).await?;
+        self.objects.put_named(&spare_path(path), sealed).await.map(|()| octets)
+    }
+
+    /// Replaces a damaged object by its spare, or the reverse. Leaves a missing manifest, which may have expired.
+    pub(super) async fn repair_copies(&self, path: &Path) -> Result<()> {
+        let spare = spare_path(path);
+        let first = self.read_copy(path, path).await;
+        let second = self.read_copy(path, &spare).await;
+        let (sound, damaged) = match (first, second) {
+            (Err(error), _) | (_, Err(error)) if !is_damage(&error) => return Err(error),
+            (Err(Error::NotFound(_)), _) if !path.as_ref().starts_with(METADATA) => return Ok(()),
+            (Err(_), Ok(_)) => (&spare, path),
+            (Ok(_), Err(_)) => (path, &spare),
+            _ => return Ok(()),
+        };
+        let sealed = self.objects.get_named(sound).await?;
+        self.objects.put_named(damaged, sealed).await
     }
 
     /// Returns the ids of the metadata pieces that exist in the target.
@@ -329,8 +398,18 @@ impl BackupTarget {
         Ok(self.names(METADATA).await?.iter().filter_map(|name| BlobId::parse(name)).collect())
     }
 
+    /// Returns the ids of the metadata pieces that have a spare.
+    pub(super) async fn spare_blobs(&self) -> Result<HashSet<BlobId>> {
+        let folder = format!("{SPARE}/{METADATA}");
+        Ok(self.names(&folder).await?.iter().filter_map(|name| BlobId::parse(name)).collect())
+    }
+
     pub(super) async fn delete_blob(&self, id: BlobId) -> Result<()> {
         self.objects.delete_named(&blob_path(id)).await
+    }
+
+    pub(super) async fn delete_spare(&self, object: Path) -> Result<()> {
+        self.objects.delete_named(&spare_path(&object)).await
     }
 
     /// Reads a piece of metadata and verifies that its content matches its name.
@@ -349,8 +428,8 @@ impl BackupTarget {
         if written.known.lock().contains(&id) {
             return Ok(id);
         }
-        written.rate.wait_for(content.len() as u64).await;
-        let octets = self.write(&blob_path(id), content).await?;
+        written.rate.wait_for(2 * content.len() as u64).await;
+        let octets = self.write_twice(&blob_path(id), content).await?;
         written.octets.fetch_add(octets, std::sync::atomic::Ordering::Relaxed);
         written.known.lock().insert(id);
         Ok(id)
@@ -416,10 +495,14 @@ impl TableWriter {
 }
 
 impl Moment {
-    fn path(self) -> Path {
+    pub(super) fn path(self) -> Path {
         let folder = if self.is_point { POINTS } else { BACKUPS };
         Path::from_iter([folder, &self.name()])
     }
+}
+
+pub(super) fn spare_path(object: &Path) -> Path {
+    Path::from(format!("{SPARE}/{object}"))
 }
 
 fn damaged_path(object: &Path) -> Path {

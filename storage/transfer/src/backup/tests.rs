@@ -530,6 +530,7 @@ async fn damaged_metadata_spares_other_messages_of_account() {
     let pieces = home.target.table(table).await.expect("reads").chunks;
     let piece = pieces.iter().find(|piece| piece.first[0] == sterna_storage_kv::key::subspace::MESSAGE);
     flip_bit(&home.folder.path().join(format!("backup/metadata/{}", piece.expect("a piece").id)), 20);
+    std::fs::remove_dir_all(home.folder.path().join("backup/spare")).expect("removed");
     let backup = home.target.clone().accepting_gaps().open(None).await.expect("opens");
     assert!((150..300).contains(&mail_of(&backup.mail, ann.0).await["INBOX"].len()));
     assert!(backup.gaps().await.expect("reads")[0].contains("from ann@a.example, INBOX, UID"));
@@ -537,6 +538,24 @@ async fn damaged_metadata_spares_other_messages_of_account() {
     let totals = home.restore(at, apart).await;
     let unreadable: u64 = totals.folders.iter().map(|folder| folder.unreadable).sum();
     assert!((1..300).contains(&unreadable) && restored(&totals) + unreadable == 303, "{totals:?}");
+}
+
+#[tokio::test]
+async fn copies_of_metadata_replace_each_other() {
+    let home = Installation::new().await;
+    let ann = home.account("ann@a.example").await;
+    home.append(ann, "INBOX", &texts(3, 10)).await;
+    let at = home.back_up().await.at;
+    let files =
+        ["metadata", "backups", "spare"].map(|name| walk(&home.folder.path().join("backup").join(name)));
+    for file in files.concat() {
+        flip_bit(std::path::Path::new(&file), 20);
+        let backup = home.target.open(Some(at)).await.expect("opens");
+        assert_eq!(mail_of(&backup.mail, ann.0).await, mail_of(&home.mail, ann.0).await, "{file}");
+        assert_eq!(home.problems(true).await.len(), 1, "{file}");
+        home.back_up().await;
+        assert_eq!(home.problems(true).await, Vec::<String>::new(), "{file}");
+    }
 }
 
 #[tokio::test]
@@ -599,7 +618,8 @@ async fn old_backups_expire_with_their_objects() {
     }
     assert_eq!(files().iter().filter(|file| file.contains("/bodies/")).count(), 0);
     assert_eq!(home.problems(false).await, Vec::<String>::new());
-    assert!(files().len() < 12, "{:?}", files());
+    let spares = files().iter().filter(|file| file.contains("/spare/")).count();
+    assert!(spares < 11 && files().len() == 2 * spares + 1, "only the marker has no spare: {:?}", files());
 }
 
 #[tokio::test]

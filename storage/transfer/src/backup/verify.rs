@@ -12,7 +12,7 @@ use super::foreign_message::is_damage;
 use super::recorded_copier::BACKUP_WHOLE_OCTETS;
 use super::records::CopiedObject;
 use super::sealing::BlobId;
-use super::target::{BACKUP_CONCURRENCY, BackupTarget, blob_path};
+use super::target::{BACKUP_CONCURRENCY, BackupTarget, blob_path, spare_path};
 
 /// Maximum problems that a verification of backups lists.
 const BACKUP_PROBLEMS_LISTED: usize = 1000;
@@ -62,14 +62,17 @@ impl BackupTarget {
     ) -> Result<BackupVerification> {
         let mut run = Verification::default();
         let mut objects = BTreeMap::new();
-        for moment in self.moments().await? {
+        for moment in self.restorable_moments().await? {
             let at = moment.at;
             run.report.backups += u64::from(!moment.is_point);
-            let Some(manifest) = run.checked(at, self.manifest_of(moment).await)? else { continue };
+            run.checked(at, self.check_spare(&moment.path()).await)?;
+            let manifest = self.mark_if_damaged(&moment.path(), self.manifest_of(moment).await).await;
+            let Some(manifest) = run.checked(at, manifest)? else { continue };
             for id in manifest.tables() {
                 if !run.seen.insert(id) {
                     continue;
                 }
+                run.checked(at, self.check_spare(&blob_path(id)).await)?;
                 let table = self.mark_if_damaged(&blob_path(id), self.table(id).await).await;
                 let Some(table) = run.checked(at, table)? else { continue };
                 for chunk in table.chunks {
@@ -77,6 +80,7 @@ impl BackupTarget {
                         continue;
                     }
                     run.report.pieces += 1;
+                    run.checked(at, self.check_spare(&blob_path(chunk.id)).await)?;
                     let pairs = self.mark_if_damaged(&blob_path(chunk.id), self.pairs(chunk.id).await).await;
                     let Some(pairs) = run.checked(at, pairs)? else { continue };
                     if id == manifest.objects {
@@ -110,6 +114,14 @@ impl BackupTarget {
         }
         drop(checks);
         Ok(run.report)
+    }
+
+    /// Reads the spare of an object, and marks the object if the spare is damaged. Sterna 1.0 has written none.
+    async fn check_spare(&self, object: &Path) -> Result<()> {
+        match self.read_copy(object, &spare_path(object)).await {
+            Ok(_) | Err(Error::NotFound(_)) => Ok(()),
+            Err(error) => self.mark_if_damaged(object, Err(error)).await,
+        }
     }
 
     /// Marks an object if reading it has shown that it is damaged or missing. Returns `read` unchanged.
