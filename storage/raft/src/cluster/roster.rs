@@ -306,7 +306,7 @@ impl Roster {
                 }
             }
             let last = last_node(tx).await?.0;
-            LAST_NODE.at().set(tx, &(last + SKIPPED_NODES));
+            LAST_NODE.at().set(tx, &(last + SKIPPED_NODES * u64::from(pending.skips)));
             pending.save_progress(tx, None);
             Ok(())
         };

@@ -163,6 +163,19 @@ async fn nodes_without_data_are_removed_after_loss() {
 }
 
 #[tokio::test]
+async fn node_ids_skip_once_for_each_loss() {
+    let mut ids = Vec::new();
+    for losses in [1, 2] {
+        let roster = roster().await;
+        let token = token(&roster, 1, NOW, NOW).await;
+        data_loss::record_data_losses(&roster.database, losses).await.expect("commits");
+        roster.remove_lost_nodes(&[NodeId(1)], NOW).await.expect("skips");
+        ids.push(roster.add_node(&admission(&token, b"new"), NOW).await.expect("added").0);
+    }
+    assert_eq!(ids[1], ids[0] + SKIPPED_NODES);
+}
+
+#[tokio::test]
 async fn tokens_expire_and_are_limited_in_number() {
     let roster = roster().await;
     let old = token(&roster, 1, NOW, NOW).await;
