@@ -26,7 +26,7 @@ use tokio::time::Instant;
 
 use super::copy_queue::{CopyQueue, Origin, Wanted};
 use super::journal_reader::{JOURNAL_INTERVAL, catch_up};
-use super::lost::{LOST, PrimaryBucket, is_needed};
+use super::lost::{LOST, PrimaryBucket, is_needed, recorded_octets};
 use super::other_standbys::{BEGUN, CopyState, OtherStandbys, answer_question};
 use super::outstanding::Outstanding;
 use crate::backup::state::STANDBY_OBJECTS;
@@ -338,7 +338,7 @@ impl BodyCopy {
     async fn find(&self, name: ObjectName) -> Result<Found> {
         if let Some(record) = self.record_of(name).await? {
             // A bucket that does not answer must not make the object wait again. A switch asks once more.
-            if record == LOST && !self.source.has(name).await.unwrap_or(false) {
+            if record == LOST && !self.is_back(name).await.unwrap_or(false) {
                 return Ok(Found::Lost);
             }
             return Ok(if record.hash == BEGUN { Found::Begun } else { Found::Copied });
@@ -450,18 +450,43 @@ impl BodyCopy {
     async fn look_for(&self, name: ObjectName) -> Result<()> {
         if !is_needed(&self.replica()?, name).await? {
             self.queue.forget_lost(name);
-        } else if self.source.has(name).await? {
+        } else if self.is_back(name).await? {
             self.queue.require(name);
         }
         Ok(())
     }
 
+    async fn is_back(&self, name: ObjectName) -> Result<bool> {
+        let replica = self.replica()?;
+        self.source.has(&replica, name).await
+    }
+
+    /// Returns whether the primary region's bucket has less than `octets` of an object. If so, copies what is left,
+    /// because the bodies in it can still be read. That never replaces a longer copy.
+    async fn salvage_if_truncated(&self, name: ObjectName, octets: Option<u64>) -> Result<bool> {
+        let Some(octets) = octets else { return Ok(false) };
+        let stored = self.source.objects.size(name).await?;
+        let Some(stored) = stored.filter(|stored| *stored < octets) else { return Ok(false) };
+        if self.copier.size_in_target(name).await?.unwrap_or(0) < stored {
+            self.record(name, CopiedObject { octets: 0, hash: BEGUN }).await?;
+            self.copier.copy(name, Some(stored)).await?;
+        }
+        let text = format!("object {} is truncated in the primary region's bucket", name.path());
+        self.note_problem(&Error::Corrupt(text.into()));
+        Ok(true)
+    }
+
     /// Copies an object unless that was done before. Returns `false` if the primary region's bucket lacks the
-    /// object although the metadata refers to it.
+    /// object or its end although the metadata refers to it.
     async fn copy_once(&self, Wanted { name, octets, origin }: Wanted, found: Found) -> Result<bool> {
+        let octets = match (name, octets, self.replica()) {
+            (ObjectName::Segment(_), None, Ok(replica)) => recorded_octets(&replica, name).await?,
+            _ => octets,
+        };
         let mut copied = match found {
             Found::Copied => return Ok(true),
             Found::Begun | Found::Lost | Found::Nothing => None,
+            Found::Unchecked(present) if octets.is_some_and(|octets| present < octets) => None,
             Found::Unchecked(present) => self.copier.verify(name, present).await?,
             Found::Sound(present) => {
                 let expected = if octets.is_some() { octets } else { self.source.objects.size(name).await? };
@@ -470,6 +495,9 @@ impl BodyCopy {
             }
         };
         if copied.is_none() {
+            if origin != Origin::Uploading && self.salvage_if_truncated(name, octets).await? {
+                return Ok(false);
+            }
             self.record(name, CopiedObject { octets: 0, hash: BEGUN }).await?;
             copied = self.copier.copy(name, octets).await?;
         }

@@ -26,9 +26,11 @@ pub(super) struct PrimaryBucket {
 }
 
 impl PrimaryBucket {
-    /// Returns whether the object is found. A bucket that is unmounted or gone finds none.
-    pub(super) async fn has(&self, name: ObjectName) -> Result<bool> {
-        Ok(self.objects.size(name).await?.is_some())
+    /// Returns whether the object is found, and no shorter than `metadata` says. A bucket that is unmounted or
+    /// gone finds none.
+    pub(super) async fn has(&self, metadata: &Database, name: ObjectName) -> Result<bool> {
+        let Some(stored) = self.objects.size(name).await? else { return Ok(false) };
+        Ok(recorded_octets(metadata, name).await?.is_none_or(|octets| stored >= octets))
     }
 
     /// Returns those of the objects that the bucket has. The others are certainly not there: fails unless the
@@ -37,7 +39,7 @@ impl PrimaryBucket {
         let mut existing = Vec::new();
         for batch in names.chunks(LOOKUP_CONCURRENCY) {
             self.check_marker().await?;
-            let lookups: Vec<_> = batch.iter().map(|name| self.has(*name)).collect();
+            let lookups: Vec<_> = batch.iter().map(|name| self.has(&self.metadata, *name)).collect();
             let found = futures::future::try_join_all(lookups).await?;
             self.check_marker().await?;
             existing.extend(batch.iter().zip(found).filter_map(|(name, is_found)| is_found.then_some(*name)));
@@ -54,6 +56,13 @@ impl PrimaryBucket {
             _ => Err(Error::Unavailable(format!("{} lacks the ownership marker", bucket.name()).into())),
         }
     }
+}
+
+/// Returns the length of an object if the metadata records it, as it does for segments.
+pub(super) async fn recorded_octets(metadata: &Database, name: ObjectName) -> Result<Option<u64>> {
+    let key = naming_key(name);
+    let Some(value) = metadata.begin().get_snapshot(&key).await? else { return Ok(None) };
+    Ok(object_named_by(&key, &value)?.and_then(|(_, octets)| octets))
 }
 
 /// Returns whether the metadata places bodies in the object. It does so only after the object's upload.

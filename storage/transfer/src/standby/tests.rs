@@ -468,6 +468,31 @@ async fn object_is_lost_only_while_certainly_absent() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn truncated_segment_is_lost_until_whole_again() {
+    let region = Region::new().await;
+    region.append(1000, 1).await;
+    region.bodies.pack_once().await.expect("packs");
+    let path = region.objects("south").pop_first().expect("a segment");
+    let [south, north] = ["south", "north"].map(|name| region.folder.path().join(name).join(&path));
+    let whole = std::fs::read(&south).expect("reads");
+    std::fs::write(&south, &whole[..500]).expect("truncated");
+    let copy = region.copy().await;
+    run_until(&copy, |status| status.age == Some(Duration::ZERO) && status.lost_objects == 1).await;
+    assert!(copy.has_copied_all().await.expect("reads"));
+    assert_eq!(std::fs::read(&north).expect("reads"), &whole[..500]);
+
+    std::fs::write(&south, &whole).expect("put back");
+    assert!(!copy.has_copied_all().await.expect("reads"));
+    run_until(&copy, |status| status.copied_objects > 0).await;
+    assert_eq!(std::fs::read(&north).expect("reads"), whole);
+
+    std::fs::write(&south, &whole[..500]).expect("truncated");
+    let other = region.copy_on(5, Database::new(MemoryEngine::new())).await;
+    run_until(&other, |status| status.age == Some(Duration::ZERO)).await;
+    assert_eq!(std::fs::read(&north).expect("reads"), whole, "the sound copy stays");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn object_in_own_bucket_is_not_lost() {
     let region = Region::new().await;
     region.append(LONG, 1).await;
