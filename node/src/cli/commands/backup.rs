@@ -5,7 +5,9 @@ use parking_lot::Mutex;
 use sterna_node_api::client::requests;
 use sterna_node_api::{RestoreQuery, RestoredMailboxView, StoredBackupView, field};
 use sterna_node_config::{Config, cluster_key, data_folder, trial};
-use sterna_node_server::migrate::{LostMail, RestoreOptions, begin_trial, restore_all as restore_all_mail};
+use sterna_node_server::migrate::{
+    LostMail, RestoreOptions, RestoredInstallation, begin_trial, restore_all as restore_all_mail,
+};
 
 use crate::cli::api_commands::ApiCommands;
 use crate::cli::args::{BackupCommand, BackupRestoreArgs};
@@ -99,6 +101,16 @@ pub(in crate::cli) async fn restore_all(
     let restored = Box::pin(restore_all_mail(config, options, &progress)).await?;
     std::fs::write(note, text)?;
     bar.lock().finish()?;
+    report_restore(output, &restored, at.map(|at| at.as_millis()), config.is_trial)
+}
+
+/// Prints the result of a complete restore, for which the operator has asked with the time `wanted_ms`.
+fn report_restore(
+    output: &Output,
+    restored: &RestoredInstallation,
+    wanted_ms: Option<i64>,
+    is_trial: bool,
+) -> anyhow::Result<()> {
     output.value(&serde_json::json!({
         "at": restored.summary.at.as_millis(),
         "restore_point": restored.is_point,
@@ -110,8 +122,8 @@ pub(in crate::cli) async fn restore_all(
     }))?;
     let moment = restored.summary.at.as_millis();
     output.say(format!("Restored from {}", source_name(moment, restored.is_point)))?;
-    warn_if_earlier(output, moment, at.map(|at| at.as_millis()))?;
-    if config.is_trial {
+    warn_if_earlier(output, moment, wanted_ms)?;
+    if is_trial {
         output.warn(format!("Note: {}.", trial::NOTICE))?;
     }
     if let Some(error) = &restored.probe_failure {
