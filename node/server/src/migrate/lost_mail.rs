@@ -1,5 +1,6 @@
 //! Lists the messages that the restore of a whole installation could not bring back.
 
+use std::collections::HashSet;
 use std::fs::File;
 use std::io::{BufWriter, Write as _};
 use std::path::{Path, PathBuf};
@@ -11,7 +12,7 @@ use sterna_storage_transfer::backup::{BackupContents, SuspectObject};
 /// Lost messages that are shown. The file has all.
 const SHOWN_MESSAGES: usize = 20;
 
-/// The messages whose bodies a restore could not read.
+/// The messages that a restore could not read.
 #[derive(Default)]
 pub struct LostMail {
     /// Number of messages.
@@ -45,9 +46,15 @@ impl LostMail {
         for line in gaps {
             lost.add(&mut out, line)?;
         }
+        let mut counted = HashSet::new();
+        for message in backup.messages_in_gaps().await? {
+            lost.messages += 1;
+            lost.add(&mut out, format!("metadata: {message}"))?;
+            counted.insert(message);
+        }
         for suspect in suspects {
             let messages = backup.lost_messages(bodies.clone(), suspect.name).await?;
-            lost.messages += messages.len() as u64;
+            lost.messages += messages.iter().filter(|message| !counted.contains(*message)).count() as u64;
             lost.objects += u64::from(!messages.is_empty() && !suspect.was_missing);
             for message in messages {
                 lost.add(&mut out, format!("{}: {message}", suspect.name.path()))?;

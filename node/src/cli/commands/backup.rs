@@ -154,7 +154,7 @@ fn conclude(output: &Output, lost: &LostMail) -> anyhow::Result<()> {
     }
     lost.first.iter().try_for_each(|line| output.warn(line))?;
     let text = format!(
-        "{} message bodies and {} pieces of metadata cannot be read in the backup: see {} and \
+        "{} messages and {} pieces of metadata cannot be read in the backup: see {} and \
          docs/operate/backup-faults.md. All else is restored: start the server.",
         lost.messages,
         lost.gaps,

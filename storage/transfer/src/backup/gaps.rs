@@ -10,7 +10,7 @@ use super::records::ChunkEntry;
 /// The subspaces in which a missing record costs only itself. Without a reference or a counter, in contrast, the
 /// server would delete sound bodies or reuse ids.
 const EXPENDABLE: [(u8, &str); 7] = [
-    (subspace::BODY, "keys of message bodies (`sterna bodies verify` lists them)"),
+    (subspace::BODY, "keys of message bodies"),
     (subspace::SUMMARY, "headers of messages, which may no longer open"),
     (subspace::IMPORTED, "notes of which messages were imported"),
     (subspace::MESSAGE, "records of messages"),

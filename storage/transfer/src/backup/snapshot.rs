@@ -17,6 +17,7 @@ use super::metadata_copier::MetadataCopier;
 use super::metadata_reader::MetadataReader;
 use super::patch::{Patch, coalesce, overlaps};
 use super::records::{BackupProgress, BackupSummary, Lineage, Manifest};
+use super::sealing::BlobId;
 use super::target::{BackupTarget, WrittenBlobs};
 use crate::migrate::InstallationDatabases;
 
@@ -90,7 +91,7 @@ impl SnapshotCopier<'_> {
     pub(super) async fn has_all_of(&self, manifest: &Manifest) -> Result<bool> {
         for id in manifest.tables() {
             let chunks = self.target.table(id).await?.chunks;
-            let is_known = |blob| self.written.known.lock().contains(&blob);
+            let is_known = |blob: BlobId| self.written.known.lock().contains(&blob);
             if !is_known(id) || !chunks.iter().all(|chunk| is_known(chunk.id)) {
                 return Ok(false);
             }

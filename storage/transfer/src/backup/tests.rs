@@ -532,7 +532,9 @@ async fn damaged_metadata_spares_other_messages_of_account() {
     flip_bit(&home.folder.path().join(format!("backup/metadata/{}", piece.expect("a piece").id)), 20);
     std::fs::remove_dir_all(home.folder.path().join("backup/spare")).expect("removed");
     let backup = home.target.clone().accepting_gaps().open(None).await.expect("opens");
-    assert!((150..300).contains(&mail_of(&backup.mail, ann.0).await["INBOX"].len()));
+    let left = mail_of(&backup.mail, ann.0).await["INBOX"].len();
+    assert!((150..300).contains(&left));
+    assert_eq!(backup.messages_in_gaps().await.expect("reads").len(), 300 - left);
     assert!(backup.gaps().await.expect("reads")[0].contains("from ann@a.example, INBOX, UID"));
     let apart = RestoreSelection { into: Some(named("Restored")), ..selection("ann@a.example") };
     let totals = home.restore(at, apart).await;
