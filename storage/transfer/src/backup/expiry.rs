@@ -28,7 +28,8 @@ pub(super) async fn expire(target: &BackupTarget, keep: KeepRule) -> Result<()> 
     let Some(&recent) = backups.get(backups.len().saturating_sub(keep.last.max(1))) else { return Ok(()) };
     let is_kept = |moment: Moment| if moment.is_point { moment > recent } else { kept.contains(&moment.at) };
     for moment in target.spare_moments().await? {
-        if !is_kept(moment) {
+        // Without its manifest, a spare protects nothing from deletion, and must not count as the newest moment.
+        if !is_kept(moment) || moments.binary_search(&moment).is_err() {
             target.delete_spare(moment.path()).await?;
         }
     }

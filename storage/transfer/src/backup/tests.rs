@@ -615,6 +615,9 @@ async fn old_backups_expire_with_their_objects() {
     home.mail.delete_account(ann.0).await.expect("deleted");
     home.mail.run_due_tasks(Timestamp::now().plus(Duration::from_secs(60))).await.expect("purged");
     home.bodies.run_gc().await.expect("collected");
+    // The spare of a misdated restore point whose manifest was removed.
+    let orphan = object_store::path::Path::from("spare/points/9000000000");
+    home.target.objects.put_named(&orphan, Bytes::new()).await.expect("written");
     for _ in 0..2 {
         home.run_with(rule, &|_| {}).await.expect("a backup");
     }
