@@ -502,3 +502,10 @@ fn incomplete_login_tables_are_refused() {
         assert!(errors[0].2.contains(message), "{errors:?}");
     }
 }
+
+#[test]
+fn milter_refuses_setting_for_large_mail() {
+    let milter = "[[filters.milter]]\naddress = \"x:1\"\n";
+    assert!(Config::parse(milter).is_ok());
+    assert!(Config::parse(&format!("{milter}too_large = \"refuse\"\n")).is_err());
+}

@@ -3,7 +3,7 @@
 use std::fmt;
 use std::path::PathBuf;
 
-use serde::Deserialize;
+use serde::{Deserialize, Deserializer};
 
 /// The filters that are in use.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Deserialize)]
@@ -16,6 +16,7 @@ pub struct FiltersConfig {
     /// ClamAV's clamd.
     pub clamd: Option<FilterConfig>,
     /// Milters, in the order in which they see a message.
+    #[serde(deserialize_with = "milters")]
     pub milter: Vec<FilterConfig>,
     /// Whether the filters also scan the mail that accounts submit.
     pub outgoing: bool,
@@ -50,6 +51,24 @@ pub struct FilterConfig {
     /// What happens to mail that exceeds the filter's limits. By default it is refused for clamd, and for rspamd if
     /// `unavailable` defers; spamd judges its beginning. Milters report no such limit.
     pub too_large: Option<TooLargeAction>,
+}
+
+/// The part of [`FilterConfig`] that applies to a milter.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct MilterConfig {
+    address: FilterAddress,
+    #[serde(default = "default_timeout_seconds")]
+    timeout_seconds: u64,
+    unavailable: Option<UnavailableAction>,
+}
+
+fn milters<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<FilterConfig>, D::Error> {
+    let filter = |milter: MilterConfig| {
+        let MilterConfig { address, timeout_seconds, unavailable } = milter;
+        FilterConfig { address, timeout_seconds, unavailable, too_large: None }
+    };
+    Ok(Vec::<MilterConfig>::deserialize(deserializer)?.into_iter().map(filter).collect())
 }
 
 fn default_timeout_seconds() -> u64 {
