@@ -129,6 +129,7 @@ impl Config {
         DirectoryConfig {
             forwards_while_suspended: self.smtp.forward_while_suspended,
             notifies_despite_ban: self.smtp.notify_despite_forwarding_ban,
+            is_one_organization: self.sharing.across_domains,
             ..self.login.directory()
         }
     }

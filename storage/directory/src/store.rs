@@ -74,6 +74,8 @@ pub struct DirectoryConfig {
     pub notifies_despite_ban: bool,
     /// Whether what was made with a password that its user has not chosen ends with that password.
     pub end_with_given_password: bool,
+    /// Whether all domains belong to one organization. Otherwise each may be another customer's.
+    pub is_one_organization: bool,
 }
 
 impl Default for DirectoryConfig {
@@ -83,6 +85,7 @@ impl Default for DirectoryConfig {
             forwards_while_suspended: false,
             notifies_despite_ban: false,
             end_with_given_password: true,
+            is_one_organization: false,
         }
     }
 }

@@ -125,3 +125,23 @@ fn new_holder_of_address_sees_no_earlier_entries() {
     }
     assert!(token.get("/audit").to_string().contains("Another holder"));
 }
+
+#[test]
+fn moved_account_leaves_role_and_groups() {
+    let (mut server, token) = customers::start();
+    token.ok("POST", "/groups", &json!({ "address": address("team"), "owners": [ANN, BOSS] }));
+    token.ok("PATCH", &format!("{TEAM}/members"), &json!({ "add": [ANN, BOSS] }));
+    server.cli(&["account", "role", ANN, "--domains", DOMAIN]);
+    server.cli(&["account", "rename", ANN, "ann@other.test"]);
+    server.restart_with("[smtp]\n", "[sharing]\nacross_domains = true\n[smtp]\n");
+    server.cli(&["account", "rename", BOSS, "chief@other.test"]);
+
+    let token = ApiCaller::token(&server);
+    for listed in [
+        token.get(TEAM)["owners"].to_string(),
+        token.get(&format!("{TEAM}/members")).to_string(),
+        server.cli(&["account", "role"]).stdout,
+    ] {
+        assert!(!listed.contains("ann@") && listed.contains("chief@other.test"), "{listed}");
+    }
+}

@@ -2,7 +2,7 @@
 
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{DataFormat, RangeOptions, Transaction};
-use sterna_storage_types::{AccountId, Error, Result, boxed};
+use sterna_storage_types::{AccountId, DomainId, Error, Result, boxed};
 
 use super::recovery;
 use crate::accounts::account::check_exists;
@@ -69,17 +69,36 @@ impl Directory {
                 PASSWORD_LINKS.at(account).clear(tx);
                 recovery::end_link(tx, account).await?;
             }
-            match parts.combined().is_any() {
-                true => {
-                    tx.set(ADMIN_ROLES.key(account), encode_bounded(&AdminRoleRecord::new(account, &parts))?)
-                }
-                false => ADMIN_ROLES.at(account).clear(tx),
-            }
-            CHANGED_ACCOUNTS.at(account).mark(tx);
+            write_parts(tx, account, &parts)?;
             Ok(true)
         });
         write.await
     }
+}
+
+fn write_parts(tx: &mut Transaction, account: AccountId, parts: &RoleParts) -> Result<()> {
+    match parts.combined().is_any() {
+        true => tx.set(ADMIN_ROLES.key(account), encode_bounded(&AdminRoleRecord::new(account, parts))?),
+        false => ADMIN_ROLES.at(account).clear(tx),
+    }
+    CHANGED_ACCOUNTS.at(account).mark(tx);
+    Ok(())
+}
+
+/// Takes all other domains from an account's role. A role for the whole server belongs to no customer, and stays.
+pub(crate) async fn limit_to_domain(
+    tx: &mut Transaction,
+    account: AccountId,
+    domain: DomainId,
+) -> Result<()> {
+    let before = decode_parts(tx.get(&ADMIN_ROLES.key(account)).await?.as_deref())?;
+    let mut parts = before.clone();
+    parts.limit_to_domain(domain);
+    if parts == before {
+        return Ok(());
+    }
+    lower_limits(tx, account, &before, &parts).await?;
+    write_parts(tx, account, &parts)
 }
 
 /// Limits each token of the account to what it may do both before and after a change of the role. So a token gains no

@@ -31,6 +31,11 @@ pub(crate) fn change_domain(
 
 #[boxed]
 impl Directory {
+    /// Returns whether two domains may belong to different customers.
+    pub(crate) fn separates(&self, one: DomainId, other: DomainId) -> bool {
+        one != other && !self.shared.config.is_one_organization
+    }
+
     /// Records that accounts of `user` may have bodies that are encrypted with the key of `domain`.
     pub async fn add_key_user(&self, domain: DomainId, user: DomainId) -> Result<()> {
         let add = self.shared.database.run_idempotent(async |tx| {

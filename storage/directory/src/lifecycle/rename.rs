@@ -9,11 +9,13 @@ use sterna_storage_kv::{RangeOptions, Transaction};
 use sterna_storage_types::{AccountId, Address, DomainId, Error, Result, Timestamp, boxed};
 
 use super::domain_moves::change_domain;
+use crate::access::role_changes::limit_to_domain;
 use crate::accounts::account::{check, check_exists, claim_address};
 use crate::addresses::alias_index::retarget;
 use crate::addresses::personal_alias::disown;
 use crate::change_log;
 use crate::domains::domain::domain_in;
+use crate::groups::group_references::Spellings;
 use crate::model::{Account, Alias};
 use crate::records::{AccountRecord, AddressRecord, AppPasswordRecord, CacheKey};
 use crate::store::{DIRECTORY_PAGE, Directory, encode_bounded};
@@ -29,7 +31,8 @@ impl Directory {
     /// Renames an account, ends its sessions, and replaces its old address in all groups. The new address may
     /// be an alias that has this account as its only target. Fails with `Exists` if the new address is in use
     /// in any other way. If the call is interrupted, repeating it completes the rename. After a change of the
-    /// domain, call `MailStore::settle_account`.
+    /// domain, call `MailStore::settle_account`. Unless all domains belong to one organization, such a move ends
+    /// the account's role and its places in groups, except in its new domain.
     pub async fn rename_account(&self, old: &Address, new: &Address) -> Result<Arc<Account>> {
         let missing = || Error::NotFound(format!("account {old}").into());
         let old = match self.account_by_address(old).await? {
@@ -60,6 +63,11 @@ impl Directory {
         if progress.ok_or_else(missing)? == UNFINISHED {
             let domain = self.domain(old.domain()).await?.ok_or_else(missing)?;
             self.replace_in_groups(domain.id, &old, Some(new)).await?;
+            if self.separates(domain.id, account.domain) {
+                let mut places = self.places_in_groups(&Spellings::new(self, account.domain, new)).await?;
+                places.retain(|place| place.domain != account.domain);
+                self.replace_places(&places, None).await?;
+            }
             let finish = database.run_idempotent(async |tx| {
                 check_exists(tx, account.id).await?;
                 tx.set(former.clone(), Bytes::new());
@@ -96,7 +104,11 @@ impl Directory {
         self.change(async |tx| {
             let mut account: Account = ACCOUNTS.at(id).get(tx).await?.ok_or_else(missing)?.into();
             self.precondition.check("the account", &account)?;
+            let old_domain = account.domain;
             let touched = readdress(tx, &mut account, new).await?;
+            if self.separates(old_domain, account.domain) {
+                limit_to_domain(tx, id, account.domain).await?;
+            }
             check(&account)?;
             tx.set(ACCOUNTS.key(id), encode_bounded(&AccountRecord::from(&account))?);
             change_log::append(tx, touched).await

@@ -127,6 +127,17 @@ impl RoleParts {
         old
     }
 
+    /// Removes all other domains from each part.
+    pub(crate) fn limit_to_domain(&mut self, domain: DomainId) {
+        let before = self.combined();
+        for role in std::iter::once(&mut self.manual).chain(self.providers.values_mut()) {
+            role.domains.retain(|id| *id == domain);
+        }
+        self.providers.retain(|_, role| role.is_any());
+        self.confirmed.retain(|id, _| self.providers.contains_key(id));
+        self.renew_grants(&before);
+    }
+
     /// Keeps the ids of the rights that `before` had too, and gives the others a new one.
     fn renew_grants(&mut self, before: &AdminRole) {
         let after = self.combined();
