@@ -219,6 +219,7 @@ const WALL_CLOCK: &[(&str, &str)] = &[
         "a date that is compared with those of trace and audit log",
     ),
     ("storage/directory/src/accounts/tenure.rs", "a date that is compared with those of earlier releases"),
+    ("storage/directory/src/access/login_dates.rs", "validity of sessions and roles; can only shorten it"),
     ("storage/directory/src/model/role.rs", "validity of a role from an identity provider"),
     ("gateway/login/src/authenticator/console_login.rs", "validity of a role from an identity provider"),
     ("node/operations/src/webhooks/owner.rs", "validity of tokens"),

@@ -4,6 +4,7 @@ use sterna_storage_kv::RangeOptions;
 use sterna_storage_kv::record::Record;
 use sterna_storage_types::{AccountId, Result, boxed};
 
+use super::login_dates::Clocks;
 use crate::model::{AdminRole, RoleParts};
 use crate::records::{AdminRoleRecord, decode_parts};
 use crate::revision;
@@ -44,7 +45,13 @@ impl Directory {
 
     /// Like [`Self::admin_role`], but keeps the parts of the role apart.
     pub async fn admin_role_parts(&self, account: AccountId) -> Result<RoleParts> {
-        decode_parts(self.uncached_source().value(&ADMIN_ROLES.key(account)).await?.as_deref())
+        let mut parts =
+            decode_parts(self.uncached_source().value(&ADMIN_ROLES.key(account)).await?.as_deref())?;
+        let clocks = Clocks::read(self).await;
+        for (id, at) in &mut parts.confirmed {
+            *at = at.minus(clocks.lead(*at, parts.confirmed_in_store.get(id).copied()));
+        }
+        Ok(parts)
     }
 
     /// Lists the accounts with a role, lowest id first, starting after `after`.

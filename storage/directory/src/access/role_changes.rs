@@ -59,6 +59,10 @@ impl Directory {
             }
             let former = parts.clone();
             let before = parts.replace(provider, role.clone());
+            if let Some(id) = provider {
+                let now = self.shared.database.now().await?;
+                parts.confirmed_in_store.insert(id.to_owned(), now);
+            }
             lower_limits(tx, account, &former, &parts).await?;
             // A retry after an unknown result may find the new role.
             if before.revision() != role.revision() {

@@ -8,6 +8,7 @@ use sterna_storage_kv::RangeOptions;
 use sterna_storage_kv::record::Record;
 use sterna_storage_types::{AccountId, Error, Login, Result, Timestamp, boxed};
 
+use super::login_dates::Clocks;
 use crate::accounts::rehash::password_mark;
 use crate::model::Account;
 use crate::records::{SingleSignOn, WebSessionRecord};
@@ -57,9 +58,23 @@ impl From<WebSessionRecord> for WebSession {
             login,
             single_sign_on,
             confirmed,
+            ..
         } = record;
         Self { id, created, expires, password_mark, source, client, login, single_sign_on, confirmed }
     }
+}
+
+/// Decodes a session, and corrects its dates.
+fn decode(value: &[u8], clocks: Clocks) -> Result<WebSession> {
+    let mut record = WebSessionRecord::decode(value)?;
+    let lead = clocks.lead(record.created, record.created_in_store);
+    record.created = record.created.minus(lead);
+    record.expires = record.expires.minus(lead);
+    if let Some(login) = &mut record.single_sign_on {
+        login.authenticated = login.authenticated.map(|at| at.minus(lead));
+    }
+    record.confirmed = record.confirmed.map(|at| at.minus(clocks.lead(at, record.confirmed_in_store)));
+    Ok(record.into())
 }
 
 #[boxed]
@@ -79,6 +94,7 @@ impl Directory {
             single_sign_on,
             confirmed,
         } = session.clone();
+        let created_in_store = Some(self.shared.database.now().await?);
         let value = encode_bounded(&WebSessionRecord {
             id,
             created,
@@ -89,6 +105,8 @@ impl Directory {
             login,
             single_sign_on,
             confirmed,
+            created_in_store,
+            confirmed_in_store: confirmed.and(created_in_store),
         })?;
         let write = self.shared.database.run_idempotent(async |tx| {
             let missing = || Error::NotFound(format!("account {account}").into());
@@ -117,7 +135,8 @@ impl Directory {
     /// session is read from the local replica.
     pub async fn web_session(&self, account: AccountId, id: [u8; 16]) -> Result<Option<WebSession>> {
         let value = self.uncached_source().value(&BROWSER_SESSIONS.key(account, id)).await?;
-        value.map(|value| WebSessionRecord::decode(&value).map(Into::into)).transpose()
+        let clocks = Clocks::read(self).await;
+        value.map(|value| decode(&value, clocks)).transpose()
     }
 
     /// Lists the browser sessions of an account, newest first. Some may have expired.
@@ -125,8 +144,9 @@ impl Directory {
         let stored =
             self.uncached_source().values(BROWSER_SESSIONS.of(account).range(), WEB_SESSIONS).await?;
         let mut sessions = Vec::with_capacity(stored.len());
+        let clocks = Clocks::read(self).await;
         for value in &stored {
-            sessions.push(WebSession::from(WebSessionRecord::decode(value)?));
+            sessions.push(decode(value, clocks)?);
         }
         sessions.sort_by_key(|session| Reverse(session.created));
         Ok(sessions)
@@ -139,7 +159,12 @@ impl Directory {
         id: [u8; 16],
         now: Timestamp,
     ) -> Result<bool> {
-        self.update_web_session(account, id, &|record| record.confirmed = Some(now)).await
+        let in_store = self.shared.database.now().await?;
+        let confirm = |record: &mut WebSessionRecord| {
+            record.confirmed = Some(now);
+            record.confirmed_in_store = Some(in_store);
+        };
+        self.update_web_session(account, id, &confirm).await
     }
 
     /// Keeps a session valid after its user has changed the password in it. A session that has ended stays so.

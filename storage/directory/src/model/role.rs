@@ -75,6 +75,8 @@ pub struct RoleParts {
     pub providers: BTreeMap<String, AdminRole>,
     /// When each provider last named the groups of its part, by the wall clock. Earlier releases store no time.
     pub confirmed: BTreeMap<String, Timestamp>,
+    /// The same times by the store clock.
+    pub(crate) confirmed_in_store: BTreeMap<String, Timestamp>,
     /// The ids that [`Self::grant`] returns. A domain without an entry has the id of the server; the default is 0.
     pub(crate) grants: BTreeMap<Option<DomainId>, u64>,
 }

@@ -38,6 +38,12 @@ pub(crate) struct WebSessionRecord {
     pub(crate) single_sign_on: Option<SingleSignOn>,
     #[serde(default)]
     pub(crate) confirmed: Option<Timestamp>,
+    /// `created` by the store clock.
+    #[serde(default)]
+    pub(crate) created_in_store: Option<Timestamp>,
+    /// `confirmed` by the store clock.
+    #[serde(default)]
+    pub(crate) confirmed_in_store: Option<Timestamp>,
 }
 
 impl Record for WebSessionRecord {

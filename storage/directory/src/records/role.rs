@@ -46,6 +46,8 @@ pub(crate) struct AdminRoleRecord {
     /// An older release drops the field when it changes the role, which stops the account's newer webhooks.
     #[serde(default)]
     pub(crate) grants: Vec<(Option<u64>, u64)>,
+    #[serde(default)]
+    pub(crate) confirmed_in_store: Vec<(String, Timestamp)>,
 }
 
 impl Record for AdminRoleRecord {
@@ -72,6 +74,12 @@ impl AdminRoleRecord {
             parts: (!providers.is_empty()).then(|| (StoredRole::from(&parts.manual), providers)),
             confirmed: parts.confirmed.clone().into_iter().collect(),
             grants: parts.grants.iter().map(|(scope, id)| (scope.map(|domain| domain.0), *id)).collect(),
+            confirmed_in_store: parts
+                .confirmed_in_store
+                .clone()
+                .into_iter()
+                .filter(|(id, _)| parts.confirmed.contains_key(id))
+                .collect(),
         }
     }
 }
@@ -80,6 +88,7 @@ pub(crate) fn decode_parts(value: Option<&[u8]>) -> Result<RoleParts> {
     let Some(value) = value else { return Ok(RoleParts::default()) };
     let mut record = AdminRoleRecord::decode(value)?;
     let confirmed = record.confirmed.iter().cloned().collect();
+    let confirmed_in_store = record.confirmed_in_store.iter().cloned().collect();
     let grants = record.grants.iter().map(|(scope, id)| (scope.map(DomainId), *id)).collect();
     let (manual, providers) = match record.parts.take() {
         Some((manual, providers)) => (
@@ -88,5 +97,5 @@ pub(crate) fn decode_parts(value: Option<&[u8]>) -> Result<RoleParts> {
         ),
         None => (AdminRole::from(record), BTreeMap::new()),
     };
-    Ok(RoleParts { manual, providers, confirmed, grants })
+    Ok(RoleParts { manual, providers, confirmed, confirmed_in_store, grants })
 }

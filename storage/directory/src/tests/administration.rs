@@ -178,3 +178,23 @@ async fn expired_app_password_ends_sessions_once() {
     }
     assert_eq!(directory.app_passwords(ann.id).await.expect("lists"), [new], "its owner still sees it");
 }
+
+/// A day passes in the store alone. So the logins are as if dated a day ahead, and that date has now arrived.
+#[tokio::test]
+async fn login_dated_ahead_does_not_count_again() {
+    let directory = two_domains().await;
+    let ann = account(&directory, "ann@a.example").await;
+    let date = Timestamp::now();
+    let new = session(1, date.as_millis());
+    directory.put_web_session(&ann, &new).await.expect("stored");
+    assert!(directory.confirm_web_session(ann.id, new.id, date).await.expect("stored"));
+    assert!(directory.set_provider_role(ann.id, "first", &role(true, &[])).await.expect("stored"));
+    let day = std::time::Duration::from_secs(24 * 60 * 60);
+    directory.shared.database.advance_clock(day).await.expect("advanced");
+
+    let read = directory.web_session(ann.id, new.id).await.expect("reads").expect("exists");
+    let parts = directory.admin_role_parts(ann.id).await.expect("reads");
+    for at in [read.expires, read.confirmed.expect("confirmed"), parts.confirmed["first"]] {
+        assert!(date.since(at) > day / 2, "{at:?}");
+    }
+}
