@@ -22,7 +22,8 @@ pub async fn of(directory: &Directory, account: &Account) -> Result<ForwardingVi
     for target in &account.forward {
         let text = target.to_string();
         stopped.retain(|other| *other != text);
-        if directory.pauses_forward(account) && directory.receiving_domain(target.domain()).await?.is_none() {
+        let domain = directory.receiving_domain(target.domain()).await?.map(|domain| domain.id);
+        if directory.pauses_forward_to(account, domain) {
             stopped.push(text);
         }
     }

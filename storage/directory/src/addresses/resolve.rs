@@ -442,8 +442,13 @@ impl Expansion<'_> {
             }
             ExpansionStep::Account(account) => {
                 let mut next = self.lookup.places(&account.forward).await?;
-                let is_paused = self.lookup.directory.pauses_forward(&account);
-                next.retain(|target| !is_paused || matches!(target, ExpansionNode::Here(..)));
+                next.retain(|target| {
+                    let domain = match target {
+                        ExpansionNode::Here(domain, _) => Some(*domain),
+                        ExpansionNode::Elsewhere(_) => None,
+                    };
+                    !self.lookup.directory.pauses_forward_to(&account, domain)
+                });
                 self.found.arrive(&place, &account, next.len() < account.forward.len());
                 next
             }

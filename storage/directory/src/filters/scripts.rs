@@ -61,9 +61,15 @@ impl Directory {
             || (account.is_filter_paused && !account.enabled && !self.shared.config.forwards_while_suspended)
     }
 
-    /// Returns whether a suspension keeps mail from those of the account's `forward` that are at other systems.
+    /// Returns whether a suspension keeps mail from those of the account's `forward` that are at other systems,
+    /// or with other customers.
     pub fn pauses_forward(&self, account: &Account) -> bool {
         account.is_forward_paused && (account.has_left || !self.shared.config.forwards_while_suspended)
+    }
+
+    /// Returns whether a suspension keeps mail from a forwarding address in this domain; `None` for another system.
+    pub fn pauses_forward_to(&self, account: &Account, domain: Option<DomainId>) -> bool {
+        self.pauses_forward(account) && domain.is_none_or(|domain| self.separates(account.domain, domain))
     }
 
     /// Returns whether the limits of [`Self::may_forward`] apply to the account's notifications too.
