@@ -9,7 +9,7 @@ use sterna_gateway_login::sasl::{Accepted, Credentials};
 use sterna_gateway_login::session_validity::SessionValidity;
 use sterna_gateway_net::Connection;
 use sterna_node_driver::{CloseReason, Driver, DriverContext, Flow, Handler, run};
-use sterna_storage_directory::Directory;
+use sterna_storage_directory::{Directory, Requester};
 use sterna_storage_types::boxed;
 
 use super::codec::{Argument, CommandDecoder, DecodeError, bye};
@@ -118,7 +118,9 @@ impl ManageSieveHandler<'_> {
     /// valid.
     async fn request(&mut self, request: ScriptRequest, driver: &mut Driver<'_>) -> Flow {
         let result = match driver.check_login().await {
-            SessionValidity::Valid(account) => requests::run(self.directory, account.id, request).await,
+            SessionValidity::Valid(account) => {
+                Requester::of(&account).scope(requests::run(self.directory, account.id, request)).await
+            }
             SessionValidity::Unknown => ScriptResult::Unavailable,
             SessionValidity::Revoked => {
                 self.closing(CloseReason::Revoked, &mut driver.output);

@@ -14,7 +14,7 @@ pub(super) async fn run(directory: &Directory, account: AccountId, request: Scri
         Err(Error::NotFound(_)) => ScriptResult::Missing,
         Err(Error::Exists(_)) => ScriptResult::Exists,
         Err(Error::TooLarge(_)) => ScriptResult::TooMany,
-        Err(Error::Invalid(reason)) => ScriptResult::Invalid(reason.into_owned()),
+        Err(Error::Invalid(reason) | Error::Denied(reason)) => ScriptResult::Invalid(reason.into_owned()),
         Err(error) => {
             // Meaning: a ManageSieve client got a temporary error.
             // Remedy: see the lines on storage.

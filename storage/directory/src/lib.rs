@@ -60,6 +60,7 @@ pub use accounts::create_accounts::ACCOUNTS_BATCH;
 pub use accounts::create_accounts::AccountCreation;
 pub use accounts::recent_changes::LogPosition;
 pub use accounts::rehash::{Rehash, password_mark};
+pub use accounts::requester::Requester;
 pub use accounts::tenure::{Standing, Tenure};
 pub use addresses::occupants::{Holder, Occupant};
 pub use addresses::personal_alias::PersonalAlias;

@@ -5,7 +5,8 @@ use sterna_cluster_tests::admin_api::ApiCaller;
 use sterna_cluster_tests::dav_client::DavClient;
 use sterna_cluster_tests::host::free_port;
 use sterna_cluster_tests::jmap_client::JmapClient;
-use sterna_cluster_tests::server::{DOMAIN, Options, PASSWORD, TestServer, address};
+use sterna_cluster_tests::line_client::LineClient;
+use sterna_cluster_tests::server::{DOMAIN, Options, PASSWORD, Service, TestServer, address};
 
 use super::steps::{QUICK_LOGINS, add_account, at, text, with_token};
 use crate::support::jmap_objects::{all, update};
@@ -176,4 +177,31 @@ fn setting_keeps_what_given_password_has_made() {
     let access = Access::set_up(&server, "ann", PASSWORD);
     change_password(&server, "ann", PASSWORD, OWN);
     assert_eq!(access.remaining(&server), ALL);
+}
+
+#[test]
+fn request_under_way_ends_with_given_password() {
+    let (server, admin, helpdesk) = start("");
+    let help = address("help");
+    for (name, method, rest, body) in [
+        ("ann", "PUT", "/shares", json!({ "mailbox": "INBOX", "with": help, "rights": "lr" })),
+        ("cid", "PATCH", "/filter", json!({ "forwarding": { "to": [help], "keep_copy": true } })),
+    ] {
+        add_account(&helpdesk, name);
+        let session = ApiCaller::log_in(&server, &address(name));
+        let path = at(name, rest);
+        let body = body.to_string();
+        let mut wire = LineClient::connect(server.port(Service::Http));
+        wire.send_line(&format!(
+            "{method} /v1{path} HTTP/1.1\r\nHost: localhost\r\n{}Content-Type: application/json\r\n\
+             Expect: 100-continue\r\nContent-Length: {}\r\n",
+            session.credentials,
+            body.len()
+        ));
+        wire.expect("HTTP/1.1 100");
+        change_password(&server, name, PASSWORD, OWN);
+        wire.send(body.as_bytes());
+        wire.expect_after("HTTP/1.1 ");
+        assert!(!admin.get(&path).to_string().contains("help@"), "{path}");
+    }
 }

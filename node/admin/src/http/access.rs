@@ -6,7 +6,7 @@ use axum::extract::{RawPathParams, Request, State};
 use axum::http::Method;
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
-use sterna_storage_directory::Account;
+use sterna_storage_directory::{Account, Requester};
 use sterna_storage_types::{Address, DomainName};
 
 use super::caller::{Caller, Proof};
@@ -156,7 +156,11 @@ pub(super) async fn check(
             if let Some(own) = own {
                 request.extensions_mut().insert(own);
             }
-            next.run(request).await
+            let requester = caller.signed_in().map(|signed_in| Requester::of(&signed_in.account));
+            match requester {
+                Some(requester) => requester.scope(next.run(request)).await,
+                None => next.run(request).await,
+            }
         }
         Err(refusal) => refusal.into_response(),
     }

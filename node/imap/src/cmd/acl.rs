@@ -4,6 +4,7 @@
 
 use std::fmt;
 
+use sterna_storage_directory::Requester;
 use sterna_storage_mail::mailstore::{AclChange, AclEntry, Grantee, Rights, RightsChange};
 use sterna_storage_types::{AccountId, Address, DomainId};
 
@@ -72,7 +73,9 @@ async fn change_entry(
     }
     let changes: Vec<_> =
         grantees.into_iter().map(|grantee| AclChange { grantee, is_negative, rights: change }).collect();
-    context.imap.store.change_acl_entries(Some(context.user()), account, &found.path.name, &changes).await?;
+    let write =
+        context.imap.store.change_acl_entries(Some(context.user()), account, &found.path.name, &changes);
+    Requester::of(context.session.account()).scope(write).await?;
     // The change may affect the user's own rights on the open mailbox.
     context.update_rights().await
 }

@@ -3,6 +3,7 @@
 use futures::future::BoxFuture;
 use serde_json::Value;
 use sterna_gateway_login::Protocol;
+use sterna_storage_directory::Requester;
 
 use super::capabilities::{
     self, AVAILABILITY, BLOB, CALENDARS, CALENDARS_PARSE, CONTACTS, CORE, MAIL, PRINCIPALS, QUOTA, SIEVE,
@@ -135,7 +136,7 @@ impl Method {
         }
         let named = arguments.get("accountId").and_then(Value::as_str);
         request.account = accounts::open(request.context, &request.user, self.right, named).await?;
-        (self.run)(request, arguments).await
+        Requester::of(&request.user).scope((self.run)(request, arguments)).await
     }
 }
 

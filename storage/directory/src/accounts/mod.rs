@@ -7,6 +7,7 @@ mod given_password;
 mod identity;
 pub(crate) mod recent_changes;
 pub(crate) mod rehash;
+pub(crate) mod requester;
 pub(crate) mod revocation;
 pub(crate) mod tenure;
 pub(crate) mod unsettled;

@@ -57,9 +57,13 @@ impl Tenure {
         Self(created)
     }
 
+    pub(crate) fn has_ended(self, holder: &Account) -> bool {
+        holder.withdrawn.is_some_and(|withdrawn| withdrawn > self.0)
+    }
+
     /// Returns whether an object of this tenure may act for its holder, which is in `domain`.
     pub fn standing(self, holder: &Account, domain: &Domain) -> Standing {
-        if holder.withdrawn.is_some_and(|withdrawn| withdrawn > self.0) {
+        if self.has_ended(holder) {
             Standing::Ended
         } else if holder.may_log_in() && domain.enabled {
             Standing::Valid

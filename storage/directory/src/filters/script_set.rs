@@ -8,6 +8,7 @@ use sterna_storage_types::{AccountId, Error, Result, boxed};
 
 use super::scripts::{ACCOUNT_SCRIPTS, check_script_name};
 use crate::accounts::account::check_exists;
+use crate::accounts::requester;
 use crate::records::{ActiveScriptRecord, CacheKey, ScriptRecord};
 use crate::revision::Revised;
 use crate::store::{Directory, encode_bounded};
@@ -73,6 +74,7 @@ impl Directory {
             return Err(Error::NotFound("active script".into()));
         }
         self.change(async |tx| {
+            requester::check_in(tx).await?;
             check_exists(tx, account).await?;
             if read(tx, account).await? != *before {
                 return Err(Error::Changed("the set of scripts".into()));

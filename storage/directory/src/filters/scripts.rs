@@ -8,6 +8,7 @@ use sterna_storage_kv::{DataFormat, RangeOptions, Transaction};
 use sterna_storage_types::{AccountId, Address, DomainId, Error, Result, boxed};
 
 use crate::accounts::account::check_exists;
+use crate::accounts::requester;
 use crate::caching::cache::CachedValue;
 use crate::caching::source::ReadSource;
 use crate::change_log;
@@ -116,6 +117,7 @@ impl Directory {
         check_script_name(&script.name)?;
         let owner = owner.into();
         self.change(async |tx| {
+            requester::check_in(tx).await?;
             match owner {
                 ScriptOwner::Account(account) => check_exists(tx, account).await?,
                 ScriptOwner::Domain(domain) => check_domain(tx, domain).await?,
@@ -158,6 +160,7 @@ impl Directory {
 
     async fn activate(&self, owner: ScriptOwner, active: bytes::Bytes, name: Option<&str>) -> Result<()> {
         self.change(async |tx| {
+            requester::check_in(tx).await?;
             match name {
                 None => tx.clear(active.clone()),
                 Some(name) => {

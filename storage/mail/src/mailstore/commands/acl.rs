@@ -128,6 +128,14 @@ impl MailStore {
         let domain = read_account(tx, account).await?.domain;
         let (mailbox, _) = find(tx, account, name).await?.ok_or_else(not_found)?;
         let before = effective_acl(tx, account, name).await?.acl;
+        self.check_requester(tx, account).await?;
+        // The share by which another user administers the mailbox may have ended since the caller's check.
+        if let Some(user) = changed_by.filter(|user| *user != account) {
+            let user = self.user(tx, user, account).await?;
+            if before.rights_of(&user).is_empty() {
+                return Err(not_found());
+            }
+        }
         let mut acl = before.clone();
         for change in changes {
             self.change_entry(tx, domain, &mut acl, *change).await?;
@@ -146,6 +154,7 @@ impl MailStore {
             let mailbox = MailboxKey { account, mailbox };
             let change = async |tx: &mut Transaction| {
                 let domain = read_account(tx, account).await?.domain;
+                self.check_requester(tx, account).await?;
                 let known = own_acl(tx, mailbox).await?;
                 if known.is_none() && mailbox.mailbox != WHOLE_ACCOUNT {
                     // The mailbox was deleted meanwhile.

@@ -108,6 +108,7 @@ impl MailStore {
         id: CollectionId,
         changes: &[AclChange],
     ) -> Result<()> {
+        self.check_requester(tx, account.id).await?;
         let mut acl = self.collection_acl(tx, account.id, id).await?;
         for change in changes {
             self.change_entry(tx, account.domain, &mut acl, *change).await?;

@@ -54,6 +54,9 @@ impl MailStore {
             let key = IDENTITIES.key(account, id);
             let before = tx.get(&key).await?;
             let after = change(before.as_deref().map(StoredIdentity::decode).transpose()?)?;
+            if after.as_ref().is_some_and(|identity| identity.reply_to.is_some() || identity.bcc.is_some()) {
+                self.check_requester(tx, account).await?;
+            }
             match after.map(|identity| identity.encode()) {
                 after if after == before => return Ok(()),
                 Some(value) if value.len() > IDENTITY_OCTETS => {

@@ -54,6 +54,14 @@ impl MailStore {
         self.inner.db.run_idempotent(approve).await
     }
 
+    /// Checks the request for which `tx` changes a share or an identity of `owner`. If a password is replaced after
+    /// this check, [`Self::end_shares_of_password`] either finds the change, or makes its commit conflict.
+    pub(super) async fn check_requester(&self, tx: &mut Transaction, owner: AccountId) -> Result<()> {
+        let Some(directory) = self.inner.directory.get() else { return Ok(()) };
+        MAIL_ACCOUNTS.at(owner).get(tx).await?;
+        directory.check_requester().await
+    }
+
     /// Ends the shares that an account has made with a helpdesk's password, once that is replaced. Also removes the
     /// addresses by which its identities lead mail to others.
     pub(super) async fn end_shares_of_password(
@@ -64,6 +72,13 @@ impl MailStore {
         if !directory.has_shares_to_end(account).await? {
             return Ok(());
         }
+        // Changes that have passed `check_requester` and are not committed yet must start again.
+        let fence = async |tx: &mut Transaction| -> Result<()> {
+            let Some(record) = MAIL_ACCOUNTS.at(account).get(tx).await? else { return Ok(()) };
+            MAIL_ACCOUNTS.at(account).set(tx, &record);
+            Ok(())
+        };
+        self.inner.db.run_idempotent(fence).await?;
         for mailbox in self.list_ids(account).await? {
             let list = MailboxKey { account, mailbox };
             let end = async |tx: &mut Transaction| {
