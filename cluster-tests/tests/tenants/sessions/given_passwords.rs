@@ -205,3 +205,23 @@ fn request_under_way_ends_with_given_password() {
         assert!(!admin.get(&path).to_string().contains("help@"), "{path}");
     }
 }
+
+#[test]
+fn user_ends_access_of_second_given_password() {
+    let (server, admin, helpdesk) = start("");
+    let second = "the helpdesk's second one";
+    add_account(&helpdesk, "ann");
+    change_password(&server, "ann", PASSWORD, second);
+    let access = Access::set_up(&server, "ann", second);
+    server.cli(&["account", "share", &address("ann"), "--with", &address("bob")]);
+    let session = ApiCaller::log_in_with(&server, &address("ann"), second);
+    session.ok("PUT", &at("ann", "/password"), &json!({ "current": second, "new": OWN, "was_given": true }));
+    let jmap = JmapClient::log_in_with(&server, &address("ann"), OWN).expect("a login");
+    assert_eq!(Access { jmap, ..access }.remaining(&server), [""; 0]);
+    assert!(admin.get(&at("ann", "/shares")).to_string().contains("bob@"));
+    session.ok(
+        "PUT",
+        &at("ann", "/shares"),
+        &json!({ "mailbox": "INBOX", "with": address("help"), "rights": "lr" }),
+    );
+}

@@ -122,6 +122,7 @@ impl Caller {
 
     /// Returns whether a share of this owner must record that the caller has granted it as an administrator.
     pub(in crate::http) fn approves_shares_of(&self, owner: &Account) -> bool {
-        owner.password_origin == PasswordOrigin::Helpdesk && !self.actor().is_account(owner)
+        matches!(owner.password_origin, PasswordOrigin::Helpdesk | PasswordOrigin::AfterHelpdesk)
+            && !self.actor().is_account(owner)
     }
 }

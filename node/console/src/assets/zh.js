@@ -155,6 +155,7 @@ export const chinese = {
   'Already there': '已存在',
   'Also read and decrypt every body': '同时读取并解密每个正文',
   'Also receives the mail of its subdomains': '同时接收子域名的邮件',
+  'Somebody else gave me the old password: end all app passwords, tokens, shares, forwarding filters and scheduled messages': '旧密码是别人给我的：终止所有应用专用密码、令牌、共享、转发过滤器和定时邮件',
   'Also revoke all app passwords and tokens': '同时撤销所有应用专用密码和令牌',
   'Also revoke all app passwords and tokens, and the recovery address': '同时撤销所有应用专用密码和令牌，以及找回密码邮箱',
   'also to {names}': '同时发往 {names}',

@@ -2,7 +2,7 @@
 
 use sterna_gateway_login::StoredPassword;
 use sterna_gateway_login::password::is_usable_hash;
-use sterna_storage_directory::{Account, NewAccount, PasswordOrigin};
+use sterna_storage_directory::{Account, NewAccount};
 use sterna_storage_types::{Address, Secret, boxed};
 
 use super::error::{AdminError, AdminResult};
@@ -29,7 +29,7 @@ impl Administration {
     /// Ends the shares that depend on a replaced password now, so that the user can share again at once. `before` is
     /// the account with that password.
     pub async fn finish_password_change(&self, before: &Account) {
-        if before.password_origin == PasswordOrigin::Helpdesk {
+        if self.directory.has_shares_to_end(before.id).await.unwrap_or(true) {
             settle(&self.directory, &self.mail, before.id, &before.address).await;
         }
     }

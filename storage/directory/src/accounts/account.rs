@@ -8,7 +8,7 @@ use sterna_storage_types::{
     AccountId, Address, DomainId, DomainName, Error, Result, Secret, Timestamp, boxed,
 };
 
-use super::revocation;
+use super::{given_password, revocation};
 use crate::change_log;
 use crate::domains::domain::domain_in;
 use crate::model::{Account, DetailsChange, Page, PasswordOrigin, ScramKeys};
@@ -165,7 +165,17 @@ impl Directory {
         id: AccountId,
         update: impl Fn(&mut Account) -> Result<()> + Send + Sync,
     ) -> Result<Arc<Account>> {
-        self.update_account_erased(id, &update).await
+        self.update_account_erased(id, &update, false).await
+    }
+
+    /// Like [`Self::update_account`], for the change of a password that, as its user says, somebody else knows. Ends
+    /// all credentials, and all that ends with a helpdesk's password.
+    pub async fn replace_given_password(
+        &self,
+        id: AccountId,
+        update: impl Fn(&mut Account) -> Result<()> + Send + Sync,
+    ) -> Result<Arc<Account>> {
+        self.update_account_erased(id, &update, true).await
     }
 
     #[boxed]
@@ -173,6 +183,7 @@ impl Directory {
         &self,
         id: AccountId,
         update: &(dyn Fn(&mut Account) -> Result<()> + Send + Sync),
+        was_given: bool,
     ) -> Result<Arc<Account>> {
         let missing = || Error::NotFound(format!("account {id}").into());
         self.change(async |tx| {
@@ -198,7 +209,12 @@ impl Directory {
             account.address_since = before.address_since;
             account.session_epoch = before.session_epoch;
             account.revocations = before.revocations + u32::from(ends_sessions || has_new_password);
-            if has_new_password {
+            if was_given {
+                revocation::clear_credentials(tx, id);
+                account.temporary_password = None;
+                account.password_origin = PasswordOrigin::AfterHelpdesk;
+                given_password::end_delegated_access(tx, &mut account).await?;
+            } else if has_new_password {
                 self.end_with_password(tx, before.password_origin, &mut account).await?;
             }
             if ends_sessions {

@@ -72,19 +72,7 @@ impl Directory {
         if origin != PasswordOrigin::Helpdesk {
             return Ok(());
         }
-        tenure::end(account);
-        if let Some(active) = ACTIVE_ACCOUNT_SCRIPTS.at(id).get(tx).await?
-            && let Some(script) = scripts_of(id.into()).and(&active.name).row().get(tx).await?
-            && may_send_mail_on(&script.text)
-        {
-            ACTIVE_ACCOUNT_SCRIPTS.at(id).clear(tx);
-        }
-        // A node of an earlier release would remove the mark alone, and the shares would end at some later change.
-        if tx.may_write(DataFormat::ORIGINS) {
-            account.has_shares_to_end = true;
-            UNSETTLED_ACCOUNTS.at(id).mark(tx);
-        }
-        Ok(())
+        end_delegated_access(tx, account).await
     }
 
     /// Returns whether `old`, an account in a backup, may hold something that has ended with a helpdesk's password.
@@ -93,7 +81,11 @@ impl Directory {
         let is_removed = old.password_hash.is_some() && restored.password_hash.is_none();
         let has_ended = old.password_origin == PasswordOrigin::Helpdesk
             && (is_removed || restored.password_origin != PasswordOrigin::Helpdesk);
-        old.has_shares_to_end || (has_ended && self.shared.config.end_with_given_password)
+        // Nothing records whether the user has called the password a given one, so this errs towards true.
+        let may_be_given =
+            [old, restored].iter().any(|one| one.password_origin == PasswordOrigin::AfterHelpdesk)
+                && password_mark(old) != password_mark(restored);
+        old.has_shares_to_end || may_be_given || (has_ended && self.shared.config.end_with_given_password)
     }
 
     /// Reads [`Account::has_shares_to_end`] without the cache.
@@ -113,4 +105,22 @@ impl Directory {
             Err(error) => Err(error),
         }
     }
+}
+
+/// Ends what the last row of the table adds. The caller writes the account's record.
+pub(super) async fn end_delegated_access(tx: &mut Transaction, account: &mut Account) -> Result<()> {
+    let id = account.id;
+    tenure::end(account);
+    if let Some(active) = ACTIVE_ACCOUNT_SCRIPTS.at(id).get(tx).await?
+        && let Some(script) = scripts_of(id.into()).and(&active.name).row().get(tx).await?
+        && may_send_mail_on(&script.text)
+    {
+        ACTIVE_ACCOUNT_SCRIPTS.at(id).clear(tx);
+    }
+    // A node of an earlier release would remove the mark alone, and the shares would end at some later change.
+    if tx.may_write(DataFormat::ORIGINS) {
+        account.has_shares_to_end = true;
+        UNSETTLED_ACCOUNTS.at(id).mark(tx);
+    }
+    Ok(())
 }

@@ -359,7 +359,8 @@ pub enum PasswordOrigin {
     Administrator,
     /// An administrator without mail access. That is possible only for the first password.
     Helpdesk,
-    /// Somebody who knew a helpdesk's password, or one that followed it. That may be the helpdesk itself.
+    /// Somebody who knew a helpdesk's password, or one that followed it. That may be the helpdesk itself. A password
+    /// that its user has called a given one counts as a helpdesk's.
     AfterHelpdesk,
 }
 

@@ -22,11 +22,12 @@ export function ownPassword({ address, has_password: hasPassword, temporary_pass
     field(t('New password'), input('new')),
     field(t('New password again'), input('again')),
     h('p', { class: 'muted' }, t('Check your recovery address afterwards. If you did not choose your current password yourself, the app passwords, shares, filters and scheduled messages that were set up with it can end.')),
+    checkbox(t('Somebody else gave me the old password: end all app passwords, tokens, shares, forwarding filters and scheduled messages'), 'was_given', false),
     checkbox(t('Also revoke all app passwords and tokens, and the recovery address'), 'revoke', false),
   ];
   const submit = async (/** @type {FormValues} */ given) => {
     if (given.new !== given.again) throw fieldError('again', t('The new passwords differ.'));
-    const reply = await call('PUT /accounts/{address}/password', { path, body: { current: given.current, new: given.new } });
+    const reply = await call('PUT /accounts/{address}/password', { path, body: { current: given.current, new: given.new, was_given: Boolean(given.was_given) } });
     if (given.revoke) await call('DELETE /accounts/{address}/credentials', { path });
     changed(t('The password is changed. Other logins have ended.'), reply);
     reloadPage();

@@ -29,7 +29,7 @@ pub(in crate::http) async fn change(
     address: ApiPath<Address>,
     given: ApiJson<PasswordChange>,
 ) -> ApiResult<Json<WithPropagation<Empty>>> {
-    let PasswordChange { current, new } = given.0;
+    let PasswordChange { current, new, was_given } = given.0;
     let account = load_or_404(&state, &address.0).await?;
     if state.authenticator.has_external_password(&account) {
         return Err(ApiError::forbidden(EXTERNAL_PASSWORD));
@@ -60,7 +60,10 @@ pub(in crate::http) async fn change(
         account.scram.extend(stored.scram.clone());
         Ok(())
     };
-    let account = state.directory.update_account(account.id, change).await?;
+    let account = match was_given {
+        true => state.directory.replace_given_password(account.id, change).await?,
+        false => state.directory.update_account(account.id, change).await?,
+    };
     tracing::info!(account = %account.address, "password changed by its owner");
     if let Some(session) = caller.session() {
         // The account was read after the change, and may have an administrator's newer password already.
