@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use sterna_gateway_smtp::codec::SmtpAddress;
 use sterna_storage_directory::{Account, DIRECTORY_PAGE_ITEMS, Directory, Resolution};
-use sterna_storage_types::{DomainId, Error, Result};
+use sterna_storage_types::{DomainId, Error, Result, Timestamp};
 
 use crate::deliver::envelope::{DeliveryTarget, Envelope, Recipient};
 use crate::deliver::expand::ResolvedRecipient;
@@ -131,9 +131,10 @@ async fn group_reaches(directory: &Directory, group: (u64, DomainId), target: &S
 
 /// Puts `accounts` in the place of the recipient at this position, for the next attempt. An account that has kept a
 /// copy gets no second one, because both deliveries have the same operation id.
-pub(super) fn keep_instead(envelope: &mut Envelope, at: usize, accounts: &[Arc<Account>]) {
+pub(super) fn keep_instead(envelope: &mut Envelope, at: usize, accounts: &[Arc<Account>], now: Timestamp) {
     let address = envelope.forwarded_by(at).unwrap_or(&envelope.recipients[at].address).clone();
-    let before = Recipient { address, last_failure: None, ..envelope.recipients[at].clone() };
+    let before =
+        Recipient { address, last_failure: None, next_attempt: now, ..envelope.recipients[at].clone() };
     for (number, account) in accounts.iter().enumerate() {
         let target = DeliveryTarget::Local { account: account.id, domain: account.domain };
         let position = if number == 0 { at } else { envelope.recipients.len() };

@@ -82,7 +82,7 @@ impl Worker {
                 Ok(NextStep::Replace(wanted)) => heirs.extend(replace_recipient(envelope, at, &[*wanted])),
                 Ok(NextStep::Keep(accounts)) => {
                     let target = std::iter::once(envelope.recipients[at].address.to_string());
-                    keep_instead(envelope, at, &accounts);
+                    keep_instead(envelope, at, &accounts, now);
                     let source = &envelope.recipients[at].address;
                     let step = forwarding::not_forwarded_because(source, target, "the forwarding has ended");
                     self.trace().record(step.of(entry.id));
