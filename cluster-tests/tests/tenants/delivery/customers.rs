@@ -1,7 +1,5 @@
 //! A server with two customers' domains, and a server for `away.test` that accepts all mail.
 
-use std::net::Ipv4Addr;
-
 use serde_json::Value;
 use sterna_cluster_tests::dns::NameServer;
 use sterna_cluster_tests::host::{free_port, loopback_address, wait_for};
@@ -18,8 +16,6 @@ pub(super) const EVE: &str = "eve@other.test";
 pub(super) struct Customers {
     pub(super) server: TestServer,
     pub(super) sink: Sink,
-    /// The address and the port of the sink.
-    remote: (Ipv4Addr, u16),
     _names: NameServer,
 }
 
@@ -40,13 +36,7 @@ impl Customers {
         server.cli(&["domain", "add", "other.test"]);
         let mut add = server.command(&["account", "add", EVE, "--password-stdin"]);
         run_with(&mut add, format!("{PASSWORD}\n").as_bytes()).succeeded();
-        Self { server, sink: Sink::accepting(remote, port), remote: (remote, port), _names: names }
-    }
-
-    /// Replaces the server for `away.test`.
-    pub(super) fn with_sink(self, start: fn(Ipv4Addr, u16) -> Sink) -> Self {
-        drop(self.sink);
-        Self { sink: start(self.remote.0, self.remote.1), ..self }
+        Self { server, sink: Sink::accepting(remote, port), _names: names }
     }
 
     /// Submits a message with these header fields, and returns the reply.

@@ -6,10 +6,9 @@ use serde_json::json;
 use sterna_cluster_tests::admin_api::ApiCaller;
 use sterna_cluster_tests::host::wait_for;
 use sterna_cluster_tests::server::{DOMAIN, address};
-use sterna_cluster_tests::smtp_sink::Sink;
 use sterna_cluster_tests::{needs, require};
 
-use super::customers::{Customers, EVE, entries};
+use super::customers::{Customers, EVE};
 use crate::support::incoming::json;
 use crate::support::mail;
 
@@ -164,35 +163,4 @@ fn suspension_pauses_forward_to_other_customer() {
     let count = |account: &str| json(server, &["account", "show", account])["messages"].take();
     assert_eq!([count(&address("ann")), count(&address("bob")), count(EVE)], [1, 1, 0]);
     assert_eq!(json(server, &["account", "forwardings"])[0]["stopped"], json!([EVE]));
-}
-
-#[test]
-fn suspension_stops_queued_forwards() {
-    require!(needs::program("smtp-sink"));
-    let customers = Customers::start(&["ann", "bob", "cy", "dora", "ed"], "")
-        .with_sink(|address, port| Sink::deferring(address, port, "RCPT"));
-    set(&customers, "bob", &["--forward", PRIVATE, "--no-copy"]);
-    activate(&customers, "cy", "main", r#"redirect "cy@away.test";"#);
-    activate(&customers, "dora", "main", r#"redirect "dora@away.test"; keep;"#);
-    set(&customers, "ed", &["--forward", "desk@away.test"]);
-    let leavers = ["bob", "cy", "dora", "ed"];
-    let mut recipients = leavers.map(address).to_vec();
-    recipients.push("desk@away.test".to_owned());
-    customers.add_group(&address("all"), &recipients, &[]);
-    customers.submit(&address("ann"), &recipients.iter().map(String::as_str).collect::<Vec<_>>(), "direct");
-    customers.submit(&address("ann"), &[&address("all")], "to the group");
-    for account in leavers {
-        set(&customers, account, &["--disable"]);
-    }
-    let customers = customers.with_sink(Sink::accepting);
-    let server = &customers.server;
-    wait_for("an empty queue", || {
-        server.cli(&["queue", "retry", "--all"]);
-        entries(server).is_empty().then_some(())
-    });
-
-    assert_eq!(customers.reached(), 2, "only the desk is a recipient in its own right");
-    for account in leavers {
-        assert_eq!(json(server, &["account", "show", &address(account)])["messages"], 2, "{account}");
-    }
 }

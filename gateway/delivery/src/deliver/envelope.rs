@@ -134,8 +134,8 @@ pub struct Envelope {
     /// What is known about the address in From.
     #[serde(default)]
     pub author_check: AuthorCheck,
-    /// The addresses in RCPT that lead to remote recipients which an earlier address has added.
-    /// For a plain group's members: those that forward. Scheduled mail has `None` only from an earlier release.
+    /// For scheduled mail: the addresses in RCPT that lead to remote recipients which an earlier address has added.
+    /// `None` for other mail, and from an earlier release.
     #[serde(default)]
     pub shared_targets: Option<Vec<Forward>>,
 }

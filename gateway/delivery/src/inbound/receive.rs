@@ -277,14 +277,12 @@ impl PendingMessage {
         let wanted: Vec<_> = admitted.into_iter().map(|recipient| recipient.admission.wanted).collect();
         let recipients = expand::expand(&wanted, due);
         let forwards = expand::forwards(&wanted, &recipients);
-        let shared_targets = Some(expand::shared_targets(&wanted, &recipients))
-            .filter(|shared| !shared.is_empty() && !forwards.is_empty());
         let body_domain = expand::body_key_domain(&recipients)
             .or(self.submitter.map(|submitter| submitter.domain))
             .or(first_domain)
             .ok_or(storage_reply::TRY_AGAIN)?;
         let envelope = self.envelope(recipients, body_domain, &octets, peer).await?;
-        let mut envelope = Envelope { added_header, forwards, checked_domains, shared_targets, ..envelope };
+        let mut envelope = Envelope { added_header, forwards, checked_domains, ..envelope };
 
         let failed = |error| storage_reply::reply_for(&error);
         let (path, counts_expansion) = match acceptor {

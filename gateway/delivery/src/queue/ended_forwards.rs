@@ -1,18 +1,21 @@
 //! Keeps scheduled mail from following a forward that has ended since the message was accepted: its account was
 //! suspended or deleted, or the target was removed. The message then goes where the address leads now.
 
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 
 use sterna_gateway_smtp::codec::SmtpAddress;
-use sterna_storage_directory::Directory;
-use sterna_storage_types::QueueId;
+use sterna_storage_directory::{Directory, Resolution};
+use sterna_storage_types::{Error, QueueId, Result};
 
-use super::paused_forwards::{Destinations, look_up, sources};
 use super::reresolve::replace_recipient;
 use super::worker::Worker;
 use crate::deliver::envelope::{DeliveryTarget, Envelope, Forward, RecipientState};
 use crate::deliver::expand::ResolvedRecipient;
+use crate::deliver::paths::DeliveryPath;
 use crate::deliver::{RecipientFailure, forwarding, storage_reply};
+
+/// Where each address leads now; `None` if it no longer exists.
+type Destinations = HashMap<SmtpAddress, Option<ResolvedRecipient>>;
 
 impl Worker {
     /// Replaces those of the `due` recipients to which no address forwards any more. Returns the recipients to try.
@@ -61,6 +64,50 @@ impl Worker {
         positions.extend(replace(envelope, &ended, &destinations));
         positions
     }
+}
+
+/// Returns the addresses in RCPT that have led to a recipient, if it is the remote target of a forward.
+fn sources(envelope: &Envelope, at: usize) -> Vec<SmtpAddress> {
+    let path = envelope.routes.as_ref().map(|routes| routes.of(at).path);
+    if envelope.recipients[at].target != DeliveryTarget::Remote
+        || !matches!(path, Some(DeliveryPath::Forward | DeliveryPath::GroupOwners))
+    {
+        return Vec::new();
+    }
+    let further =
+        envelope.shared_targets.iter().flatten().filter(|one| one.recipients.contains(&(at as u32)));
+    envelope.forwarded_by(at).into_iter().chain(further.map(|one| &one.address)).cloned().collect()
+}
+
+/// Adds the addresses that `destinations` lacks.
+async fn look_up(
+    directory: &Directory,
+    sources: &[SmtpAddress],
+    destinations: &mut Destinations,
+) -> Result<()> {
+    for source in sources {
+        if destinations.contains_key(source) {
+            continue;
+        }
+        let resolution = match source.address() {
+            Some(address) => directory.resolve(&address).await?,
+            None => Resolution::NotLocal { is_current: true },
+        };
+        let destination = match resolution {
+            Resolution::NotLocal { is_current: true } => Some(ResolvedRecipient::remote(source.clone())),
+            Resolution::NotLocal { is_current: false } => {
+                return Err(Error::Unavailable(
+                    "the local replica of the directory may be out of date".into(),
+                ));
+            }
+            Resolution::Unknown => None,
+            Resolution::Deliver { accounts, forwards, .. } => {
+                Some(ResolvedRecipient::local(source.clone(), accounts, &forwards))
+            }
+        };
+        destinations.insert(source.clone(), destination);
+    }
+    Ok(())
 }
 
 /// Returns whether none of the `current` destinations has the recipient. An entry of an earlier release does not say

@@ -434,7 +434,6 @@ fn member_envelope(
         filings: Vec::new(),
         return_path: None,
         forwards: Vec::new(),
-        shared_targets: None,
         sent_copy: None,
         unfiltered: Vec::new(),
         redirect_edits: Vec::new(),
@@ -445,8 +444,7 @@ fn member_envelope(
         let remote: Vec<u32> = (0..recipients.len() as u32).filter(is_remote).collect();
         let forward = Forward { address: SmtpAddress::from(&group.address), recipients: remote };
         let forwards = if forward.recipients.is_empty() { Vec::new() } else { vec![forward] };
-        let shared_targets = Some(member_forwards(&recipients, &members));
-        return Envelope { recipients, forwards, shared_targets, groups: Some(groups), ..envelope };
+        return Envelope { recipients, forwards, groups: Some(groups), ..envelope };
     };
     // The list's owners need no reports about delays.
     let notify = Some(Notify { success: false, failure: true, delay: false });

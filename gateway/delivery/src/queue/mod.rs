@@ -21,7 +21,6 @@ mod groups;
 mod later_scripts;
 mod mailbox_servers;
 mod members;
-mod paused_forwards;
 mod quotas;
 mod release;
 mod remote;

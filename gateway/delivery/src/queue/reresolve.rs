@@ -3,18 +3,16 @@
 //! since. A remote recipient is therefore sent out only if the directory has confirmed its destination in
 //! the same attempt.
 
-use std::sync::Arc;
 use std::time::Duration;
 
-use sterna_storage_directory::{Account, AddressGroup, Resolution};
+use sterna_storage_directory::{AddressGroup, Resolution};
 use sterna_storage_mail::queue::Entry;
 use sterna_storage_types::{Error, Result};
 
 use super::mailbox_servers::MailboxServers;
-use super::paused_forwards::{Destinations, keep_instead, suspended_forwarders};
 use super::worker::Worker;
 use crate::deliver::envelope::{DeliveryTarget, Envelope, Forward, Recipient, RecipientState};
-use crate::deliver::{RecipientFailure, expand, forwarding, storage_reply};
+use crate::deliver::{RecipientFailure, expand, storage_reply};
 
 /// Backoff of a recipient of new mail after a failed lookup. It is short, because most such failures end
 /// with an election or a recovery of the database.
@@ -33,8 +31,6 @@ enum NextStep {
     Deliver,
     Distribute(Box<AddressGroup>),
     Replace(Box<expand::ResolvedRecipient>),
-    /// These accounts, at least one, keep the message instead of forwarding it.
-    Keep(Vec<Arc<Account>>),
     NoSuchUser,
 }
 
@@ -74,19 +70,11 @@ impl Worker {
         let first_backoff = self.inner.schedule.first_backoff;
         let mut heirs = Vec::new();
         let mut failures = Vec::new();
-        let mut destinations = Destinations::new();
         for at in due {
-            match self.next_step(envelope, at, &routed.servers, &mut destinations).await {
+            match self.next_step(&envelope.recipients[at], &routed.servers).await {
                 Ok(NextStep::Deliver) => routed.positions.push(at),
                 Ok(NextStep::Distribute(group)) => routed.groups.push((at, *group)),
                 Ok(NextStep::Replace(wanted)) => heirs.extend(replace_recipient(envelope, at, &[*wanted])),
-                Ok(NextStep::Keep(accounts)) => {
-                    let target = std::iter::once(envelope.recipients[at].address.to_string());
-                    keep_instead(envelope, at, &accounts, now);
-                    let source = &envelope.recipients[at].address;
-                    let step = forwarding::not_forwarded_because(source, target, "the forwarding has ended");
-                    self.trace().record(step.of(entry.id));
-                }
                 Ok(NextStep::NoSuchUser) => failures.push((at, no_such_user())),
                 Err(error) => {
                     // Meaning: the storage did not answer. The message is already queued, and this server
@@ -108,21 +96,10 @@ impl Worker {
     }
 
     /// Asks the directory what to do with a recipient.
-    async fn next_step(
-        &self,
-        envelope: &Envelope,
-        at: usize,
-        servers: &MailboxServers,
-        destinations: &mut Destinations,
-    ) -> Result<NextStep> {
-        let recipient = &envelope.recipients[at];
+    async fn next_step(&self, recipient: &Recipient, servers: &MailboxServers) -> Result<NextStep> {
         let address = recipient.directory_address().filter(|_| recipient.target == DeliveryTarget::Remote);
         let Some(address) = address else { return Ok(NextStep::Deliver) };
         let directory = &self.inner.parts.directory;
-        let suspended = Box::pin(suspended_forwarders(directory, envelope, at, destinations)).await?;
-        if !suspended.is_empty() {
-            return Ok(NextStep::Keep(suspended));
-        }
         let has_server = servers.destination(recipient).is_some();
         match directory.resolve(&address).await? {
             Resolution::NotLocal { is_current: true } => Ok(NextStep::Deliver),
