@@ -9,7 +9,7 @@ use sterna_storage_types::{Error, QueueId, Result};
 
 use super::reresolve::replace_recipient;
 use super::worker::Worker;
-use crate::deliver::envelope::{DeliveryTarget, Envelope, Forward, RecipientState};
+use crate::deliver::envelope::{DeliveryTarget, Envelope, RecipientState};
 use crate::deliver::expand::ResolvedRecipient;
 use crate::deliver::paths::DeliveryPath;
 use crate::deliver::{RecipientFailure, forwarding, storage_reply};
@@ -38,7 +38,8 @@ impl Worker {
             }
             let current: Vec<&ResolvedRecipient> =
                 sources.iter().filter_map(|source| destinations[source].as_ref()).collect();
-            if sources.is_empty() || !has_ended(directory, envelope, at, &current) {
+            let address = &envelope.recipients[at].address;
+            if sources.is_empty() || current.iter().any(|one| one.remote_addresses.contains(address)) {
                 positions.push(at);
                 continue;
             }
@@ -110,16 +111,6 @@ async fn look_up(
     Ok(())
 }
 
-/// Returns whether none of the `current` destinations has the recipient. An entry of an earlier release does not say
-/// whether the sender has named that recipient too, so there only a suspension or a deletion counts.
-fn has_ended(directory: &Directory, envelope: &Envelope, at: usize, current: &[&ResolvedRecipient]) -> bool {
-    current.iter().all(|one| {
-        !one.remote_addresses.contains(&envelope.recipients[at].address)
-            && (envelope.shared_targets.is_some()
-                || one.accounts.iter().any(|account| directory.pauses_forward(account)))
-    })
-}
-
 /// Replaces the recipients at these positions by the destinations of their sources. Returns the positions of the new
 /// ones, whose scripts have yet to run.
 fn replace(
@@ -149,20 +140,7 @@ fn replace(
                 DeliveryTarget::Remote => envelope.smtp_utf8 |= !recipient.address.is_ascii(),
             }
         }
-        new.iter().for_each(|source| record_targets(envelope, source));
         positions.extend(heirs);
     }
     positions
-}
-
-/// Records the remote recipients to which an address leads, for later attempts.
-fn record_targets(envelope: &mut Envelope, source: &ResolvedRecipient) {
-    let Some(shared) = &mut envelope.shared_targets else { return };
-    let targets: HashSet<&SmtpAddress> = source.remote_addresses.iter().collect();
-    let reached = envelope.recipients.iter().zip(0..).filter(|(one, _)| targets.contains(&one.address));
-    let recipients: Vec<u32> = reached.map(|(_, at)| at).collect();
-    shared.retain(|one| one.address != source.address);
-    if !recipients.is_empty() {
-        shared.push(Forward { address: source.address.clone(), recipients });
-    }
 }
