@@ -11,7 +11,7 @@ pub struct WithReferences<T> {
     /// The rest of the reply.
     #[serde(flatten)]
     pub what: T,
-    /// What refers to the account's address; absent if nothing does. A deletion has removed the address from
+    /// What refers to the account's address; absent if nothing does. A deletion or a move has removed it from
     /// the groups in this list. Other references stay, so a new account with the address gets their mail.
     /// Administrators of domains see only objects of their domains. The list has at most 1,000 entries. The
     /// search reads all groups, but only 10,000 addresses of the account's domain, up to 20,000 addresses of

@@ -132,7 +132,8 @@ fn moved_account_leaves_role_and_groups() {
     token.ok("POST", "/groups", &json!({ "address": address("team"), "owners": [ANN, BOSS] }));
     token.ok("PATCH", &format!("{TEAM}/members"), &json!({ "add": [ANN, BOSS] }));
     server.cli(&["account", "role", ANN, "--domains", DOMAIN]);
-    server.cli(&["account", "rename", ANN, "ann@other.test"]);
+    let warnings = server.cli(&["account", "rename", ANN, "ann@other.test"]).stderr;
+    assert!(warnings.contains("no longer a member of team@"), "{warnings}");
     server.restart_with("[smtp]\n", "[sharing]\nacross_domains = true\n[smtp]\n");
     server.cli(&["account", "rename", BOSS, "chief@other.test"]);
 

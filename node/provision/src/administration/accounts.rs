@@ -4,7 +4,8 @@ use std::sync::Arc;
 
 use sterna_node_api::NewAccountView;
 use sterna_storage_directory::{
-    Account, NewAccount, PasswordOrigin, Precondition, Reference, check_display_name, held_error,
+    Account, NewAccount, PasswordOrigin, Precondition, Reference, ReferenceKind, check_display_name,
+    held_error,
 };
 use sterna_storage_mail::mailstore::AccountAfterLoss;
 use sterna_storage_types::{AccountId, Address, DomainName, Error, Result, Secret, boxed};
@@ -76,6 +77,7 @@ impl Administration {
     }
 
     /// Gives an account a new address. Finds the references to the old one only if the account leaves its domain.
+    /// Those in groups are the places that it has lost.
     pub async fn rename_account(
         &self,
         actor: Actor<'_>,
@@ -85,6 +87,7 @@ impl Administration {
     ) -> AdminResult<ReferencedAccount> {
         self.check_domain(actor, new.domain()).await.in_field("address")?;
         self.check_domain(actor, old.domain()).await?;
+        let mut lost = Vec::new();
         // The directory reports an account that does not exist.
         if self.directory.account_by_address(old).await?.is_some() {
             let account = self.account_to_change(actor, old).await?;
@@ -92,6 +95,7 @@ impl Administration {
             self.check_login_change(actor, &account).await?;
             if new.domain() != account.address.domain() {
                 self.check_domain_quota(account.id, new.domain()).await?;
+                lost = self.places_lost_by_move(&account, new.domain()).await?;
             }
         }
         let directory = self.directory.only_if(precondition);
@@ -100,11 +104,25 @@ impl Administration {
         let references = match self.directory.domain(old.domain()).await? {
             Some(left) if left.id != account.domain => {
                 settle(&self.directory, &self.mail, account.id, &account.address).await;
-                self.directory.references_to(left.id, old).await
+                self.directory.references_to(left.id, old).await.map(|kept| [lost, kept].concat())
             }
             _ => Ok(Vec::new()),
         };
         Ok(ReferencedAccount { account, references })
+    }
+
+    /// Returns the places in groups that end if the account moves to this domain.
+    async fn places_lost_by_move(&self, account: &Account, to: &DomainName) -> Result<Vec<Reference>> {
+        let to = self.directory.domain(to).await?.map(|domain| domain.id);
+        if to.is_none_or(|to| !self.directory.separates(account.domain, to)) {
+            return Ok(Vec::new());
+        }
+        let mut places = self.directory.references_to(account.domain, &account.address).await?;
+        places.retain(|place| {
+            matches!(place.kind, ReferenceKind::Owner | ReferenceKind::Sender | ReferenceKind::Member)
+                && place.domain != to
+        });
+        Ok(places)
     }
 
     /// Deletes an account, and ends its places in groups. It can be restored with its mail for a time.

@@ -161,7 +161,10 @@ impl ApiCommands {
             self.client.send(&requests::rename_account(old, &AccountRename { address: new })).await?;
         self.changed(&text, &renamed)?;
         for reference in field!(renamed, what.references).or_default() {
-            self.output.warn(format!("Warning: {old} is still {}.", reference.phrase()))?;
+            self.output.warn(match reference.is_in_group() {
+                true => format!("Warning: the account is no longer {}.", reference.phrase()),
+                false => format!("Warning: {old} is still {}.", reference.phrase()),
+            })?;
         }
         Ok(())
     }

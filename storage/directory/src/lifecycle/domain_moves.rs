@@ -32,7 +32,7 @@ pub(crate) fn change_domain(
 #[boxed]
 impl Directory {
     /// Returns whether two domains may belong to different customers.
-    pub(crate) fn separates(&self, one: DomainId, other: DomainId) -> bool {
+    pub fn separates(&self, one: DomainId, other: DomainId) -> bool {
         one != other && !self.shared.config.is_one_organization
     }
 
