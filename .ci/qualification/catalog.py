@@ -213,6 +213,10 @@ def tours(steps: Steps) -> list[Part]:
     return [single, raft, on_database(steps, database), replace(chart, resource="kubernetes")]
 
 
+def thorough(steps: Steps) -> list[Part]:
+    return [Part("thorough", "all tests, with the repeats that CI leaves out", steps.all_tests, 50)]
+
+
 def with_builds(steps: Steps) -> list[Part]:
     """Returns the parts that compile the workspace once more."""
     return [
@@ -245,5 +249,5 @@ def with_checks(steps: Steps) -> list[Part]:
 
 def all_parts(steps: Steps) -> list[Part]:
     """Returns the parts in the order in which they run."""
-    groups = (contents, tours, upgrades, helm, foundationdb, soak, simulations, with_builds, with_checks)
+    groups = (contents, tours, upgrades, helm, foundationdb, soak, simulations, thorough, with_builds, with_checks)
     return [part for group in groups for part in group(steps)]

@@ -97,6 +97,7 @@ class Steps:
     def pool(self, attempt: Attempt, binaries: Path, filters: Sequence[str]) -> None:
         results = attempt.log.with_suffix(".tsv")
         results.unlink(missing_ok=True)
+        attempt.variables["STERNA_THOROUGH"] = "1"
         for name in SEED_VARIABLES:
             attempt.variables[name] = self.workspace.environment.get(name, str(attempt.result.seed))
         options = ("--binaries", binaries, "--results", results, "--timeout", str(attempt.seconds_left))
@@ -116,6 +117,11 @@ class Steps:
             self.pool(attempt, binaries, filters)
 
         return run
+
+    def all_tests(self, attempt: Attempt) -> None:
+        """Runs all tests with the debug binary of their own build. They get the earlier releases, so that none is skipped."""
+        attempt.variables |= {variable: self.workspace.old_release(release) for release, variable in RELEASES.items()}
+        self.pool(attempt, self.workspace.test_binaries(), [])
 
     def from_release(self, release: str, step: Step) -> Step:
         """Gives the tests of a step one earlier release."""

@@ -11,6 +11,7 @@ from pathlib import Path
 from ..catalog import CHART_REGIONS, NOT_APPLICABLE, ROWS, all_parts
 from ..database_status import describe
 from ..model import ROOT, Failed, NotRun
+from ..processes import POOL
 from ..steps import Step, Steps, chart_cases, judge_tests
 from ..workspace import Workspace
 
@@ -47,6 +48,13 @@ class Catalog(unittest.TestCase):
         cells = {cell for part in parts for cell in part.cells}
         self.assertEqual({row for row, _ in cells}, {*steps.features().values(), *ROWS})
         self.assertFalse(cells & NOT_APPLICABLE)
+
+    def test_each_thorough_test_leaves_its_scenario_in_ci(self) -> None:
+        functions = {name.rpartition("::")[2] for name in rust_tests()}
+        for names in POOL["rows"](POOL["THOROUGH_TESTS"]):
+            self.assertLessEqual({name.rpartition("::")[2] for name in names}, functions)
+            repeat, kept = (POOL["Test"]("cluster-tests", name, Path()) for name in names)
+            self.assertEqual(POOL["without_thorough"]([repeat, kept]), [kept])
 
     def test_skipped_or_missing_test_is_not_passed(self) -> None:
         results = Path(self.enterContext(tempfile.TemporaryDirectory()), "results.tsv")

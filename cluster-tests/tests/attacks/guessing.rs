@@ -8,12 +8,10 @@ use base64::engine::general_purpose::STANDARD;
 use sterna_cluster_tests::line_client::LineClient;
 use sterna_cluster_tests::many_connections::source;
 use sterna_cluster_tests::server::{PASSWORD, Service, address};
+use sterna_cluster_tests::test_env::brief_or_thorough;
 
 use super::support::{AttackFixture, IN_THE_CLEAR};
 
-/// Attempts per thread. Most attempts are refused because their IP address is locked out. This is realistic:
-/// after a few minutes, the same is true of any guessing attack at full speed.
-const TRIES_OF_A_THREAD: usize = 2_500;
 const THREADS: usize = 8;
 /// Accounts that log in during the attack.
 const ACCOUNTS: [&str; 5] = ["ann", "cyd", "dan", "eve", "fay"];
@@ -84,6 +82,9 @@ fn password_guessing_does_not_block_other_logins() {
     let settings = IN_THE_CLEAR.to_owned() + "hash_memory_kib = 8192\nhash_passes = 1\n";
     let fixture = AttackFixture::begin("guessing", &settings);
     ACCOUNTS[1..].iter().for_each(|account| fixture.server.add_account(account));
+    // Attempts per thread. Most attempts are refused because their IP address is locked out. This is realistic:
+    // after a few minutes, the same is true of any guessing attack at full speed.
+    let tries: usize = brief_or_thorough(1_000, 2_500);
     let running = AtomicUsize::new(THREADS);
     let begin = Instant::now();
     std::thread::scope(|scope| {
@@ -94,10 +95,10 @@ fn password_guessing_does_not_block_other_logins() {
                 let services = [Service::Imap, Service::Pop3, Service::Imap, Service::Submissions];
                 let service = services[thread % services.len()];
                 let mut number = 0;
-                while number < TRIES_OF_A_THREAD {
+                while number < tries {
                     // Each IP address makes a thousand attempts, so it is locked out for most of them.
                     let mut wire = connect(fixture, service, thread * 1_000 + number / 1_000);
-                    while number < TRIES_OF_A_THREAD && guess(&mut wire, service, thread * 100_000 + number) {
+                    while number < tries && guess(&mut wire, service, thread * 100_000 + number) {
                         number += 1;
                     }
                 }
@@ -124,7 +125,7 @@ fn password_guessing_does_not_block_other_logins() {
         fixture.print(&format!("from new addresses during the attack: {}", summary(&mut elsewhere)));
     });
     let took = begin.elapsed();
-    let rate = (TRIES_OF_A_THREAD * THREADS) as f64 / took.as_secs_f64();
-    fixture.print(&format!("{} failed logins in {took:?}, {rate:.0} a second", TRIES_OF_A_THREAD * THREADS));
+    let rate = (tries * THREADS) as f64 / took.as_secs_f64();
+    fixture.print(&format!("{} failed logins in {took:?}, {rate:.0} a second", tries * THREADS));
     fixture.finish();
 }

@@ -11,14 +11,12 @@ use sterna_cluster_tests::host::wait_for;
 use sterna_cluster_tests::programs;
 use sterna_cluster_tests::s3::S3Server;
 use sterna_cluster_tests::server::{TestServer, address};
-use sterna_cluster_tests::test_env::{print_uncaptured, setting};
+use sterna_cluster_tests::test_env::{brief_or_thorough, print_uncaptured, setting};
 
 use super::server::{message, options, staged};
 use super::support::BUCKET;
 use crate::support::mail;
 
-/// Number of messages, unless `STERNA_OUTAGE_MESSAGES` is set.
-const MESSAGES: usize = 600;
 /// Size of each message before its encoding.
 const OCTETS: usize = 4_000;
 const ACCOUNTS: [&str; 8] = ["ann", "bob", "cyd", "dan", "eve", "fay", "gus", "hal"];
@@ -27,7 +25,7 @@ const SENDERS: usize = 24;
 
 #[test]
 fn cluster_packs_all_mail_after_bucket_outage() {
-    let messages = setting("STERNA_OUTAGE_MESSAGES").map_or(MESSAGES, |messages| messages as usize);
+    let messages = setting("STERNA_OUTAGE_MESSAGES").unwrap_or_else(|| brief_or_thorough(240, 600)) as usize;
     let s3 = S3Server::start(&[BUCKET]);
     let mut trio = TestCluster::start_with(&ACCOUNTS, &options(&s3, ""));
     let early = messages / 10;

@@ -20,7 +20,7 @@ use sterna_cluster_tests::{needs, require};
 
 use super::disks::{disks, on_each, victim};
 
-/// Number of seeds in CI.
+/// The default of `STERNA_POWER_LOSS_SEEDS`.
 const SEEDS: u64 = 120;
 /// Number of interrupted runs for each seed. After them the folder is opened once more.
 const LIVES: u64 = 4;

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
 use sterna_cluster_tests::server::TestServer;
-use sterna_cluster_tests::test_env::{print_uncaptured, setting};
+use sterna_cluster_tests::test_env::{brief_or_thorough, print_uncaptured, setting};
 use sterna_cluster_tests::{needs, require};
 
 use super::audit::{self, Counts};
@@ -19,8 +19,6 @@ use crate::support::mail;
 
 /// The clients. 64 of them store messages.
 const CROWD: Crowd = Crowd { mx_senders: 40, submitters: 8, appenders: 16, idlers: 0 };
-/// Number of kills, unless `STERNA_KILLS` is set.
-const KILLS: u64 = 10;
 /// Number of lines that all clients together send and receive between two kills.
 const STEPS: RangeInclusive<u64> = 500..=8000;
 /// Share of the kills that happen while the server starts.
@@ -39,7 +37,7 @@ struct Deaths {
 #[test]
 fn repeated_kills_lose_no_acknowledged_mail() {
     require!(needs::program("smtp-sink"));
-    let kills = setting("STERNA_KILLS").unwrap_or(KILLS);
+    let kills = setting("STERNA_KILLS").unwrap_or_else(|| brief_or_thorough(5, 10));
     let seed = setting("STERNA_KILL_SEED").unwrap_or(SEED);
     say(&format!("STERNA_KILL_SEED={seed} STERNA_KILLS={kills}"));
     let begin = Instant::now();
@@ -66,7 +64,8 @@ fn kill_again_and_again(server: &mut TestServer, world: &SharedState, kills: u64
         world.fault_started("a kill");
         server.kill();
         deaths.kills += 1;
-        while deaths.kills < kills && random.random_bool(WHILE_STARTING) {
+        // The second kill always hits a start, so that a short run has one too.
+        while deaths.kills < kills && (deaths.kills == 1 || random.random_bool(WHILE_STARTING)) {
             server.launch();
             #[expect(clippy::disallowed_methods, reason = "the sleep picks a random moment for the kill")]
             thread::sleep(longest.mul_f64(random.random()));

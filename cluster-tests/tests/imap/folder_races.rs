@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use sterna_cluster_tests::cluster::TestCluster;
 use sterna_cluster_tests::line_client::LineClient;
-use sterna_cluster_tests::test_env::print_uncaptured;
+use sterna_cluster_tests::test_env::{brief_or_thorough, print_uncaptured};
 
 use super::synchronizing_client::number_after;
 use crate::support::mail;
@@ -20,7 +20,7 @@ fn concurrent_rename_delete_and_append_take_turns() {
         let mut clients = cluster.nodes.each_ref().map(|node| mail::log_in(node, "ann"));
         let mut last_validity = 0;
         let mut outcomes = BTreeMap::<_, u32>::new();
-        for round in 0..60 {
+        for round in 0..brief_or_thorough(18_usize, 60) {
             mail::command(&mut clients[0], "CREATE Old");
             let validity = status(&mut clients[1], "Old", "UIDVALIDITY").expect("just created");
             assert!(validity > last_validity, "round {round}: UIDVALIDITY {validity} after {last_validity}");

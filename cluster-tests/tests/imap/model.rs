@@ -13,7 +13,7 @@ use rand::seq::{IndexedRandom as _, IteratorRandom as _};
 use rand::{Rng as _, SeedableRng as _};
 use sterna_cluster_tests::cluster::TestCluster;
 use sterna_cluster_tests::server::Options;
-use sterna_cluster_tests::test_env::{print_uncaptured, setting};
+use sterna_cluster_tests::test_env::{brief_or_thorough, print_uncaptured, setting};
 
 use super::naive_account::{Change, DELETED, Flags, MAILBOXES, Message, NaiveAccount, NaiveMailbox};
 use super::synchronizing_client::{SynchronizingClient, number_after};
@@ -44,7 +44,8 @@ fn random_commands_match_model_on_foundationdb() {
 
 fn compare_with_model(cluster: &TestCluster) {
     let seed = setting("STERNA_IMAP_MODEL_SEED").unwrap_or(5321);
-    let duration = Duration::from_secs(setting("STERNA_IMAP_MODEL_SECONDS").unwrap_or(10));
+    let duration =
+        Duration::from_secs(setting("STERNA_IMAP_MODEL_SECONDS").unwrap_or_else(|| brief_or_thorough(4, 10)));
     print_uncaptured(&format!("IMAP model: STERNA_IMAP_MODEL_SEED={seed}"));
 
     let mut rng = StdRng::seed_from_u64(seed);

@@ -5,7 +5,7 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::thread;
 
-use sterna_cluster_tests::test_env::{print_uncaptured, setting};
+use sterna_cluster_tests::test_env::{brief_or_thorough, print_uncaptured, setting};
 
 pub(super) struct Seeds {
     /// With `X`, `XS` sets the number of runs, `X_SEED` the seed of the first one, and `XS_PARALLEL` how many
@@ -22,7 +22,7 @@ impl Seeds {
     /// that it has checked. Panics at the end if a run has failed.
     pub(super) fn run<P: Debug + Sync>(&self, draw: fn(u64) -> P, carry_out: fn(&P) -> usize) {
         let Self { variable, first, test } = *self;
-        let count = setting(&format!("{variable}S")).unwrap_or(2);
+        let count = setting(&format!("{variable}S")).unwrap_or_else(|| brief_or_thorough(1, 2));
         let first = setting(&format!("{variable}_SEED")).unwrap_or(first);
         let next = AtomicU64::new(0);
         let acknowledged = Mutex::new(Vec::new());
