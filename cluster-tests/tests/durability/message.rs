@@ -3,8 +3,10 @@
 use std::fmt;
 use std::str::FromStr;
 
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use rand::{Rng, RngCore as _, SeedableRng};
 use sterna_cluster_tests::server::address;
 
 /// Identifies one attempt to store one message. The name is unique, and serves as the message's subject.
@@ -74,9 +76,12 @@ impl Name {
             text += &format!("<somebody.number.{number}@a.domain.elsewhere.test>");
         }
         text += if self.addresses > 0 { "\r\n\r\n" } else { "\r\n" };
-        let end = text.len() + self.octets;
-        while text.len() < end {
-            text.extend((0..60).map(|_| char::from(random.random_range(b'0'..=b'z'))));
+        // 45 octets make a line of 62. Drawing each character by itself is slow in a debug build.
+        let mut octets = vec![0_u8; self.octets.div_ceil(62) * 45];
+        random.fill_bytes(&mut octets);
+        let encoded = STANDARD.encode(octets);
+        for start in (0..encoded.len()).step_by(60) {
+            text += &encoded[start..start + 60];
             text += "\r\n";
         }
         text

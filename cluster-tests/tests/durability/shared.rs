@@ -12,6 +12,7 @@ use std::{fmt, io};
 use sterna_cluster_tests::host::TIMEOUT;
 use sterna_cluster_tests::line_client::LineClient;
 use sterna_cluster_tests::server::{Service, TestServer};
+use sterna_cluster_tests::test_env::is_thorough;
 
 use super::ledger::Ledger;
 
@@ -23,6 +24,8 @@ struct State {
     /// The last fault, and when it ended.
     last: Option<(&'static str, Instant)>,
     faults: u64,
+    /// When the current fault began, or last needed steps of the clients. `None` while the test waits for steps.
+    waiting_since: Option<Instant>,
     /// The longest wait of a client for an acknowledgement, by kind of fault.
     waits: BTreeMap<&'static str, Duration>,
     /// Temporary rejections, by kind of fault.
@@ -126,12 +129,16 @@ impl SharedState {
     pub(super) fn after_steps(&self, count: u64) {
         let due = self.steps() + count;
         self.due.store(due, Ordering::SeqCst);
+        self.lock().waiting_since = None;
+        self.changed.notify_all();
         let mut seen = 0;
         let mut moved = Instant::now();
         loop {
             self.check();
             let steps = self.steps();
             if steps >= due {
+                let mut state = self.lock();
+                state.waiting_since = state.ongoing.map(|_| Instant::now());
                 return;
             }
             if steps > seen {
@@ -147,7 +154,20 @@ impl SharedState {
         if !self.pace.is_zero() && !self.is_ending() {
             #[expect(clippy::disallowed_methods, reason = "the sleep limits the load of a long run")]
             thread::sleep(self.pace);
+            if !is_thorough() {
+                self.slow_down();
+            }
         }
+    }
+
+    /// Extends a client's pause to half the time that the fault has lasted. Such a fault waits for a timer, and
+    /// would otherwise pile up thousands of messages for the audit.
+    fn slow_down(&self) {
+        let state = self.lock();
+        let Some(since) = state.waiting_since else { return };
+        let more = (since.elapsed() / 2).min(SLOWEST_PACE).saturating_sub(self.pace);
+        let goes_on = |state: &mut State| state.waiting_since == Some(since);
+        drop(self.changed.wait_timeout_while(state, more, goes_on).expect(POISONED));
     }
 
     /// Records the start of a fault. From now on responses may be missing.
@@ -155,11 +175,13 @@ impl SharedState {
         let mut state = self.lock();
         state.faults += 1;
         state.ongoing = Some(fault);
+        state.waiting_since = Some(Instant::now());
     }
 
     /// Records that the servers are ready again.
     pub(super) fn recovered(&self) {
         let mut state = self.lock();
+        state.waiting_since = None;
         state.last = state.ongoing.take().map(|fault| (fault, Instant::now()));
         self.changed.notify_all();
     }
@@ -251,6 +273,8 @@ const NOTHING: &str = "nothing";
 const LONGEST: Duration = Duration::from_secs(150);
 /// Pause before a client retries, after it has failed at every server.
 const BREATH: Duration = Duration::from_millis(50);
+/// The pause to which a client slows down during a long fault.
+const SLOWEST_PACE: Duration = Duration::from_secs(5);
 const POISONED: &str = "no thread panics while holding the state";
 
 /// A guard that stops all clients if the thread that holds it panics.

@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 
 use sterna_cluster_tests::host::{TIMEOUT, wait_for, wait_within};
 use sterna_cluster_tests::server::TestServer;
-use sterna_cluster_tests::test_env::{print_uncaptured, setting};
+use sterna_cluster_tests::test_env::{brief_or_thorough, print_uncaptured, setting};
 use sterna_cluster_tests::{needs, require};
 
 use super::faults::{FAULTS, Fault};
@@ -27,6 +27,11 @@ const RTO: Duration = Duration::from_secs(60);
 /// the test waits until the backup region holds half as many messages.
 const MESSAGES: usize = 20;
 
+/// Returns how many messages Postfix gets in a second.
+fn rate() -> u32 {
+    brief_or_thorough(4, 10)
+}
+
 /// Applies a fault under load, removes it, and waits until all mail has arrived.
 fn survive(world: &Installation, load: &Load, fault: &Fault, program: &mut MailProgram) {
     let before = load.count();
@@ -37,7 +42,7 @@ fn survive(world: &Installation, load: &Load, fault: &Fault, program: &mut MailP
     // Keep the fault for about 20 seconds, which is longer than the timeouts between nodes. The wait for held
     // mail above is not long enough on its own: it takes less than a second if the sender is still connected
     // to the backup region.
-    load.wait_for_more((before + 10 * MESSAGES).saturating_sub(load.count()));
+    load.wait_for_more((before + 20 * rate() as usize).saturating_sub(load.count()));
     let held = world.north.held();
     world.heal();
     let sent = load.count();
@@ -59,7 +64,9 @@ fn survive(world: &Installation, load: &Load, fault: &Fault, program: &mut MailP
 fn lost_region_is_replaced_without_loss() {
     require!(needs::network_namespaces(), needs::postfix(), needs::knot());
     let mut world = Installation::start();
-    let load = world.outside.run(|| Load::start(world.postfix.plain_port));
+    let load = world
+        .outside
+        .run(|| Load::start_with_pace(world.postfix.plain_port, Duration::from_secs(1) / rate()));
     load.wait_for_more(MESSAGES);
     let begun = Instant::now();
     let mut program = MailProgram::default();

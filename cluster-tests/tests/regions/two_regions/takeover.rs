@@ -13,7 +13,7 @@ use rand::seq::SliceRandom as _;
 use rand::{Rng as _, SeedableRng as _};
 use sterna_cluster_tests::host::{TIMEOUT, wait_for, wait_within};
 use sterna_cluster_tests::server::TestServer;
-use sterna_cluster_tests::test_env::{print_uncaptured, setting};
+use sterna_cluster_tests::test_env::{brief_or_thorough, print_uncaptured, setting};
 use sterna_cluster_tests::{needs, require};
 
 use super::history::{History, readable_subjects};
@@ -24,8 +24,6 @@ use crate::support::mail;
 
 /// IMAP must be back this long after a destruction.
 const RTO: Duration = Duration::from_secs(90);
-/// Pause between two messages to Postfix.
-const PACE: Duration = Duration::from_secs(1);
 /// Seconds for which a fault lasts. The lease runs out after 15, and a standby may take over after 20.
 const FAULT_SECONDS: Range<u64> = 12..45;
 /// A lag is stated in whole seconds, and is read a moment before the destruction.
@@ -207,7 +205,8 @@ fn witness_replaces_lost_region() {
     let mut run = Run { triangle: Triangle::start(), history: History::default(), dice, losses: Vec::new() };
     let world = &run.triangle.world;
     [&world.south, &world.north].into_iter().for_each(|region| run.history.add_clients(region));
-    let load = world.outside.run(|| Load::start_with_pace(world.postfix.plain_port, PACE));
+    let pace = Duration::from_secs(brief_or_thorough(3, 1));
+    let load = world.outside.run(|| Load::start_with_pace(world.postfix.plain_port, pace));
     assert!(!run.triangle.settle(), "a takeover without a fault");
 
     let begun = Instant::now();
