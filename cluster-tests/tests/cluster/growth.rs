@@ -28,7 +28,8 @@ fn deliver_and_pack(cluster: &WideCluster, subject: &str) -> Vec<u64> {
 
 #[test]
 fn five_nodes_share_work_and_cache_bodies() {
-    let mut cluster = WideCluster::start(2, &Options::default());
+    let options = Options { settings: many_accounts::QUICK_LOGINS.into(), ..Options::default() };
+    let mut cluster = WideCluster::start(2, &options);
     let api = ApiCaller::token(&cluster.nodes[0]);
     for number in 0..ACCOUNTS {
         api.ok(

@@ -3,13 +3,13 @@
 
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::process::Command;
+use std::process::{Command, Stdio};
 
 use serde_json::{Value, json};
 use sterna_cluster_tests::dav_client::DavClient;
 use sterna_cluster_tests::host::{free_port, wait_for};
 use sterna_cluster_tests::jmap_client::JmapClient;
-use sterna_cluster_tests::programs::{run, run_with};
+use sterna_cluster_tests::programs::run;
 use sterna_cluster_tests::server::{Options, Service, TestServer};
 use sterna_cluster_tests::{needs, require};
 use sterna_fdb_server::TestDatabase;
@@ -40,8 +40,12 @@ fn state(server: &TestServer) -> Value {
 fn unpack(version: &Path, engine: &str, settings: impl Fn(&Path) -> String) -> (TempDir, TestServer, Value) {
     let folder = tempfile::tempdir().expect("a temporary folder");
     let packed = fs::read(version.join(format!("{engine}.tar.zst"))).expect("a sample");
-    let archive = zstd::decode_all(packed.as_slice()).expect("zstd");
-    run_with(Command::new("tar").arg("-x").arg("-C").arg(folder.path()), &archive).succeeded();
+    // The logs are mostly zeros, and too large to buffer cheaply. With `--ignore-zeros`, tar reads its whole input.
+    let mut tar = Command::new("tar");
+    tar.args(["-x", "--ignore-zeros", "-C"]).arg(folder.path()).stdin(Stdio::piped());
+    let mut tar = tar.spawn().expect("tar runs");
+    zstd::stream::copy_decode(packed.as_slice(), tar.stdin.take().expect("a pipe")).expect("zstd");
+    assert!(tar.wait().expect("a child").success());
     let settings = settings(folder.path()) + "[login]\ntrusted_networks = [\"127.0.0.1\"]\n";
     let data = Some(folder.path().join("data"));
     let server = TestServer::prepare(&Options { data, settings, ..Options::default() });
