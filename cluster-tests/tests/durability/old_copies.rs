@@ -5,6 +5,7 @@ use sterna_cluster_tests::cluster::TestCluster;
 use sterna_cluster_tests::data_copy::DataCopy;
 use sterna_cluster_tests::host::wait_for;
 use sterna_cluster_tests::server::TestServer;
+use sterna_cluster_tests::test_env::brief_or_thorough;
 use sterna_cluster_tests::{binary, needs, require};
 
 use super::shared::SharedState;
@@ -34,7 +35,7 @@ fn going_back_to_copies_one_by_one_loses_no_mail() {
     let old = binary::other_release();
     let new = binary::sterna();
     // One node of an earlier release keeps the data format from changing, after which that release is refused.
-    let upgraded = if old.as_path() == new { 3 } else { 2 };
+    let upgraded: usize = if old.as_path() == new { brief_or_thorough(1, 3) } else { 2 };
     keeps_all_mail(&old, |trio, world| {
         let mut copies = Vec::new();
         for node in &mut trio.nodes[..upgraded] {
