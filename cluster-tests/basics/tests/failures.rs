@@ -37,11 +37,12 @@ fn cluster_with_bucket_survives_killed_leader() {
 
     trio.nodes[leader].kill();
     deliver_with_retries(&trio.nodes[(leader + 1) % 3], "after");
-    let messages = mail::wait_for_messages(&trio.nodes[(leader + 2) % 3], "ann", 2);
-    assert!(
-        messages[0].contains("Subject: before") && messages[1].contains("Subject: after"),
-        "{messages:?}"
-    );
+    // A retry after a commit with an unknown outcome may store a message twice.
+    let messages = wait_for("the second message", || {
+        mail::messages_now(&trio.nodes[(leader + 2) % 3], "ann")
+            .filter(|all| all.concat().contains("Subject: after"))
+    });
+    assert!(messages[0].contains("Subject: before"), "{messages:?}");
     trio.nodes[leader].run();
     assert_eq!(mail::wait_for_messages(&trio.nodes[leader], "ann", 2)[..2], messages[..2]);
 }

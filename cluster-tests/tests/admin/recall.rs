@@ -268,10 +268,12 @@ fn recall_since_finds_mail_scheduled_earlier() {
     let [ann, bob] = ["ann", "bob"].map(address);
     let [early, late, _held, _waiting] = [4, 4, 4, 3600].map(|seconds| schedule(&server, &[&bob], seconds));
     server.cli(&["queue", "release", &early]);
-    mail::wait_for_messages(&server, "bob", 1);
+    trace_with(&server, &early, "filed");
+    mail::wait_for_queue(&server, 3);
     let since = SystemTime::UNIX_EPOCH.elapsed().expect("after 1970").as_millis() as u64;
     server.cli(&["queue", "release", &late]);
-    mail::wait_for_messages(&server, "bob", 2);
+    trace_with(&server, &late, "filed");
+    mail::wait_for_queue(&server, 2);
     wait_for("the trace", || {
         (json(&server, &["recall", "--sender", &ann, "--dry-run"])["messages"] == 4).then_some(())
     });

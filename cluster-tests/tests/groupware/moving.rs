@@ -119,7 +119,8 @@ fn takeout_is_imported_once_without_invitations() {
     });
     assert!(invited.iter().all(|(_, text)| text.contains("UID:later")), "{invited:?}");
     let token = ApiCaller::token(&server);
-    assert_eq!(token.get("/queue")["items"], json!([]));
+    // The entry of Bob's invitation outlasts its delivery. One for the guest would stay: no name server answers.
+    wait_for("an empty queue", || (token.get("/queue")["items"] == json!([])).then_some(()));
     assert!(token.get(&format!("/audit?object={ANN}")).to_string().contains("/collections/{id}/import"));
 }
 

@@ -33,10 +33,21 @@ fn set(customers: &Customers, account: &str, flags: &[&str]) {
 }
 
 /// Sends a message to a local address. Returns how many recipients at `away.test` get mail because of it.
+/// Notifications may be missing: a node queues them in the background, perhaps after the queue has become empty.
 fn leaving(customers: &Customers, local: &str) -> usize {
     let before = customers.reached();
     customers.deliver("friend@far.test", &address(local), "secret");
     customers.reached() - before
+}
+
+/// As [`leaving`], but also waits for the notifications among the `count` expected recipients.
+#[track_caller]
+fn assert_leaving(customers: &Customers, local: &str, count: usize) {
+    let total = customers.reached() + count;
+    leaving(customers, local);
+    wait_for("the notifications", || (customers.reached() >= total).then_some(()));
+    customers.settle();
+    assert_eq!(customers.reached(), total);
 }
 
 #[test]
@@ -53,11 +64,12 @@ fn suspension_by_hand_pauses_forwarding() {
     set(&customers, "ann", &["--forward", "heir@away.test"]);
     assert_eq!(leaving(&customers, "ann"), 1, "the administrator's choice resumes no script");
     set(&customers, "ann", &["--enable"]);
-    assert_eq!(leaving(&customers, "ann"), 3);
+    assert_leaving(&customers, "ann", 3);
 
     set(&customers, "ann", &["--disable"]);
     customers.server.restart_with("[smtp]\n", "[smtp]\nforward_while_suspended = true\n");
-    assert_eq!(["ann", "bob"].map(|local| leaving(&customers, local)), [3, 1]);
+    assert_leaving(&customers, "ann", 3);
+    assert_leaving(&customers, "bob", 1);
     set(&customers, "bob", &["--enable"]);
     assert_eq!(customers.subjects("bob").len(), 2);
 }
@@ -68,10 +80,13 @@ fn ban_on_forwarding_covers_notifications() {
     let mut customers = Customers::start(&["ann", "bob"], "");
     activate(&customers, "ann", "main", &format!("{FORWARDS} notify \"mailto:{}\";", address("bob")));
     customers.server.cli(&["domain", "set", DOMAIN, "--no-external-forwarding"]);
-    assert_eq!(leaving(&customers, "ann"), 0);
-    assert_eq!(customers.subjects("bob").len(), 1);
+    leaving(&customers, "ann");
+    // Bob's notification is the script's last one.
+    assert_eq!(mail::wait_for_messages(&customers.server, "bob", 1).len(), 1);
+    customers.settle();
+    assert_eq!(customers.reached(), 0);
     customers.server.restart_with("[smtp]\n", "[smtp]\nnotify_despite_forwarding_ban = true\n");
-    assert_eq!(leaving(&customers, "ann"), 1);
+    assert_leaving(&customers, "ann", 1);
 }
 
 #[test]
@@ -80,18 +95,21 @@ fn scheduled_mail_follows_no_ended_forward() {
     let customers = Customers::start(&["ann", "bob", "cy", "dora", "ed", "fay", "gus"], "");
     let server = &customers.server;
     let ann = address("ann");
-    let mut wire = mail::log_in_to_submit(server, "ann");
-    wire.ask(&format!("MAIL FROM:<{ann}> HOLDFOR=6"), "250");
     let desk = "desk@away.test";
-    for (account, target) in [
+    let forwards = [
         ("gus", "gus@away.test"),
         ("bob", PRIVATE),
         ("cy", PRIVATE),
         ("dora", desk),
         ("ed", desk),
         ("fay", "fay@away.test"),
-    ] {
+    ];
+    for (account, target) in forwards {
         set(&customers, account, &["--forward", target, "--no-copy"]);
+    }
+    let mut wire = mail::log_in_to_submit(server, "ann");
+    wire.ask(&format!("MAIL FROM:<{ann}> HOLDFOR=6"), "250");
+    for (account, _) in forwards {
         wire.ask(&format!("RCPT TO:<{}>", address(account)), "250");
     }
     wire.ask("DATA", "354");
@@ -138,7 +156,7 @@ fn administrators_see_forwardings_of_users() {
     token.ok("POST", "/accounts/import", &json!([{ "address": old, "enabled": false }]));
     activate(&customers, "old", "main", &format!("{FORWARDS} keep;"));
     set(&customers, "old", &["--name", "Old", "--disable"]);
-    assert_eq!(leaving(&customers, "old"), 2);
+    assert_leaving(&customers, "old", 2);
     wait_for("the forward in the trace's row", || {
         server
             .cli(&["trace", "--recipient", &old])

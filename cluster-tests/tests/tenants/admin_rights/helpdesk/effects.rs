@@ -230,9 +230,10 @@ fn helpdesk_changes_and_learns_no_mail() {
     }
     assert!(faults.is_empty(), "{faults:#?}");
 
+    // Only the scheduled message stays.
+    mail::wait_for_queue(server, 1);
     assert!(["ann", "bob"].map(|account| fixture.stored(account)) == before, "stored mail has changed");
     assert_eq!(fixture.stored("cid").len(), 1, "the released copy");
-    assert_eq!(mail::queue(server).len(), 1, "the scheduled message");
     assert_eq!(
         ApiCaller::token(server).get(&format!("/domains/{DOMAIN}/quarantine"))["items"][0]["recipients"],
         json!([address("ann")])
