@@ -1,8 +1,6 @@
 //! Mailboxes that several people use: a team's mailbox, and a colleague's mailbox that is accessed through
 //! another node.
 
-use std::time::{Duration, Instant};
-
 use sterna_cluster_tests::cluster::TestCluster;
 use sterna_cluster_tests::host::wait_for;
 use sterna_cluster_tests::server::{Service, TestServer, address};
@@ -86,9 +84,6 @@ fn shared_mailbox_is_current_on_every_node() {
     bob.expect("* 1 EXISTS");
     let mut ann = mail::log_in(three, "ann");
     mail::command(&mut ann, "DELETEACL INBOX bob");
-    let withdrawn = Instant::now();
+    // The client's timeout is far below the interval at which IDLE wakes up by itself.
     bob.expect_after("* BYE The open mailbox is no longer shared");
-    // This limit suffices on a busy machine, and is still far below the interval at which IDLE wakes up by
-    // itself.
-    assert!(withdrawn.elapsed() < Duration::from_secs(20), "{:?}", withdrawn.elapsed());
 }

@@ -52,10 +52,9 @@ async fn bodies_staged_during_outage_are_packed_once() {
     let long = noise(99, 2_000_000);
     kept.push((fixture.put(&long, owner(99)).await, long));
     let too_long = noise(100, 2_000_000);
-    let start = Instant::now();
+    assert!(fixture.bodies.is_unavailable(), "the circuit breaker spares further writes the retries");
     let refused = fixture.bodies.write(super::support::DOMAIN, &too_long).await;
     assert!(matches!(refused, Err(Error::DiskFull(_))), "{refused:?}");
-    assert!(start.elapsed() < Duration::from_secs(1), "{:?}", start.elapsed());
     for _ in 0..3 {
         assert!(matches!(fixture.bodies.pack_once().await, Err(Error::Unavailable(_))));
     }

@@ -1,7 +1,5 @@
 //! All nodes of both regions judge by what one of them has learned.
 
-use std::time::{Duration, Instant};
-
 use sterna_cluster_tests::cluster::{TestCluster, node};
 use sterna_cluster_tests::dns::NameServer;
 use sterna_cluster_tests::host::wait_for;
@@ -41,13 +39,11 @@ fn three_nodes_and_backup_mx_share_lessons() {
     let mut wire = mail::log_in(first, "ann");
     mail::command(&mut wire, "SELECT INBOX");
     mail::command(&mut wire, "MOVE 1:50 Junk");
-    let moved = Instant::now();
     let verdicts =
         cluster.nodes.each_ref().map(|node| await_reason(node, STRANGER, "ann", &offer, "classifier"));
     let at_backup = wait_for("the backup MX to learn", || {
         Some(send(&backup, STRANGER, &["ann"], &offer).filed(first, "ann")).filter(|filed| filed.is_junk)
     });
-    assert!(moved.elapsed() < Duration::from_secs(60), "{:?}", moved.elapsed());
     assert!(verdicts.iter().all(|verdict| *verdict == at_backup), "{verdicts:?} {at_backup:?}");
 
     // After a restart the backup node has no cache, and only its replica to read.

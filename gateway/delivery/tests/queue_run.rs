@@ -400,11 +400,10 @@ async fn slow_destinations_do_not_delay_other_mail() {
     until(async || queue.queue.list(None, 50).await.expect("read").iter().all(|one| one.claimed)).await;
     let quick = TcpListener::bind(("127.0.2.6", port)).await.expect("a free port");
     tokio::spawn(take_mail(quick, Arc::default()));
-    let start = std::time::Instant::now();
     queue.send("bob@quick.test", "hello").await;
     until(async || queue.queue.list(None, 50).await.expect("read").len() == 40).await;
-    let waited = start.elapsed();
-    assert!(waited < Duration::from_secs(10), "the message to the quick host took {waited:?}");
+    let waiting = queue.queue.list(None, 50).await.expect("read");
+    assert!(waiting.iter().all(|one| one.claimed), "the message has waited for the end of a slow attempt");
 }
 
 #[tokio::test]
@@ -508,7 +507,7 @@ async fn queued_local_delivery_waits_for_memory() {
     let large = b"a line of forty octets, so many of them.\r\n".repeat(all / 40);
     queue.put_local(&[b"Subject: large\r\n\r\n".as_slice(), &large].concat()).await;
     until(async || queue.in_inbox().await == 2).await;
-    assert!(queue.drain.shut_down(Duration::from_secs(5)).await);
+    assert!(queue.drain.shut_down(TIMEOUT).await);
 }
 
 #[tokio::test]

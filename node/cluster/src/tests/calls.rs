@@ -16,11 +16,13 @@ use crate::rpc::connection::CALLS_IN_FLIGHT;
 #[derive(Default)]
 pub(super) struct NeverReply {
     asked: Notify,
+    calls: AtomicU64,
 }
 
 #[boxed]
 impl RequestHandler for NeverReply {
     async fn handle(&self, _: NodeId, _: Channel, _: Bytes) -> Bytes {
+        self.calls.fetch_add(1, Ordering::Relaxed);
         self.asked.notify_one();
         std::future::pending().await
     }
@@ -184,21 +186,35 @@ async fn restarted_node_is_reachable_at_same_address() {
 #[tokio::test]
 async fn timeout_reports_whether_call_was_sent() {
     let realm = TestPki::new().await;
-    let node = realm.start(1, Arc::new(NeverReply::default()));
+    let handler = Arc::new(NeverReply::default());
+    let node = realm.start(1, handler.clone());
     let caller = caller(realm.live(7), &node);
-    let asked = |patience_ms| {
-        caller.call(
-            NodeId(1),
-            Channel::Log,
-            Bytes::from_static(b"x"),
-            Duration::from_millis(patience_ms).into(),
-        )
+    let asked =
+        |timeout: Duration| caller.call(NodeId(1), Channel::Log, Bytes::from_static(b"x"), timeout.into());
+    let brief = Duration::from_millis(300);
+    // The first calls may time out during the handshake.
+    let sent = async {
+        loop {
+            let outcome = asked(brief).await;
+            if !matches!(&outcome, Err(CallError::NotSent(_, told)) if told.contains("within 300ms")) {
+                return outcome;
+            }
+        }
     };
-    assert_lost(asked(300).await);
-    // The limit on calls in flight is reached, so one more call waits in the queue. It times out before the
-    // calls in flight do.
-    let crowd = futures::future::join_all((0..CALLS_IN_FLIGHT).map(|_| asked(3_000)));
-    let (crowd, one_more) = tokio::join!(crowd, asked(300));
+    assert_lost(tokio::time::timeout(TIMEOUT, sent).await.expect("a call is sent"));
+    let crowd = futures::future::join_all((0..CALLS_IN_FLIGHT).map(|_| asked(TIMEOUT)));
+    let one_more = async {
+        while handler.calls.load(Ordering::Relaxed) < CALLS_IN_FLIGHT as u64 {
+            tokio::time::timeout(TIMEOUT, handler.asked.notified()).await.expect("all calls arrive");
+        }
+        // The limit on calls in flight is reached, so this call waits in the queue.
+        let outcome = asked(brief).await;
+        tokio::time::pause();
+        tokio::time::advance(TIMEOUT).await;
+        tokio::time::resume();
+        outcome
+    };
+    let (crowd, one_more) = tokio::join!(crowd, one_more);
     assert_not_sent(one_more, "could not be sent");
     crowd.into_iter().for_each(assert_lost);
     let too_long =

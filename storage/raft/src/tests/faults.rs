@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::Duration;
 
 use bytes::Bytes;
 use sterna_storage_kv::data_loss::{IdAllocator, PendingSkip};
@@ -15,7 +14,6 @@ use sterna_storage_kv::wal;
 
 use super::*;
 use crate::membership::quorum_loss::{self, SKIPPED_VERSIONS};
-use crate::remote::READ_TIMEOUT;
 use crate::type_config::{ApplyOutcome, Proposal};
 
 /// Voters whose logs are on simulated disks; their trees are in real folders.
@@ -349,8 +347,8 @@ async fn read_without_quorum_times_out() {
     for other in cluster.others(leader) {
         cluster.kill(other);
     }
-    let begun = Instant::now();
-    let read = cluster.database(leader).run(async |tx| tx.get(b"k").await).await;
+    let database = cluster.database(leader);
+    let read = database.run(async |tx| tx.get(b"k").await);
+    let read = tokio::time::timeout(PATIENCE, read).await.expect("the read ends by itself");
     assert!(matches!(read, Err(Error::Unavailable(_))), "{read:?}");
-    assert!(begun.elapsed() < READ_TIMEOUT + Duration::from_secs(5));
 }

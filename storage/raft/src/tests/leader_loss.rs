@@ -13,8 +13,8 @@ const NOT_DUE: ElectionTiming = ElectionTiming {
     election_max: Duration::from_secs(3 * PATIENCE.as_secs()),
 };
 
-/// Creates a group of three voters that have all heard from their leader.
-async fn three() -> Cluster {
+/// Creates a group of three voters that have all heard from their leader, and hold no regular election.
+pub(super) async fn three() -> Cluster {
     let mut cluster = Cluster::new(1, TRANSACTION_LIFETIME);
     cluster.timing = NOT_DUE;
     let cluster = cluster.with_voters(3).await;

@@ -1,5 +1,7 @@
 //! Request handling: invalid requests, nodes that refuse, lagging voters, closing.
 
+use std::sync::atomic::{AtomicUsize, Ordering};
+
 use bytes::Bytes;
 use futures::FutureExt;
 use sterna_storage_kv::engine::{ChunkLimit, CommitRequest, Mutation, Version};
@@ -7,7 +9,6 @@ use sterna_storage_kv::{Engine, KEY_OCTETS, KeyRange, VALUE_OCTETS, durable_fs};
 
 use super::*;
 use crate::rpc::message::{Get, GetRange, GroupRequest, Request, Response};
-use crate::rpc::router::CALL_TIMEOUT;
 use crate::{Channel, RequestHandler};
 
 async fn ask(cluster: &Cluster, to: NodeId, channel: Channel, call: Request) -> Response {
@@ -81,11 +82,15 @@ async fn commit_is_retried_if_never_applied() {
 }
 
 /// Accepts every request and never responds, like a stalled process.
-struct Still;
+#[derive(Default)]
+struct Still {
+    requests: AtomicUsize,
+}
 
 #[sterna_storage_types::boxed]
 impl RequestHandler for Still {
     async fn handle(&self, _: NodeId, _: Channel, _: Bytes) -> Bytes {
+        self.requests.fetch_add(1, Ordering::Relaxed);
         std::future::pending().await
     }
 
@@ -94,27 +99,29 @@ impl RequestHandler for Still {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn stalled_voter_delays_clients_only_once() {
-    let cluster = Cluster::of(3, 1).await;
-    cluster.net.add(NodeId(9), Arc::new(Still));
+    let cluster = leader_loss::three().await;
+    let still = Arc::new(Still::default());
+    let requests = || still.requests.load(Ordering::Relaxed);
+    cluster.net.add(NodeId(9), still.clone());
     let mut voters = vec![NodeId(9)];
     voters.extend(cluster.groups.keys());
     // A node starts at list position `id % voters.len()`, so node 100 tries node 9 first.
     let reader =
         RemoteEngine::new("mail", NodeId(100), voters.clone(), cluster.net.of(NodeId(100)), cluster.life);
     reader.read_version().await.expect("another voter answers");
-    let begun = Instant::now();
+    let before = requests();
     for _ in 0..10 {
         reader.read_version().await.expect("the stalled voter is skipped");
     }
-    assert!(begun.elapsed() < CALL_TIMEOUT, "{:?}", begun.elapsed());
+    assert_eq!(requests(), before);
     let writer = RemoteEngine::new("mail", NodeId(100), voters, cluster.net.of(NodeId(100)), cluster.life);
     let set = Mutation::Set(Bytes::from_static(b"key"), Bytes::from_static(b"value"));
     let commit = CommitRequest { mutations: vec![set], ..CommitRequest::default() };
     let first = writer.commit(commit.clone()).await;
     assert!(matches!(first, Err(Error::CommitUnknown)), "{first:?}");
-    let begun = Instant::now();
+    let before = requests();
     writer.commit(commit).await.expect("uses the other voters");
-    assert!(begun.elapsed() < CALL_TIMEOUT, "{:?}", begun.elapsed());
+    assert_eq!(requests(), before);
 }
 
 #[tokio::test(flavor = "multi_thread")]

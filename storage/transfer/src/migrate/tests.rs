@@ -19,7 +19,7 @@ use sterna_storage_kv::{
 use sterna_storage_types::{Error, Result, Timestamp};
 
 use super::key_ranges::copied_ranges;
-use super::retry::MIGRATION_TIMEOUT;
+use super::retry::Side;
 use super::*;
 
 type Pairs = BTreeMap<Bytes, Bytes>;
@@ -374,11 +374,16 @@ async fn full_target_disk_aborts_migration_immediately() {
     for number in 0..100 {
         set(&source.mail, &[(format!("M{number:03}").as_bytes(), b"message")]).await;
     }
-    let start = tokio::time::Instant::now();
     let full = mover.copy_until_equal(NOBODY).await;
     assert!(matches!(full, Err(Error::DiskFull(_))), "{:?}", full.err());
     says(full, "the new installation: no room");
-    assert!(start.elapsed() < MIGRATION_TIMEOUT, "a full disk is not retried until the timeout");
+    let attempts = AtomicU32::new(0);
+    let write = async || {
+        attempts.fetch_add(1, Ordering::Relaxed);
+        Err::<(), _>(Error::DiskFull("no room".into()))
+    };
+    assert!(Side::Target.retry(write).await.is_err());
+    assert_eq!(attempts.into_inner(), 1, "a full disk is not retried");
     room.store(u32::MAX, Ordering::Relaxed);
     assert_eq!(moved(&source, &target).await.expect("moves"), ResumePoint::Resumed);
     assert_eq!(copied(&source).await, copied(&target).await);
