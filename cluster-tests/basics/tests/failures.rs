@@ -3,6 +3,7 @@
 use std::fs;
 
 use serde_json::Value;
+use sterna_cluster_tests::certificates;
 use sterna_cluster_tests::cluster::{self, TestCluster};
 use sterna_cluster_tests::host::wait_for;
 use sterna_cluster_tests::s3::{ACCESS_KEY, S3Server, SECRET_KEY};
@@ -21,8 +22,12 @@ fn deliver_with_retries(server: &TestServer, subject: &str) {
 #[test]
 fn cluster_with_bucket_survives_killed_leader() {
     let s3 = S3Server::start(&["mail"]);
+    // The bucket's client needs some CA even for plain HTTP, and the system may have none.
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    let authority = certificates::generate(folder.path(), &["localhost"]).authority;
     let settings = format!(
-        "[bodies]\nstore = \"s3\"\nbucket = \"mail\"\nendpoint = {:?}\nplain_http = true\nsegment_age_seconds = 1\n",
+        "[bodies]\nstore = \"s3\"\nbucket = \"mail\"\nendpoint = {:?}\nplain_http = true\n\
+         authority = {authority:?}\nsegment_age_seconds = 1\n",
         s3.endpoint()
     );
     let environment = vec![("AWS_ACCESS_KEY_ID", ACCESS_KEY), ("AWS_SECRET_ACCESS_KEY", SECRET_KEY)];

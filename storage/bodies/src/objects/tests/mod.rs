@@ -239,7 +239,8 @@ fn config(kind: BucketKind) -> BucketConfig {
         plain_http: false,
         account: None,
         credentials: Credentials::Instance,
-        ca_file: None,
+        // A client needs some CA, and the system may have none.
+        ca_file: Some(concat!(env!("CARGO_MANIFEST_DIR"), "/src/objects/tests/authority.pem").into()),
         proxy: None,
         connect_timeout: Duration::from_secs(1),
         timeout: Duration::from_secs(1),
