@@ -59,6 +59,24 @@ fn cluster_starts_after_all_certificates_expired() {
     assert_eq!(certificate(removed), expired);
 }
 
+/// Neither of two voters can tell whether the other one was removed while it was off itself.
+#[test]
+fn expired_certificate_needs_confirmation_by_third_voter() {
+    require!(needs::faketime());
+    let bodies = tempfile::tempdir().expect("a temporary folder");
+    let clock = FakeClock::default();
+    let mut cluster = start(&bodies, [&clock; 3]);
+    cluster.nodes.iter_mut().for_each(TestServer::kill);
+    clock.set(91 * DAY);
+    cluster.nodes[..2].iter_mut().for_each(TestServer::launch);
+    wait_for("the refusal", || {
+        assert!(!cluster.nodes[0].is_ready(), "an expired certificate was accepted");
+        cluster.nodes.iter().any(|node| node.log().contains("too few voters have confirmed")).then_some(())
+    });
+    cluster.nodes[2].launch();
+    cluster.nodes.iter_mut().for_each(TestServer::await_ready);
+}
+
 #[test]
 fn wrong_clock_locks_no_node_out() {
     require!(needs::faketime());

@@ -29,6 +29,7 @@
 //!   [`OfflineGroups`] opens a node's groups while its server is stopped.
 
 mod checked_json;
+mod confirmations;
 pub mod copies;
 pub mod earlier_installation;
 mod engines;

@@ -157,6 +157,9 @@ impl ClusterNode {
             formats,
             drain: Drain::new(),
         };
+        if let Some(groups) = membership.raft.as_ref().filter(|_| membership.uses_raft()) {
+            membership.peers.confirmations().set_group(&groups.config);
+        }
         membership.start_mirrors(data).await.context("opening the copy of the directory")?;
         // A new node does not know yet whether its region is the primary one.
         if membership.peers.current().primary_region.is_some() {

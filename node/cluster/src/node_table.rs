@@ -11,6 +11,7 @@ use sterna_storage_raft::cluster::{Fingerprint, Node, NodeAddress, RegionName};
 use sterna_storage_types::boxed;
 use tokio::sync::watch;
 
+use super::confirmations::Confirmations;
 use super::stated_data::StatedData;
 
 /// A snapshot of the cluster's nodes.
@@ -95,6 +96,7 @@ struct Inner {
     /// Data formats that nodes have reported. Each is kept until it has been compared with the stored format.
     data_formats: Mutex<BTreeMap<NodeId, DataFormat>>,
     stated: StatedData,
+    confirmations: Confirmations,
 }
 
 /// A new address that a node has reported for itself, but that is not in the stored node list yet.
@@ -193,6 +195,11 @@ impl NodeTable {
     /// Returns what nodes have reported about the state of their data folders, such as the generation.
     pub(crate) fn stated(&self) -> &StatedData {
         &self.0.stated
+    }
+
+    /// Returns the node lists that other nodes have stated.
+    pub(crate) fn confirmations(&self) -> &Confirmations {
+        &self.0.confirmations
     }
 
     /// Subscribes to changes.

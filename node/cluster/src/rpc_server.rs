@@ -161,7 +161,7 @@ impl RpcServer {
     }
 
     /// Serves a node's calls. Ends when the node disconnects or the node list no longer admits it, when its
-    /// certificate expires and is not exempt from dates, or when the shutdown starts.
+    /// certificate expires, or when the shutdown starts.
     async fn serve_node(
         &self,
         stream: TlsStream<RecordSocket<Stream>>,
@@ -170,12 +170,11 @@ impl RpcServer {
         let certificate = stream.get_ref().1.peer_certificates().and_then(|chain| chain.first());
         let facts =
             CertificateInfo::read(certificate.ok_or("no certificate")?).map_err(|error| error.to_string())?;
-        let has_expired = async {
-            tokio::time::sleep(facts.until.since(Timestamp::now())).await;
-            !tls::is_exempt_from_dates(&facts, &self.parts.peers)
-        };
+        // The handshake decides about a certificate that has expired already.
+        let valid_for = facts.until.since(Timestamp::now());
         let conversation = Arc::new(NodeConnection {
             from: facts.identity,
+            certificate: facts,
             peer,
             incarnation: self.parts.incarnation,
             connected: self.connected.clone(),
@@ -198,7 +197,7 @@ impl RpcServer {
                 tracing::info!(%peer, %exclusion, "connection closed: not a node of this cluster");
                 return Ok(());
             }
-            true = has_expired => {}
+            () = tokio::time::sleep(valid_for), if !valid_for.is_zero() => {}
         }
         connection.as_mut().graceful_shutdown();
         let ended = tokio::time::timeout(LAST_CALLS_TIMEOUT, connection).await;

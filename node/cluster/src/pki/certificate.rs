@@ -30,7 +30,7 @@ use super::identity::Identity;
 const AUTHORITY_LIFETIME: Duration = Duration::from_secs(30 * 365 * 24 * 60 * 60);
 /// Lifetime of a node certificate.
 ///
-/// Past the limit: until it is renewed, only nodes that have its key in their node list accept it.
+/// Past the limit: until it is renewed, it is accepted only if the voters confirm that the node is a member.
 /// Test: `cluster_starts_after_all_certificates_expired`.
 pub(crate) const CERTIFICATE_LIFETIME: Duration = Duration::from_secs(90 * 24 * 60 * 60);
 /// Lifetime of a frontend's certificate. After a frontend has left, the cluster keeps its entry until the

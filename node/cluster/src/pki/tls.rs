@@ -14,6 +14,7 @@ use rustls_pki_types::{CertificateDer, PrivatePkcs8KeyDer, ServerName, UnixTime}
 use sterna_gateway_net::{SignatureCheck, crypto_provider, signature_methods};
 use sterna_storage_raft::NodeId;
 use sterna_storage_raft::cluster::{ClusterId, Fingerprint};
+use sterna_storage_types::Timestamp;
 
 use super::certificate::{self, CertificateInfo};
 use super::credentials::{self, CurrentCertificate};
@@ -165,11 +166,18 @@ struct IdentityCheck {
     expected: Option<NodeId>,
 }
 
-/// Returns whether a certificate is accepted whatever its dates are, because the node list has its key. A renewal
+/// Returns whether a certificate passes TLS whatever its dates are, because the node list has its key. A renewal
 /// needs a quorum, so members must reach each other after a long stop or a wrong clock. A frontend has no data,
 /// and joins anew instead.
-pub(crate) fn is_exempt_from_dates(facts: &CertificateInfo, peers: &NodeTable) -> bool {
+fn is_exempt_from_dates(facts: &CertificateInfo, peers: &NodeTable) -> bool {
     !facts.is_frontend() && peers.has_key(facts.identity.node, &facts.key)
+}
+
+/// Returns whether the holder of a certificate that has passed TLS may exchange more than node lists. Outside the
+/// certificate's dates, a saved list does not suffice: the holder may have been removed while this node was off.
+pub(crate) fn is_trusted(facts: &CertificateInfo, peers: &NodeTable) -> bool {
+    let is_confirmed = || peers.current().is_complete || peers.confirmations().confirms(facts.identity.node);
+    facts.is_valid(Timestamp::now()) || (is_exempt_from_dates(facts, peers) && is_confirmed())
 }
 
 impl IdentityCheck {

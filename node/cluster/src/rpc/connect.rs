@@ -27,6 +27,7 @@ use super::late_writer::LateWriter;
 use super::reach::{CONNECT_TIMEOUT, connect_any};
 use super::shared_task::SharedTask;
 use crate::node_table::NodeTable;
+use crate::pki::certificate::CertificateInfo;
 use crate::pki::credentials::CurrentCertificate;
 use crate::pki::identity::Incarnation;
 use crate::pki::tls;
@@ -105,6 +106,18 @@ impl Dialer {
             let config =
                 tls::client_config(&self.live, &self.peers, to).map_err(|error| error_chain(&error))?;
             let stream = connect_tls(address, config).await?;
+            let certificate = stream.get_ref().1.peer_certificates().and_then(|chain| chain.first());
+            let facts = CertificateInfo::read(certificate.ok_or_else(|| "no certificate".to_owned())?)
+                .map_err(|error| error.to_string())?;
+            if !tls::is_trusted(&facts, &self.peers) {
+                // Its list may confirm other nodes. Nothing else that it says counts, not even a removal.
+                let _ = self.exchange_hellos(to, stream, task).await;
+                return Err(
+                    "its certificate has expired or is not valid yet, and too few voters have confirmed \
+                            that it is still a member: check the clocks, and start all voters"
+                        .to_owned(),
+                );
+            }
             let greeted = self.greet(to, stream, task).await;
             // A TLS alert about this node's removal is trusted only here, after the TLS handshake has
             // authenticated the peer. Before the handshake is complete, anyone could send such an alert.
@@ -140,11 +153,10 @@ impl Dialer {
         stream: TlsStream<RecordSocket<TcpStream>>,
         task: &SharedTask,
     ) -> Result<Sender, String> {
-        let mut sender = start_http(stream, task).await?;
-        let data = self.peers.stated().statement_to(to);
-        let greeting = Hello::new(self.incarnation).at(self.address.clone()).with_data(data).write();
-        let response = send_request(&mut sender, handshake::HELLO, greeting.into()).await?;
-        let (status, octets) = read_response(response, HELLO_OCTETS).await?;
+        let (sender, status, octets) = self.exchange_hellos(to, stream, task).await?;
+        if status == handshake::UNCONFIRMED {
+            return Err("too few voters have confirmed to it that this node is still a member".to_owned());
+        }
         if status != StatusCode::OK {
             let told = handshake::sanitize(&octets);
             if status == StatusCode::CONFLICT {
@@ -157,6 +169,25 @@ impl Dialer {
         self.peers.report_data_format(to, theirs.data_format);
         self.peers.stated().heard(to, theirs.data);
         Ok(sender)
+    }
+
+    /// Sends this node's [`Hello`], and records the node list in the response. Returns its status and body.
+    async fn exchange_hellos(
+        &self,
+        to: NodeId,
+        stream: TlsStream<RecordSocket<TcpStream>>,
+        task: &SharedTask,
+    ) -> Result<(Sender, StatusCode, Bytes), String> {
+        let mut sender = start_http(stream, task).await?;
+        let data = self.peers.stated().statement_to(to);
+        let own = Hello::new(self.incarnation).at(self.address.clone()).with_data(data);
+        let greeting = own.listing(&self.peers.current()).write();
+        let response = send_request(&mut sender, handshake::HELLO, greeting.into()).await?;
+        let (status, octets) = read_response(response, HELLO_OCTETS).await?;
+        if let Ok(theirs) = Hello::read(&octets) {
+            self.peers.confirmations().heard(to, theirs.listed());
+        }
+        Ok((sender, status, octets))
     }
 }
 

@@ -18,7 +18,9 @@ use tokio::sync::oneshot;
 use super::connected_nodes::{ConnectedNodes, ConnectionGuard};
 use super::handshake::{self, Hello};
 use crate::node_table::NodeTable;
+use crate::pki::certificate::CertificateInfo;
 use crate::pki::identity::{Identity, Incarnation};
+use crate::pki::tls;
 
 /// Maximum calls in flight per node and channel. On the watch channel, this includes the calls that are
 /// waiting for a change. Each call is an HTTP/2 stream that takes a few KiB. Calls beyond the limit are
@@ -37,6 +39,7 @@ pub(crate) type Answer = Response<Full<Bytes>>;
 /// One connection from another node.
 pub(crate) struct NodeConnection {
     pub(crate) from: Identity,
+    pub(crate) certificate: CertificateInfo,
     pub(crate) peer: SocketAddr,
     pub(crate) incarnation: Incarnation,
     pub(crate) connected: ConnectedNodes,
@@ -83,6 +86,11 @@ impl NodeConnection {
             // the text says which node is speaking.
             (StatusCode::UPGRADE_REQUIRED, format!("incompatible releases; the called node says about node {}: {reason}", self.from.node))
         })?;
+        self.peers.confirmations().heard(self.from.node, theirs.listed());
+        let own = Hello::new(self.incarnation).listing(&self.peers.current());
+        if !tls::is_trusted(&self.certificate, &self.peers) {
+            return Ok(answer(handshake::UNCONFIRMED, own.write()));
+        }
         match self.connected.register(self.from.node, theirs.incarnation, self.peer.ip(), Instant::now()) {
             Ok(presence) => {
                 self.presence
@@ -96,7 +104,7 @@ impl NodeConnection {
                 {
                     tracing::info!(node = %self.from.node, %address, "a node reports a new address");
                 }
-                let own = Hello::new(self.incarnation).with_data(stated.statement_to(self.from.node));
+                let own = own.with_data(stated.statement_to(self.from.node));
                 Ok(answer(StatusCode::OK, own.write()))
             }
             Err(duplicate) if !duplicate.is_certain => {

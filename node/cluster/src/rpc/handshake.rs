@@ -1,21 +1,29 @@
 //! The protocol between nodes, apart from the content of calls: HTTP paths, protocol versions, and the
 //! handshake that both sides exchange before the first call.
 
+use std::collections::BTreeSet;
 use std::error::Error;
 use std::ops::RangeInclusive;
 
 use hyper::StatusCode;
 use serde::{Deserialize, Deserializer, Serialize};
 use sterna_storage_kv::{DataFormat, release};
-use sterna_storage_raft::Channel;
 use sterna_storage_raft::cluster::NodeAddress;
+use sterna_storage_raft::{Channel, NodeId};
 
 use super::releases::{OLDEST_PEER, Release};
+use crate::node_table::NodeList;
 use crate::pki::identity::{Identity, Incarnation};
 use crate::stated_data::DataStatement;
 
 /// An error message from another node is truncated to this many characters.
 const REFUSAL_CHARACTERS: usize = 500;
+
+/// Maximum nodes that a handshake lists, so that it keeps within its size limit.
+const HELLO_NODES: usize = 128;
+
+/// Status that refuses a handshake until the voters have confirmed the caller. The body is a [`Hello`].
+pub(crate) const UNCONFIRMED: StatusCode = StatusCode::PRECONDITION_REQUIRED;
 
 /// Protocol versions of this release. They must include one of each release from [`OLDEST_PEER`] on.
 pub(crate) const PROTOCOL_VERSIONS: RangeInclusive<u32> = 1..=1;
@@ -88,6 +96,9 @@ pub(crate) struct Hello {
     /// What the node says about its data.
     #[serde(default)]
     pub(crate) data: DataStatement,
+    /// The nodes in its node list. Releases up to 1.0 do not send this field.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    listed: BTreeSet<u64>,
 }
 
 impl Hello {
@@ -102,12 +113,23 @@ impl Hello {
             address: None,
             data_format: DataFormat::CURRENT,
             data: DataStatement::default(),
+            listed: BTreeSet::new(),
         }
     }
 
     /// Adds what this node says about its data.
     pub(crate) fn with_data(self, data: DataStatement) -> Self {
         Self { data, ..self }
+    }
+
+    /// Adds this node's node list.
+    pub(crate) fn listing(self, nodes: &NodeList) -> Self {
+        Self { listed: nodes.keys.keys().take(HELLO_NODES).map(|node| node.0).collect(), ..self }
+    }
+
+    /// Returns the nodes in the sender's node list.
+    pub(crate) fn listed(&self) -> BTreeSet<NodeId> {
+        self.listed.iter().copied().map(NodeId).collect()
     }
 
     /// Adds this node's address.

@@ -102,7 +102,10 @@ async fn only_listed_keys_are_exempt_from_dates() {
         let node = realm.start(1, Arc::new(EchoWithSender));
         let member = dated(7);
         let keys = [(NodeId(7), member.current().facts.key)].into();
-        node.peers.replace(NodeList { keys, ..only(NodeId(7), node.address) });
+        let saved = NodeList { keys, ..only(NodeId(7), node.address) };
+        node.peers.replace(saved.clone());
+        assert_not_sent(call(&caller(member.clone(), &node), "x").await, "too few voters");
+        node.peers.replace(NodeList { is_complete: true, ..saved });
         call(&caller(member.clone(), &node), "listed").await.expect("an answer");
         for other in [dated(7), dated(8)] {
             let refused = foreign_handshake(&node, other).await;

@@ -1,0 +1,72 @@
+//! Confirms without a quorum that a node is still a member, from the node lists that the voters state in their
+//! handshakes (`docs/develop/decisions/0009`).
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, OnceLock, Weak};
+use std::time::{Duration, Instant};
+
+use parking_lot::Mutex;
+use sterna_storage_raft::{Group, NodeId};
+
+/// How long a stated list counts: far less than the 30 days that a running node's certificate has left.
+const STATED_LIST_TTL: Duration = Duration::from_secs(24 * 60 * 60);
+
+/// The node lists of other nodes.
+#[derive(Debug, Default)]
+pub(crate) struct Confirmations {
+    group: OnceLock<Weak<Group>>,
+    lists: Mutex<BTreeMap<NodeId, (Instant, BTreeSet<NodeId>)>>,
+}
+
+impl Confirmations {
+    /// Sets the group that stores the node list. Without one, no node is confirmed.
+    pub(crate) fn set_group(&self, group: &Arc<Group>) {
+        self.group.get_or_init(|| Arc::downgrade(group));
+    }
+
+    /// Records the list that another node has stated.
+    pub(crate) fn heard(&self, from: NodeId, listed: BTreeSet<NodeId>) {
+        self.lists.lock().insert(from, (Instant::now(), listed));
+    }
+
+    /// Returns whether so many voters list `node` that the rest cannot have removed it. This node must list it too.
+    pub(crate) fn confirms(&self, node: NodeId) -> bool {
+        let Some(group) = self.group.get().and_then(Weak::upgrade) else { return false };
+        let status = group.status();
+        let voters: Vec<NodeId> =
+            status.members.iter().filter(|member| member.is_voter).map(|member| member.node).collect();
+        self.confirms_among(node, status.node, &voters)
+    }
+
+    fn confirms_among(&self, node: NodeId, own: NodeId, voters: &[NodeId]) -> bool {
+        let lists = self.lists.lock();
+        let lists_node = |voter: NodeId| {
+            lists
+                .get(&voter)
+                .is_some_and(|(at, listed)| at.elapsed() < STATED_LIST_TTL && listed.contains(&node))
+        };
+        let confirming = voters.iter().filter(|&&voter| voter != node && (voter == own || lists_node(voter)));
+        !voters.is_empty() && 2 * confirming.count() >= voters.len()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn half_of_voters_confirm_another_node() {
+        let voters = [1, 2, 3, 4, 5].map(NodeId);
+        let confirmations = Confirmations::default();
+        let by_size = || {
+            [0, 2, 3, 5]
+                .map(|size: usize| confirmations.confirms_among(NodeId(2), NodeId(1), &voters[..size]))
+        };
+        confirmations.heard(NodeId(2), voters.into());
+        confirmations.heard(NodeId(3), [NodeId(1), NodeId(3)].into());
+        confirmations.heard(NodeId(4), voters.into());
+        assert_eq!(by_size(), [false, true, false, false]);
+        confirmations.heard(NodeId(3), voters.into());
+        assert_eq!(by_size(), [false, true, true, true]);
+    }
+}
