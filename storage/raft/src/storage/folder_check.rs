@@ -10,6 +10,7 @@ use sterna_storage_kv::wal::{self, Entry, Log};
 use sterna_storage_types::{Error, Result};
 
 use super::hard_state::{self, HardState, HardStateFile};
+use super::last_vote::LastVote;
 use super::log_store::LogStore;
 use super::trees::TreeOpener;
 use crate::type_config::{decode_payload, wal_index};
@@ -17,13 +18,15 @@ use crate::type_config::{decode_payload, wal_index};
 /// Opens the log of a folder that passes all checks. Otherwise fails with `Corrupt`.
 pub(crate) fn open_log(trees: &TreeOpener, log: wal::Config) -> Result<LogStore> {
     let anchor = HardStateFile::open(&*log.files, &trees.folder, &log.folder, log.on_fatal.clone())?;
+    let path = hard_state::path(&trees.folder);
+    let last_vote = LastVote::new(log.files.clone(), &trees.folder);
+    let anchor = anchor.checked_against(last_vote).map_err(|error| damage::within(&path, error))?;
     let held = anchor.held().clone();
     if held.change > 0 && log.files.list(&log.folder).is_err_and(|error| error.kind() == ErrorKind::NotFound)
     {
         return Err(damage::refusal(&log.folder, "the folder is missing"));
     }
     let tree = StoredTree::read(&trees.path(held.tree))?;
-    let path = hard_state::path(&trees.folder);
     LogStore::open(anchor, log, &|log| {
         check(&held, log, &tree).map_err(|error| damage::or_outdated(&path, error))
     })

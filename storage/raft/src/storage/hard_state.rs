@@ -14,6 +14,7 @@ use sterna_storage_kv::wal::OnFatal;
 use sterna_storage_kv::wal::file_system::{File, FileSystem};
 use sterna_storage_types::{Error, Result};
 
+use super::last_vote::LastVote;
 use crate::codec::wire::{self, wire_fields};
 use crate::type_config::{LogId, Vote};
 
@@ -50,6 +51,7 @@ const HALF_OCTETS: usize = 4096;
 pub(crate) struct HardStateFile {
     file: Arc<dyn File>,
     held: HardState,
+    last_vote: Option<LastVote>,
     on_fatal: OnFatal,
     // Set after a failed sync. No further sync is tried, because it might succeed without writing anything.
     has_failed: bool,
@@ -81,11 +83,19 @@ impl HardStateFile {
             file.read_at(half, at)?;
         }
         let held = read_halves(&halves, is_new).map_err(|error| damage::within(&path(folder), error))?;
-        let mut anchor = Self { file, held, on_fatal, has_failed: false };
+        let mut anchor = Self { file, held, last_vote: None, on_fatal, has_failed: false };
         // Write even if both halves are equal, because after a failed sync one half may exist only in the
         // page cache.
         anchor.write(&anchor.held.clone())?;
         Ok(anchor)
+    }
+
+    /// Fails with `Corrupt` if the state lacks the last vote. Otherwise records the further votes in that file too.
+    pub(super) fn checked_against(self, last_vote: LastVote) -> Result<Self> {
+        if self.held.change < last_vote.read()? {
+            return Err(Error::Corrupt("the file is outdated: it lacks the last vote".into()));
+        }
+        Ok(Self { last_vote: Some(last_vote), ..self })
     }
 
     pub(crate) fn held(&self) -> &HardState {
@@ -99,6 +109,10 @@ impl HardStateFile {
         change(&mut held);
         held.change += 1;
         self.write(&held)?;
+        let is_new_vote = held.vote.map(|vote| vote.leader_id) != self.held.vote.map(|vote| vote.leader_id);
+        if is_new_vote && let Some(last_vote) = &self.last_vote {
+            last_vote.raise(held.change);
+        }
         self.held = held;
         Ok(())
     }

@@ -6,6 +6,7 @@ pub(crate) mod folder_check;
 pub(crate) mod gate;
 pub(crate) mod hard_state;
 pub(crate) mod identity;
+mod last_vote;
 pub(crate) mod log_retention;
 pub(crate) mod log_store;
 pub(super) mod member_history;

@@ -9,6 +9,7 @@ use super::{Cluster, count_surely, wait_until};
 use crate::open::OpenedGroup;
 use crate::storage::hard_state::HardState;
 use crate::storage::state_machine::{self, StateMachine};
+use crate::type_config::Vote;
 use crate::{Group, GroupConfig, NodeId, ReplicaFolder};
 
 /// Opens the folder as a node does. Returns the hard state, and the hash of the data after the whole log.
@@ -60,4 +61,22 @@ async fn damaged_replica_opens_whole_or_refuses() {
             Err(error) => damaged.assert_refused(&path, damage, &error),
         }
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn anchor_without_last_vote_is_refused() {
+    let cluster = Cluster::new(1, TRANSACTION_LIFETIME);
+    let config = cluster.config(NodeId(1));
+    let path = config.path.join("anchor");
+    let mut copies = Vec::new();
+    for term in [1, 2] {
+        let log = sterna_storage_kv::wal::Config::new(config.path.join("log"));
+        let OpenedGroup { log, ending, .. } = OpenedGroup::open(&config, log).expect("opens");
+        log.change(move |held| held.vote = Some(Vote::new(term, 2))).await.expect("votes");
+        ending.end().await;
+        copies.push(std::fs::read(&path).expect("reads"));
+    }
+    std::fs::write(&path, &copies[0]).expect("writes");
+    let told = content(&config).await.expect_err("a second vote is possible").to_string();
+    assert!(told.contains("anchor: the file is outdated"), "{told}");
 }
