@@ -12,7 +12,7 @@ use sterna_storage_kv::testing::damaged_files::{files_below, record_bounds};
 use sterna_storage_kv::{DataFormat, Database, LocalConfig, LocalEngine, checked_file, record_data_loss};
 use tempfile::TempDir;
 
-use crate::support::mail;
+use crate::support::{keys, mail};
 
 const SEGMENT: &str = "00000000000000000001.log";
 
@@ -158,6 +158,21 @@ fn missing_cluster_key_is_not_replaced() {
     fs::rename(copy, key).expect("moves");
     server.run();
     assert_eq!(mail::count(&server, "ann"), 1);
+}
+
+#[test]
+fn changed_older_cluster_key_is_refused() {
+    let mut server = single_server();
+    keys::rotate(&server);
+    server.stop();
+    let path = server.data().join("cluster.key");
+    let sound = fs::read(&path).expect("a key");
+    let mut changed = sound.clone();
+    changed[0] = if sound[0] == b'A' { b'B' } else { b'A' };
+    fs::write(&path, changed).expect("writes");
+    assert!(!starts(&mut server, "cluster.key"), "the server runs with a damaged key");
+    fs::write(&path, sound).expect("writes");
+    server.run();
 }
 
 #[test]

@@ -56,6 +56,8 @@ impl Stores {
     pub async fn open(config: &Config, metadata: Metadata) -> anyhow::Result<Self> {
         refuse_to_serve(config, &metadata.database).await?;
         let bodies = open_bodies(config, &metadata).await.context("opening the bodies")?;
+        // The body store has checked the newest key.
+        cluster_key::record_older_keys(&config.server.data.join("cluster.key"), &metadata.cluster_key);
         let Metadata { database, config: config_database, cluster_key, sole_node: is_alone, node, moving } =
             metadata;
         let node_id = node.map(|identity| identity.node.0);

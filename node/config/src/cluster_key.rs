@@ -6,10 +6,14 @@ use std::{fs, io};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use sterna_storage_kv::durable_fs;
-use sterna_storage_types::ClusterKey;
+use sterna_storage_types::{ClusterKey, Secret};
 use zeroize::Zeroizing;
 
 use crate::data_folder;
+
+/// The file beside a rotated key that has its older keys, encrypted with the newest. The stores check only the
+/// newest key, and the key's own file must keep the form that all releases read.
+const CHECK_FILE: &str = "cluster-key.check";
 
 /// Encodes the key in the format of its file.
 pub fn encode(key: &ClusterKey) -> Zeroizing<String> {
@@ -53,12 +57,63 @@ pub fn load(path: &Path) -> io::Result<ClusterKey> {
     let reason = "not a cluster key: expected base64 of 32 octets, or of a multiple of 32";
     let invalid = || io::Error::new(io::ErrorKind::InvalidData, reason);
     let octets = Zeroizing::new(STANDARD.decode(text.trim()).map_err(|_| invalid())?);
-    ClusterKey::from_octets(&octets).ok_or_else(invalid)
+    let key = ClusterKey::from_octets(&octets).ok_or_else(invalid)?;
+    if recorded_older_keys(path, &key).is_some_and(|older| !octets.starts_with(older.expose())) {
+        let reason = format!(
+            "an older key in it differs from {CHECK_FILE}: put your newest copy back, and see \
+             docs/operate/damaged-files.md"
+        );
+        return Err(io::Error::new(io::ErrorKind::InvalidData, reason));
+    }
+    Ok(key)
+}
+
+/// Lets [`load`] notice damage to the older keys in the file at `path`, which contains `key`.
+pub fn record_older_keys(path: &Path, key: &ClusterKey) {
+    let key = key.snapshot();
+    let octets = key.to_octets();
+    let older = &octets.expose()[..octets.expose().len() - key.newest().expose().len()];
+    if older.is_empty()
+        || recorded_older_keys(path, &key).is_some_and(|known| known.expose().as_slice() == older)
+    {
+        return;
+    }
+    let sealed = key.seal(CHECK_FILE.as_bytes(), older);
+    if let Err(error) = data_folder::create(&path.with_file_name(CHECK_FILE), &sealed) {
+        // Meaning: the disk is full or reports errors. The next start might not notice damage to `cluster.key`.
+        // Remedy: free space, check the disk.
+        tracing::warn!(%error, "cannot write `cluster-key.check`");
+    }
+}
+
+/// Returns `None` if the record is missing or damaged, or belongs to another key.
+fn recorded_older_keys(path: &Path, key: &ClusterKey) -> Option<Secret<Vec<u8>>> {
+    let record = fs::read(path.with_file_name(CHECK_FILE)).ok()?;
+    // An older key must not open it: a merge of two regions puts their keys into another order.
+    ClusterKey::from(key.newest()).open(CHECK_FILE.as_bytes(), &record)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn each_changed_byte_of_older_keys_is_noticed() {
+        let folder = tempfile::tempdir().expect("a folder");
+        let path = folder.path().join("cluster.key");
+        let key = ClusterKey::random().rotated().and_then(|key| key.rotated()).expect("rotates");
+        record_older_keys(&path, &key);
+        for at in 0..64 {
+            let mut octets = key.to_octets().expose().clone();
+            octets[at] ^= 4;
+            fs::write(&path, STANDARD.encode(octets)).expect("written");
+            assert!(load(&path).is_err(), "offset {at}");
+        }
+        for sound in [key.rotated().expect("rotates"), key, ClusterKey::random()] {
+            fs::write(&path, encode(&sound).as_bytes()).expect("written");
+            load(&path).expect("read");
+        }
+    }
 
     #[test]
     fn cluster_key_is_created_once_never_replaced() {

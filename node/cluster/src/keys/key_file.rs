@@ -25,7 +25,7 @@ impl KeyFile {
     pub(crate) async fn adopt(&self, later: ClusterKey) -> Result<()> {
         let Self { key, path } = self.clone();
         let adopt = tokio::task::spawn_blocking(move || {
-            if key.adopt(&later, || Ok(cluster_key::save(&path, &later)?))? {
+            if key.adopt(&later, || save_checked(&path, &later))? {
                 let rotations = later.rotations();
                 // Remedy: [renew your copy of the key](docs/operate/key-rotation.md).
                 tracing::warn!(rotations, "cluster key rotated: keep a new copy of `sterna cluster key`");
@@ -50,9 +50,15 @@ impl KeyFile {
     /// Saves the key in use, unless the file has it.
     pub(crate) async fn save(&self) -> Result<()> {
         let Self { key, path } = self.clone();
-        let save = tokio::task::spawn_blocking(move || cluster_key::save(&path, &key.snapshot()));
-        Ok(save.await.map_err(|error| Error::Unavailable(error.to_string().into()))??)
+        let save = tokio::task::spawn_blocking(move || save_checked(&path, &key.snapshot()));
+        save.await.map_err(|error| Error::Unavailable(error.to_string().into()))?
     }
+}
+
+fn save_checked(path: &Path, key: &ClusterKey) -> Result<()> {
+    cluster_key::save(path, key)?;
+    cluster_key::record_older_keys(path, key);
+    Ok(())
 }
 
 /// Returns a key that reads the stores in another node's data folder. A former primary region may have

@@ -22,6 +22,7 @@ use tokio_rustls::TlsAcceptor;
 
 use super::ledger::{Ledger, Promises};
 use super::protocol::{Proven, Question, Standing};
+use super::state_file;
 use crate::formation::secret::{ConnectionId, SecretFile, Side};
 use crate::formation::server::CLUSTER_HANDSHAKE;
 use crate::pki::tls;
@@ -62,10 +63,16 @@ impl Witness {
         let file = data.join("witness.json");
         let stored = match std::fs::read(&file) {
             Err(error) if error.kind() == ErrorKind::NotFound => Ok(BTreeMap::<String, Promises>::new()),
-            read => read.and_then(|text| Ok(serde_json::from_slice(&text)?)),
+            read => read.and_then(|text| Ok(state_file::decode(&text)?)),
         };
-        let stored = stored.with_context(|| format!("reading {}", file.display()))?.into_iter();
-        let ledgers = stored.map(|(cluster, promises)| (cluster, Ledger::resumed(promises, Instant::now())));
+        let stored = stored.with_context(|| format!("reading {}", file.display()))?;
+        if !stored.is_empty() {
+            // Adds checksums to the file of an earlier release. A witness with a full disk must still start.
+            let _ = data_folder::create(&file, &state_file::encode(&stored)?);
+        }
+        let ledgers = stored
+            .into_iter()
+            .map(|(cluster, promises)| (cluster, Ledger::resumed(promises, Instant::now())));
         Ok(Arc::new(Self {
             secret,
             tls: TlsAcceptor::from(Arc::new(tls::secret_server_config()?)),
@@ -167,9 +174,9 @@ impl Witness {
         let mut ledger = before.cloned().unwrap_or_else(|| Ledger::new(now));
         let standing = ledger.answer(epoch, operation, now);
         if before.is_none_or(|before| before.promises != ledger.promises) {
-            let others = ledgers.iter().map(|(cluster, ledger)| (cluster, &ledger.promises));
-            let all: BTreeMap<_, _> = others.chain([(&cluster, &ledger.promises)]).collect();
-            let saved = data_folder::create(&self.file, &serde_json::to_vec_pretty(&all)?);
+            let others = ledgers.iter().map(|(cluster, ledger)| (cluster.clone(), ledger.promises.clone()));
+            let all: BTreeMap<_, _> = others.chain([(cluster.clone(), ledger.promises.clone())]).collect();
+            let saved = data_folder::create(&self.file, &state_file::encode(&all)?);
             saved.with_context(|| format!("writing {}", self.file.display()))?;
             tracing::info!(cluster, promises = ?ledger.promises, "state saved");
         }
