@@ -147,6 +147,37 @@ fn lost_only_log_needs_restore() {
 }
 
 #[test]
+fn restored_refuses_store_without_any_domain() {
+    let settings = "[metadata]\nengine = \"local\"\n".to_owned();
+    let mut server = TestServer::start_with(&["ann"], &Options { settings, ..Options::default() });
+    server.stop();
+    let path = LogEnd::of(&server, "metadata").0;
+    let bounds = record_bounds(&fs::read(&path).expect("a log"));
+    for end in [bounds[2], bounds[0]] {
+        LogEnd(path.clone(), end).cut();
+        let told = programs::run(&mut server.command(&["restored"])).failed().all();
+        assert!(told.contains("has lost all metadata"), "{told}");
+        assert!(!starts(&mut server, "metadata/log"), "the server runs without its data");
+    }
+}
+
+#[test]
+fn restored_accepts_damaged_last_record() {
+    let mut server = single_server();
+    server.stop();
+    let LogEnd(path, end) = LogEnd::of(&server, "metadata");
+    let mut octets = fs::read(&path).expect("a log");
+    // Unlike an interrupted write, this leaves no sector of the record's header zeroed.
+    octets[end..end + 32].fill(0xff);
+    fs::write(&path, octets).expect("writes");
+    assert!(!starts(&mut server, "damaged last record"));
+    let told = server.cli(&["restored"]).all();
+    assert!(told.contains("has lost its end"), "{told}");
+    server.run();
+    assert_eq!(mail::count(&server, "ann"), 1);
+}
+
+#[test]
 fn missing_cluster_key_is_not_replaced() {
     let mut server = single_server();
     server.stop();

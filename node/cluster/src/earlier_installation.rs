@@ -44,15 +44,19 @@ pub(crate) async fn check_single_server(config: &Config) -> anyhow::Result<()> {
     check_backups(config).await
 }
 
-/// Fails if the store of a single server has neither a log nor tables, although there are bodies or backups.
-#[boxed]
-pub async fn check_lost_log(config: &Config) -> anyhow::Result<()> {
+/// Returns whether a single server has a store, but neither tables nor a record in its log.
+pub fn is_emptied(config: &Config) -> bool {
     let store = config.server.data.join("metadata");
-    let log = store.join("log");
-    let is_emptied = store.join("tree").is_dir()
-        && holds_only(&log, has_no_record)
-        && holds_only(&store.join("tree/tables"), |table| Ok(table.metadata()?.len() == 0));
-    if !is_emptied || !config.metadata.is_alone() {
+    config.metadata.is_alone()
+        && store.join("tree").is_dir()
+        && holds_only(&store.join("log"), has_no_record)
+        && holds_only(&store.join("tree/tables"), |table| Ok(table.metadata()?.len() == 0))
+}
+
+/// Fails if the store is emptied, although there are bodies or backups.
+#[boxed]
+async fn check_lost_log(config: &Config) -> anyhow::Result<()> {
+    if !is_emptied(config) {
         return Ok(());
     }
     let mut found = timeout(LOOK_TIMEOUT, Box::pin(used_bodies(config))).await;
@@ -63,7 +67,7 @@ pub async fn check_lost_log(config: &Config) -> anyhow::Result<()> {
         bail!(
             "{} is missing or empty, so this server has lost all metadata, but {place} has been used: stop this \
              service, move the data folder aside, and run `sterna backup restore --all` with its cluster.key",
-            log.display()
+            config.server.data.join("metadata/log").display()
         );
     }
     Ok(())

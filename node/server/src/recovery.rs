@@ -5,7 +5,6 @@
 
 use anyhow::bail;
 use sterna_gateway_delivery::backup_mx::hold_overdue;
-use sterna_node_cluster::earlier_installation::check_lost_log;
 use sterna_node_cluster::merge::region_merge::CLEANUP_BATCH;
 use sterna_node_cluster::stores::Stores;
 use sterna_node_config::{Config, MetadataEngine, cluster_key};
@@ -19,13 +18,12 @@ use sterna_storage_types::{Error, Result, boxed};
 use crate::backup_region;
 use crate::migrate::Installation;
 
-/// Marks the metadata as restored from a backup. No server may be running.
+/// Marks the metadata as restored from a backup. No server may be running. Returns whether it has also accepted
+/// a shortened log.
 #[boxed]
-pub async fn mark_restored(config: &Config) -> anyhow::Result<()> {
-    if config.metadata.engine == MetadataEngine::Local {
-        check_lost_log(config).await?;
-        crate::shortened_stores::accept_metadata(&config.server.data).await?;
-    }
+pub async fn mark_restored(config: &Config) -> anyhow::Result<bool> {
+    let is_shortened = config.metadata.engine == MetadataEngine::Local
+        && crate::shortened_stores::accept_metadata(config).await?;
     if config.metadata.engine == MetadataEngine::Raft {
         bail!("with metadata.engine = \"raft\", run `sterna cluster recover --accept-loss` instead");
     }
@@ -39,7 +37,8 @@ pub async fn mark_restored(config: &Config) -> anyhow::Result<()> {
     });
     let noted = record_data_losses(&database, forgotten.saturating_add(1)).await;
     installation.close().await;
-    Ok(noted?)
+    noted?;
+    Ok(is_shortened)
 }
 
 /// Returns the number of data losses that only the backup target knows, if there is one.

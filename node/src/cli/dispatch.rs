@@ -67,7 +67,12 @@ pub async fn run(options: &GlobalOptions, command: Command) -> anyhow::Result<()
             return Ok(output.say(format!("The store {store} continues with what is left of its log."))?);
         }
         Command::Restored { store: None } => {
-            mark_restored(&config).await?;
+            if mark_restored(&config).await? {
+                output.say(
+                    "The log has lost its end. All mail, accounts and settings that were stored after that point \
+                     are lost, which may be nearly all. A backup may have more.",
+                )?;
+            }
             return Ok(output.say("The next start skips all ids that may have been used since the backup.")?);
         }
         _ => {}

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use sterna_storage_kv::record::Record;
-use sterna_storage_kv::{DataFormat, RangeOptions, Transaction};
+use sterna_storage_kv::{DataFormat, Database, RangeOptions, Transaction};
 use sterna_storage_types::{Address, DomainId, DomainName, Error, Result, Timestamp, boxed};
 
 use super::dkim_tasks;
@@ -253,6 +253,14 @@ impl Directory {
         self.unindex_aliases_of(id).await?;
         self.shared.database.clear_range_in_batches(SCIM_ENDPOINTS.prefix().sharing(id)).await?;
         self.delete_referrers(ADDRESSES.of(id).range()).await
+    }
+
+    /// Returns whether a database has no domain.
+    pub async fn has_no_domain(database: &Database) -> Result<bool> {
+        let one = RangeOptions { limit: Some(1), snapshot: true, ..RangeOptions::default() };
+        let mut tx = database.begin();
+        let first = tx.range(DOMAIN_NAMES.all(), one).next().await?;
+        Ok(first.is_none())
     }
 
     /// Lists domains, sorted by name, starting after `after`.

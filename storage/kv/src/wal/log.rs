@@ -13,7 +13,7 @@ use sterna_storage_types::{Error, Result};
 use super::file_system::{FileSystem, OsFileSystem};
 use super::record::{Entry, HEADER_OCTETS, Position};
 use super::segment_list::{RecordLocation, Segment, SegmentList};
-use super::synced_end::EndFile;
+use super::synced_end::{EndFile, is_lost_end};
 use super::write_queue::{Job, WriteQueue};
 use super::writer::{self, OnFatal, SharedWriter, Writer};
 use super::{recovery, scan, segment};
@@ -98,9 +98,15 @@ impl Log {
         files.sync_folder(&folder)?;
         let mut end_file = EndFile::read(files.clone(), &folder, segment_octets)?;
         let refused = |error| damage::within(&folder, error);
-        let segments = recovery::recover_all(&*files, &folder, first_needed).map_err(refused)?;
+        let mut segments = recovery::recover_all(&*files, &folder, first_needed, segment::recover);
+        let drops_last_record =
+            tolerates_lost_end && segments.as_ref().is_err_and(|error| is_lost_end(error));
+        if drops_last_record {
+            segments = recovery::recover_all(&*files, &folder, first_needed, segment::recover_shortened);
+        }
+        let segments = segments.map_err(refused)?;
         let is_shortened = match end_file.check(&segments) {
-            Ok(()) => false,
+            Ok(()) => drops_last_record,
             Err(Error::Corrupt(_)) if tolerates_lost_end => true,
             Err(error) => return Err(refused(error)),
         };

@@ -5,7 +5,7 @@ use std::path::Path;
 use sterna_storage_types::{Error, Result};
 
 use super::file_system::FileSystem;
-use super::scan::{first_record, recover};
+use super::scan::{Parse, first_record, recover};
 use super::segment::{self, Recovered, SEGMENT_HEADER_OCTETS};
 use super::segment_list::{Segment, SegmentList};
 use super::synced_end::EndFile;
@@ -13,7 +13,12 @@ use super::writer::ActiveSegment;
 
 /// Opens all segments, and recovers the last one that has entries and any that follows it. Segments that end
 /// before the first required entry are not read. Changes no content.
-pub(super) fn recover_all(files: &dyn FileSystem, folder: &Path, first_needed: u64) -> Result<SegmentList> {
+pub(super) fn recover_all(
+    files: &dyn FileSystem,
+    folder: &Path,
+    first_needed: u64,
+    parse: Parse,
+) -> Result<SegmentList> {
     let names = files.list(folder)?;
     let mut firsts: Vec<u64> = names.iter().filter_map(|name| segment::first_index_of(name)).collect();
     firsts.sort_unstable();
@@ -35,7 +40,7 @@ pub(super) fn recover_all(files: &dyn FileSystem, folder: &Path, first_needed: u
             opened.offsets.push(record.start as u32);
             opened.unscanned = Some(record.end as u64);
         } else {
-            let Recovered { offsets, end, last_term, .. } = recover(&file, first_index, next)?;
+            let Recovered { offsets, end, last_term, .. } = recover(&file, first_index, next, parse)?;
             if next.is_none() {
                 segments.last_index = (first_index + offsets.len() as u64).saturating_sub(1);
             }

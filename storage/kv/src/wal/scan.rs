@@ -14,6 +14,9 @@ use super::segment_list::{Segment, SegmentList};
 /// Octets that are read of a finished segment to find its first record, which may follow some sync markers.
 const HEAD_OCTETS: usize = 512;
 
+/// [`segment::recover`] or [`segment::recover_shortened`].
+pub(super) type Parse = fn(&[u8], u64, bool) -> Result<Recovered>;
+
 /// Returns where the first record of a finished segment is, or `None` if only a scan can find out.
 pub(super) fn first_record(file: &dyn File, first_index: u64) -> Result<Option<Range<usize>>> {
     let mut octets = [0; HEAD_OCTETS];
@@ -25,7 +28,7 @@ pub(super) fn first_record(file: &dyn File, first_index: u64) -> Result<Option<R
 pub(super) fn scan_segment_of(segments: &RwLock<SegmentList>, index: u64) -> Result<()> {
     let unscanned = segments.read().unscanned_with(index);
     let Some((Segment { first_index, file, .. }, next)) = unscanned else { return Ok(()) };
-    let recovered = recover(&file, first_index, Some(next));
+    let recovered = recover(&file, first_index, Some(next), segment::recover);
     let mut segments = segments.write();
     // The file may have been purged meanwhile, or scanned by another thread and then truncated.
     let found = segments.list.iter_mut().find(|segment| segment.first_index == first_index);
@@ -39,10 +42,15 @@ pub(super) fn scan_segment_of(segments: &RwLock<SegmentList>, index: u64) -> Res
 /// Recovers one segment. `next` is the first index of the following one. Rewrites unsynced records of the last
 /// segment, because after a failed sync the kernel treats their pages as clean and never writes them back.
 /// The caller then syncs the records.
-pub(super) fn recover(file: &Arc<dyn File>, first_index: u64, next: Option<u64>) -> Result<Recovered> {
+pub(super) fn recover(
+    file: &Arc<dyn File>,
+    first_index: u64,
+    next: Option<u64>,
+    parse: Parse,
+) -> Result<Recovered> {
     let mut octets = vec![0; file.length()? as usize];
     file.read_at(&mut octets, 0)?;
-    let recovered = segment::recover(&octets, first_index, next.is_none())?;
+    let recovered = parse(&octets, first_index, next.is_none())?;
     let after = first_index + recovered.offsets.len() as u64;
     match next {
         None => {

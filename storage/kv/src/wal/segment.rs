@@ -20,6 +20,8 @@ const MAGIC: &[u8; 8] = b"STERNLG2";
 /// Unit that a disk writes completely or not at all.
 const SECTOR_OCTETS: usize = 512;
 const SUFFIX: &str = ".log";
+/// Part of each error after which the log can continue with its earlier entries.
+pub(super) const LOST_END: &str = "the log has lost its end";
 
 /// Encodes a segment's header.
 pub fn header(first_index: u64) -> [u8; SEGMENT_HEADER_OCTETS] {
@@ -66,6 +68,16 @@ pub struct Recovered {
 /// Recovers a segment from its octets. Only the last segment of the log may have a torn tail. Returns
 /// `Corrupt` if synced data is lost, because damaged data that was synced must never be cut off silently.
 pub fn recover(octets: &[u8], first_index: u64, is_last: bool) -> Result<Recovered> {
+    let recovered = recover_shortened(octets, first_index, is_last)?;
+    let end = recovered.end as usize;
+    if recovered.torn && end >= SEGMENT_HEADER_OCTETS && !is_torn_write(octets, end) {
+        return Err(corrupt(first_index, end, &format!("damaged last record, so {LOST_END}")));
+    }
+    Ok(recovered)
+}
+
+/// Like [`recover`], but takes a damaged last record for a torn tail.
+pub(super) fn recover_shortened(octets: &[u8], first_index: u64, is_last: bool) -> Result<Recovered> {
     let mut recovered = Recovered { offsets: Vec::new(), end: 0, synced: 0, last_term: 0, torn: false };
     if octets.get(..SEGMENT_HEADER_OCTETS) != Some(&header(first_index)[..]) {
         return recover_without_header(octets, first_index, is_last, recovered);
@@ -90,9 +102,6 @@ pub fn recover(octets: &[u8], first_index: u64, is_last: bool) -> Result<Recover
     }
     if recovered.torn && was_synced(octets, at, first_index + recovered.offsets.len() as u64) {
         return Err(corrupt(first_index, at, "damaged record before the last synced one"));
-    }
-    if recovered.torn && !is_torn_write(octets, at) {
-        return Err(corrupt(first_index, at, "damaged last record"));
     }
     Ok(recovered)
 }

@@ -19,7 +19,7 @@ use sterna_storage_types::{Error, Result};
 
 use super::file_system::{self, File, FileSystem};
 use super::record::HEADER_OCTETS;
-use super::segment::{self, SEGMENT_HEADER_OCTETS};
+use super::segment::{self, LOST_END, SEGMENT_HEADER_OCTETS};
 use super::segment_list::{Segment, SegmentList};
 use crate::durable_fs;
 
@@ -29,7 +29,6 @@ const MAGIC: &[u8; 8] = b"STERNEN1";
 pub(super) const END_OCTETS: usize = 44;
 /// Extension of the file that marks a shortened log.
 const MARK: &str = "lost";
-const LOST_END: &str = "the log has lost its end";
 
 /// Content of the file.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
