@@ -6,12 +6,13 @@ use std::path::{Path, PathBuf};
 use sterna_cluster_tests::cluster::{self, TestCluster};
 use sterna_cluster_tests::host::wait_for;
 use sterna_cluster_tests::programs;
-use sterna_cluster_tests::server::{DOMAIN, Options, TestServer};
+use sterna_cluster_tests::server::{DOMAIN, Options, Service, TestServer, address};
 use sterna_cluster_tests::test_env::setting;
 use sterna_storage_kv::testing::damaged_files::{files_below, record_bounds};
 use sterna_storage_kv::{DataFormat, Database, LocalConfig, LocalEngine, checked_file, record_data_loss};
 use tempfile::TempDir;
 
+use super::full::incompressible;
 use crate::support::{keys, mail};
 
 const SEGMENT: &str = "00000000000000000001.log";
@@ -204,6 +205,18 @@ fn changed_older_cluster_key_is_refused() {
     assert!(!starts(&mut server, "cluster.key"), "the server runs with a damaged key");
     fs::write(&path, sound).expect("writes");
     server.run();
+}
+
+#[test]
+fn missing_folder_of_bodies_is_reported() {
+    let mut server = single_server();
+    mail::send_text(server.port(Service::Mx), &address("ann"), "long", &incompressible(400_000))
+        .expect("accepted");
+    server.stop();
+    assert!(!server.log().contains("folder of bodies missing"));
+    fs::remove_dir_all(server.data().join("bodies")).expect("removes");
+    server.run();
+    wait_for("the error", || server.log().contains("folder of bodies missing").then_some(()));
 }
 
 #[test]

@@ -7,7 +7,7 @@ use sterna_gateway_delivery::backup_mx::PrimaryStores;
 use sterna_node_config::{Config, body_storage, cluster_key};
 use sterna_storage_auxiliary::certificates::CertificateStore;
 use sterna_storage_auxiliary::spam::SpamStore;
-use sterna_storage_bodies::{BodyStore, BodyStoreConfig};
+use sterna_storage_bodies::{BodyStore, BodyStoreConfig, Problem};
 use sterna_storage_directory::Directory;
 use sterna_storage_groupware::GroupwareStore;
 use sterna_storage_kv::{CommonFormat, Database};
@@ -245,7 +245,27 @@ async fn open_bodies(config: &Config, metadata: &Metadata) -> anyhow::Result<Bod
         }
         Err(error) => return Err(error.into()),
     }
+    if !bodies.bucket().is_shared() {
+        report_lost_folder(config, &bodies).await;
+    }
     Ok(bodies)
+}
+
+/// Logs an error if the folder of bodies within the data folder, which has no marker, has lost its files. The server
+/// starts all the same, because new mail does not need them.
+async fn report_lost_folder(config: &Config, bodies: &BodyStore) {
+    let folder = config.bodies.folder(&config.server.data);
+    let has_files =
+        |name: &str| std::fs::read_dir(folder.join(name)).is_ok_and(|mut files| files.next().is_some());
+    if has_files("bodies") || has_files("segments") {
+        return;
+    }
+    let Ok(sample) = bodies.verify_sample().await else { return };
+    if sample.problems.iter().any(|problem| matches!(problem, Problem::Damaged { .. })) {
+        // Meaning: the folder was deleted, left out of a copy, or is not mounted.
+        // Remedy: stop the server, and [put the files back](docs/operate/damaged-files.md#what-to-do).
+        tracing::error!(folder = %folder.display(), "folder of bodies missing or empty: stored messages cannot be read");
+    }
 }
 
 /// Returns an error if no server may run on this installation. That is the case if the installation was
