@@ -253,6 +253,29 @@ fn follower_with_shortened_logs_is_rebuilt() {
     assert_eq!(wait_for("a quorum with the rebuilt voter", || mail::messages_now(follower, "ann")).len(), 1);
 }
 
+/// After a power loss, `log.end` can be as old as the zeroed log, so that the start notices nothing.
+#[test]
+fn follower_with_zeroed_commits_receives_them_again() {
+    let mut cluster = TestCluster::start(&["ann"]);
+    let leader = cluster.leader("mail", 0);
+    let damaged = (leader + 1) % 3;
+    let end_file = cluster.nodes[damaged].data().join("groups/mail/log.end");
+    deliver(&cluster.nodes[damaged], "first");
+    let recorded = fs::read(&end_file).expect("a file");
+    let LogEnd(path, end) = LogEnd::of(&cluster.nodes[damaged], "groups/mail");
+    deliver(&cluster.nodes[damaged], "second");
+    cluster.nodes[damaged].kill();
+    let mut octets = fs::read(&path).expect("a log");
+    octets[end..].fill(0);
+    fs::write(&path, octets).expect("writes");
+    fs::write(&end_file, recorded).expect("writes");
+    cluster.nodes[damaged].run();
+    wait_for("the lost entries", || {
+        (LogEnd::of(&cluster.nodes[damaged], "groups/mail").1 > end + 1024).then_some(())
+    });
+    mail::wait_for_messages(&cluster.nodes[damaged], "ann", 2);
+}
+
 #[test]
 fn shortened_voter_erases_nothing_after_crash_of_all() {
     let mut cluster = TestCluster::start(&["ann"]);

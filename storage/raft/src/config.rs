@@ -115,6 +115,9 @@ impl GroupConfig {
             enable_elect: false,
             // A restarted leader does not know which entries were committed, so it must be elected again.
             enable_leader_restore: Some(false),
+            // A follower's disk may lose synced entries in a way that its start cannot notice. The leader must
+            // then send them again, or that follower gets no entry until the next election.
+            allow_log_reversion: Some(true),
             // The tree itself serves as the snapshot, so openraft never needs to build one on its own.
             // `LogRetention` decides which log entries are purged. A voter gets a snapshot only if entries
             // that it needs have been purged.
