@@ -66,6 +66,12 @@ fn expired_certificate_needs_confirmation_by_third_voter() {
     let bodies = tempfile::tempdir().expect("a temporary folder");
     let clock = FakeClock::default();
     let mut cluster = start(&bodies, [&clock; 3]);
+    for node in &cluster.nodes {
+        wait_for("a saved list of all nodes", || {
+            let saved = fs::read_to_string(node.data().join("cluster/peers.json")).ok()?;
+            saved.contains("\"3\":").then_some(())
+        });
+    }
     cluster.nodes.iter_mut().for_each(TestServer::kill);
     clock.set(91 * DAY);
     cluster.nodes[..2].iter_mut().for_each(TestServer::launch);
