@@ -8,9 +8,10 @@ use sterna_require::{needs, require};
 
 use crate::targets;
 
+/// The limits on memory count the allocations of all threads.
+static ONE_AT_A_TIME: Mutex<()> = Mutex::new(());
+
 fn replay(target: &str, check: fn(&[u8])) {
-    // The limits on memory count the allocations of all threads.
-    static ONE_AT_A_TIME: Mutex<()> = Mutex::new(());
     let _turn = ONE_AT_A_TIME.lock().unwrap_or_else(PoisonError::into_inner);
     let folder = tempfile::tempdir().expect("a temporary folder");
     let script = concat!(env!("CARGO_MANIFEST_DIR"), "/seeds/generate.py");
@@ -96,4 +97,21 @@ fn nested_event_target_accepts_its_seeds() {
 fn nested_card_target_accepts_its_seeds() {
     require!(needs::program("python3"));
     replay("nested_card", targets::nested_card::check);
+}
+
+fn assert_card_fits_reservation(start: &str, repeated: &str, count: usize) {
+    let _turn = ONE_AT_A_TIME.lock().unwrap_or_else(PoisonError::into_inner);
+    let text = format!("BEGIN:VCARD\nUID:a\nVERSION:2.1\n{start}{}:a\nEND:VCARD\n", repeated.repeat(count));
+    targets::nested_card::convert(text.as_bytes(), serde_json::Map::new());
+}
+
+#[test]
+fn added_parameters_of_card_are_reserved() {
+    assert_card_fits_reservation("PHOTO", ":a\nPHOTO", 2_100);
+}
+
+#[test]
+fn added_escapes_of_card_are_reserved() {
+    assert_card_fits_reservation("NOTE:a", ",", 70_000);
+    assert_card_fits_reservation("NOTE;X-A=a", "\"", 76_500);
 }

@@ -39,6 +39,14 @@ pub fn memory_octets(octets: &[u8]) -> usize {
     content::memory_octets(octets) + 4 * octets.len()
 }
 
+/// Returns how much more memory to reserve for the parameters that another version adds to the lines of the card
+/// in `octets`, such as `VALUE=uri`.
+pub fn added_octets(octets: &[u8]) -> usize {
+    const PARAMETER_OCTETS: usize = 256;
+    let lines = octets.iter().filter(|octet| **octet == b':').count();
+    lines.min(CARD_PROPERTIES) * PARAMETER_OCTETS
+}
+
 /// Returns how much more memory to reserve for searching the card or event in `octets`.
 pub fn folded_octets(octets: &[u8]) -> usize {
     // A search decomposes characters. The ligatures, which have three octets and begin with this one, grow the

@@ -17,7 +17,7 @@ mod search;
 #[cfg(test)]
 mod tests;
 
-pub use card::{CARD_PROPERTIES, Card, Error, folded_octets, memory_octets, uuid_of};
+pub use card::{CARD_PROPERTIES, Card, Error, added_octets, folded_octets, memory_octets, uuid_of};
 pub use colleague::{Colleague, Kind, Phone, PhoneKind};
 pub use convert::Version;
 pub use retrieval::{Retrieval, WantedProperty};

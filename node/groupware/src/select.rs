@@ -9,7 +9,7 @@ use sterna_gateway_calendar::time::Range;
 use sterna_gateway_calendar::zone::Zone;
 use sterna_gateway_calendar::{Context, Object as CalendarObject};
 use sterna_gateway_contacts::filter::Filter;
-use sterna_gateway_contacts::{Card, Field, folded_octets, memory_octets};
+use sterna_gateway_contacts::{Card, Field, added_octets, folded_octets, memory_octets};
 use sterna_gateway_net::budget::{Reservation, compute};
 use sterna_storage_groupware::{
     CollectionId, CollectionKind, Components, Home, Object, ObjectId, Properties,
@@ -412,7 +412,10 @@ impl Items {
         let mut parsed_octets: usize = 0;
         batch.retain(|item| {
             let content = item.content.as_deref().unwrap_or_default();
-            let own_octets = memory_octets(content) + if is_search { folded_octets(content) } else { 0 };
+            let is_card = item.components == Components::NONE;
+            let own_octets = memory_octets(content)
+                + if is_card { added_octets(content) } else { 0 }
+                + if is_search { folded_octets(content) } else { 0 };
             // A filter does not find an object that the budget is too small for, but it finds the others.
             if may_skip && own_octets > most_octets.max(QUERY_BATCH_OCTETS) {
                 return false;

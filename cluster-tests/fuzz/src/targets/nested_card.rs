@@ -1,7 +1,7 @@
 //! Decisions from which a nested card and a change of its JSON are built.
 
 use serde_json::{Map, Value};
-use sterna_gateway_contacts::{Card, Retrieval, Version, json, memory_octets};
+use sterna_gateway_contacts::{Card, Retrieval, Version, added_octets, json, memory_octets};
 
 use crate::memory::bounded;
 use crate::nested::{Builder, Words, assert_shallow, on_small_stack};
@@ -38,10 +38,11 @@ pub fn check(input: &[u8]) {
 }
 
 /// Each step has the memory that the server reserves for it, or less.
-fn convert(stored: &[u8], patch: Map<String, Value>) {
+pub(crate) fn convert(stored: &[u8], patch: Map<String, Value>) {
+    let text_octets = memory_octets(stored) + added_octets(stored) + 4 * stored.len();
     for version in [Version::V3, Version::V4] {
         let retrieval = Retrieval { version, properties: Vec::new() };
-        bounded(FIXED_OCTETS + memory_octets(stored) + 4 * stored.len(), || retrieval.text(stored).len());
+        bounded(FIXED_OCTETS + text_octets, || retrieval.text(stored).len());
     }
     let Ok(card) = Card::parse(stored) else { return };
     bounded(FIXED_OCTETS + card.brief_json_octets(), || card.to_brief_json());

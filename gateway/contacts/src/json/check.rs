@@ -93,15 +93,20 @@ pub(super) fn lines_octets(lines: &[Property]) -> Result<usize, Error> {
             let values = parameter.values.iter().map(|value| parts(value)).sum::<usize>().max(1);
             parameters += values;
             // The library has the name once for each value.
-            head_octets +=
-                values * parameter.name.len() + parameter.values.iter().map(String::len).sum::<usize>();
+            head_octets += values * parameter.name.len();
+            head_octets += parameter.values.iter().map(|value| cost::escaped_octets(value)).sum::<usize>();
         }
         octets += TEXT_COPIES * (head_octets + line.value.len());
         if is_member(line) {
             octets += (1 + parameters) * MEMBER_OCTETS;
             continue;
         }
-        let values = if line.is("NOTE") { 1 } else { parts(&line.value) };
+        let mut values = parts(&line.value);
+        if line.is("NOTE") {
+            // It is one text, in which each separator can get a backslash.
+            octets += TEXT_COPIES * values;
+            values = 1;
+        }
         items += 1 + parameters + values;
         if items > CARD_JSON_ITEMS {
             return Err(Error::TooLarge);
