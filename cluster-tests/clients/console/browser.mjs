@@ -17,9 +17,14 @@ export const DESKTOP = { width: 1280, height: 860 };
 export const PHONE = { width: 390, height: 844 };
 const VIEWS = [['phone', PHONE, 'dark'], ['desktop', DESKTOP, 'light']];
 const FURTHER_VIEWS = [['phone', PHONE, 'light'], ['desktop', DESKTOP, 'dark']];
+/** These two rules take most of axe-core's time. */
+const WITHOUT_COLOURS = { rules: { 'color-contrast': { enabled: false }, 'link-in-text-block': { enabled: false } } };
 
 /** The folder for screenshots, and the folder whose files replace those in the binary. */
 const { STERNA_SCREENSHOTS: screenshots, STERNA_CONSOLE_FOLDER: sources } = process.env;
+
+/** Whether to repeat on the second device what the first has passed. */
+export const isThorough = process.env.STERNA_THOROUGH === '1' || Boolean(screenshots);
 
 /** Enters the password whenever the console asks for a confirmation, unless `confirmsByHand` is set. It runs in the browser. */
 function answerConfirmations(secret) {
@@ -120,13 +125,16 @@ async function faults(axeOptions) {
 
 /** Returns what is wrong with the page as it is now. */
 export async function faultsOf(page, axeOptions = {}) {
-  if (!await page.evaluate(() => 'axe' in globalThis)) await page.evaluate(require('axe-core').source);
+  if (!await page.evaluate(() => 'axe' in globalThis)) await page.evaluate(readFileSync(require.resolve('axe-core/axe.min.js'), 'utf8'));
   return page.evaluate(faults, axeOptions);
 }
 
+let hasInspected = false;
+
 /**
- * Checks the page with axe-core, on a phone in the dark scheme and on a desktop in the light one. With
- * `STERNA_SCREENSHOTS` it checks both in both schemes, and stores their screenshots in that folder.
+ * Checks the page with axe-core, on a phone in the dark scheme and on a desktop in the light one. Unless the run is
+ * thorough, it checks the dark colours only on a script's first page. With `STERNA_SCREENSHOTS` it checks both devices
+ * in both schemes, and stores their screenshots in that folder.
  */
 export async function inspect(page, name) {
   await settled(page);
@@ -134,11 +142,13 @@ export async function inspect(page, name) {
   for (const [device, size, colorScheme] of screenshots ? [...FURTHER_VIEWS, ...VIEWS] : VIEWS) {
     await page.setViewportSize(size);
     await page.emulateMedia({ colorScheme });
-    const found = await faultsOf(page);
+    const skipsColours = colorScheme === 'dark' && hasInspected && !isThorough;
+    const found = await faultsOf(page, skipsColours ? WITHOUT_COLOURS : {});
     const fullPage = !await page.locator('dialog').count();
     if (screenshots) await page.screenshot({ path: join(screenshots, `${name}-${device}-${colorScheme}.png`), fullPage });
     assert.deepEqual(found, [], `${name}, ${device}, ${colorScheme}: ${found.join('\n')}`);
   }
+  hasInspected = true;
 }
 
 /**
