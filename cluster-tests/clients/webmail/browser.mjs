@@ -4,7 +4,7 @@ import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 
-import { DESKTOP, PHONE, faultsOf, launch } from '../console/browser.mjs';
+import { DESKTOP, PHONE, faultsOf, isThorough, launch } from '../console/browser.mjs';
 import { PATIENCE, password } from '../console/server.mjs';
 import { NAMES, ann, bob } from './company.mjs';
 import { account } from './jmap.mjs';
@@ -21,6 +21,8 @@ const DEVICES = {
   desktop: { viewport: DESKTOP, colorScheme: 'light' },
   phone: { viewport: PHONE, colorScheme: 'dark', hasTouch: true, isMobile: true },
 };
+const ON_PHONE = { address: bob, isPhone: true };
+const skipsRepeats = !isThorough && !onlyDevice;
 
 let launched;
 /** The views that have passed, by device. */
@@ -101,10 +103,18 @@ export async function asOne(task, { address = ann, isPhone = false, context: opt
   }
 }
 
-/** Runs a task as Ann at a desktop in the light scheme, and then as Bob on a phone in the dark one. */
+/**
+ * Runs a task as Ann at a desktop in the light scheme, and then as Bob on a phone in the dark one. If Bob has
+ * `skipsRepeats`, the task may leave out the steps that are the same on both.
+ */
 export async function asBoth(task, options = {}) {
   if (onlyDevice !== 'phone') await asOne(task, options);
-  if (onlyDevice !== 'desktop') await asOne(task, { ...options, address: bob, isPhone: true });
+  if (onlyDevice !== 'desktop') await asOne((user) => task({ ...user, skipsRepeats }), { ...options, ...ON_PHONE });
+}
+
+/** Runs a task that one device covers: `phone` or `desktop`. A thorough run repeats it on the other. */
+export function mainlyOn(device, task, options = {}) {
+  return skipsRepeats ? asOne(task, { ...options, ...(device === 'phone' && ON_PHONE) }) : asBoth(task, options);
 }
 
 /** With `STERNA_SCREENSHOTS`, stores the view in both schemes in that folder. */

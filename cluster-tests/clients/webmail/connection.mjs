@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 
 import { submitLogin } from './browser.mjs';
-import { api, asBoth, asOne, carol, deliver, inspect, settled, url, waitFor } from './harness.mjs';
+import { api, asOne, carol, deliver, inspect, mainlyOn, settled, url, waitFor } from './harness.mjs';
 
 /* global document */
 
@@ -32,7 +32,7 @@ async function endLogin({ page, address }, setting) {
 
 const preferences = async (page) => (await (await page.request.get(`${url}mail/session`)).json()).preferences;
 
-await asBoth(async (user) => {
+await mainlyOn('desktop', async (user) => {
   const { page, address } = user;
   const context = page.context();
   await user.open('#/');

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 
 import { url as serverUrl } from '../console/server.mjs';
-import { MARKUP, asBoth, carol, inspect, password, waitFor } from './harness.mjs';
+import { MARKUP, carol, inspect, mainlyOn, password, waitFor } from './harness.mjs';
 
 const button = (scope, name) => scope.getByRole('button', { name, exact: true });
 const row = (page, name) => page.locator('.contact-scroller').getByRole('link', { name });
@@ -160,7 +160,7 @@ async function findColleague(user) {
   await page.locator('[data-field=guests]').getByTitle(carol).waitFor();
 }
 
-await asBoth(async (user) => {
+await mainlyOn('phone', async (user) => {
   await user.open('#/contacts');
   for (const step of [create, editCardOfPhone, keepGroup, deleteAndUndo, saveAfterLostResponse, findColleague]) await step(user);
 });

@@ -265,7 +265,8 @@ async function replaceAccount(user) {
 await asBoth(async (user) => {
   const subject = `Draft of ${user.name}`;
   await setUndo(user, 'Off');
-  for (const step of [closeTab, loseSaving, endSession, fillMailbox, useTwoTabs, undoDiscard, loseSending, delaySending, restoreServer]) await step(user, subject);
+  const common = user.skipsRepeats ? [] : [closeTab, loseSaving, endSession, fillMailbox, useTwoTabs, undoDiscard, loseSending];
+  for (const step of [...common, delaySending, restoreServer]) await step(user, subject);
   await (user.isPhone ? sendAgain(user) : sendInOtherTab(user));
   assert.deepEqual(await localCopies(user.page), []);
   assert.deepEqual(JSON.parse(await sterna(['account', 'deleted', user.address, '--json'])), []);

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 
 import { SUBMITTING, attach, begin, composerOf, messages, onNextRequest, received, submissions } from './composer.mjs';
-import { asBoth, carol, inspect, waitFor } from './harness.mjs';
+import { carol, inspect, mainlyOn, waitFor } from './harness.mjs';
 
 /* global window */
 
@@ -91,7 +91,7 @@ async function sendBeyondLimit(user, subject) {
   await waitFor('the copy in Sent', async () => String(await counts(user, subject)) === '0,1');
 }
 
-await asBoth(async (user) => {
+await mainlyOn('phone', async (user) => {
   const subject = `Held for ${user.name}`;
   await user.page.addInitScript(stopLongTimers);
   await user.open('#/');

@@ -167,12 +167,21 @@ const colleague = await account(carol);
 const forCarol = await colleague.store({ subject: 'For Carol', date: Date.now() - 3_600_000 });
 
 await asBoth(async (user) => {
+  await keepToasts(user);
+  if (user.skipsRepeats) {
+    const offer = await user.store({ subject: 'Offer' }, { keywords: { $seen: true } });
+    await user.open('#/');
+    await listed(user, ['Offer']);
+    await openFolder(user, 'Inbox', support);
+    await listed(user, []);
+    await openFolder(user, 'Inbox');
+    return movesBetweenAccounts(user, [offer]);
+  }
   await api('PATCH', `/accounts/${user.address}`, { quota_octets: 1e9 });
   await api('PUT', `/accounts/${carol}/shares`, { with: user.address, rights: 'lr' });
   // Deleting has to create Trash again.
   await user.call('Mailbox/set', { destroy: [await user.mailbox('trash')] });
   const ids = await user.store(dated([{ subject: 'Offer' }, { subject: 'Old' }, { subject: 'Kept' }]));
-  await keepToasts(user);
   await user.open('#/');
   for (const task of [changesFolders, deletesFolders, emptiesTrash, movesBetweenAccounts, respectsRights]) await task(user, ids);
 });

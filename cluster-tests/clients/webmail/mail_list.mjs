@@ -262,7 +262,8 @@ await asBoth(async (user) => {
   await keepToasts(user);
   await user.open('#/');
   const actions = [archivesAndUndoes, movesSelection, leavesFiledMail, rollsBack, reportsJunk, user.isPhone ? swipes : usesKeys];
-  for (const task of [showsConversations, ...actions, searches, hidesDeletedFolder, warns]) {
-    await task(user, mail);
-  }
+  const tasks = user.skipsRepeats
+    ? [archivesAndUndoes, movesSelection, swipes, hidesDeletedFolder]
+    : [showsConversations, ...actions, searches, hidesDeletedFolder, warns];
+  for (const task of tasks) await task(user, mail);
 });

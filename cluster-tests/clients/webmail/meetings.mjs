@@ -4,7 +4,7 @@ import assert from 'node:assert/strict';
 
 import * as steps from './calendar_steps.mjs';
 import { IN_ZONE, addEvent, beginEvent, button, day, eventNamed, field, inviting, openDetails, save, statusOf } from './calendar_steps.mjs';
-import { MARKUP, OUTSIDER, account, asBoth, carol, deliver, inspect, room, waitFor } from './harness.mjs';
+import { MARKUP, OUTSIDER, account, carol, deliver, inspect, mainlyOn, room, waitFor } from './harness.mjs';
 
 const colleague = await account(carol);
 
@@ -188,7 +188,7 @@ async function addFromMessages(user, date) {
   assert.equal((await eventNamed(user, 'Concert')).showWithoutTime, true);
 }
 
-await asBoth(async (user) => {
+await mainlyOn('desktop', async (user) => {
   const week = user.isPhone ? 14 : 0;
   await planMeeting(user, day(week));
   await planSeries(user, day(week - 1), day(week));

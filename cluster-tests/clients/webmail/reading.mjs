@@ -184,6 +184,7 @@ async function openFiles(user) {
 await asBoth(async (user) => {
   await readConversation(user);
   await readNewsletter(user);
+  if (user.skipsRepeats) return;
   await unsubscribeWithOneClick(user);
   await readWarnings(user);
   await openFiles(user);

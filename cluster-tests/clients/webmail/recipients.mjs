@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict';
 
-import { MARKUP, account, asBoth, carol, inspect, team, waitFor } from './harness.mjs';
+import { MARKUP, account, carol, inspect, mainlyOn, team, waitFor } from './harness.mjs';
 
 /* global ClipboardEvent, DataTransfer */
 
@@ -96,7 +96,7 @@ async function writeToMany(user, { input, chips }) {
   });
 }
 
-await asBoth(async (user) => {
+await mainlyOn('phone', async (user) => {
   await arrange(user);
   await user.open('#/compose');
   const input = user.page.getByRole('combobox', { name: 'To', exact: true });

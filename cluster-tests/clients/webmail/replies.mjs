@@ -141,6 +141,7 @@ async function sendOnBehalf(user) {
 await asBoth(async (user) => {
   await sterna(['account', 'share', carol, '--with', user.address, '--rights', 'p']);
   await setUndo(user, 'Off');
+  if (user.skipsRepeats) return sendSharedDraft(user);
   await replyToAll(user);
   await forwardAsTeam(user);
   await sendSharedDraft(user);
