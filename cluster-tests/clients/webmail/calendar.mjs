@@ -187,7 +187,6 @@ await asBoth(async (user) => {
   const share = { [`shareWith/${user.accountId}`]: { mayReadItems: true } };
   await owner.call('Calendar/set', { update: { [await steps.defaultCalendar(owner)]: share } });
   await user.open(`#/calendar/${user.isPhone ? 'agenda' : 'week'}/${day(0)}`);
-  if (user.skipsRepeats) return keepCalendars(user);
   await createAndEdit(user);
   await moveByKeys(user);
   if (!user.isPhone) await moveByMouse(user);

@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict';
 
-import { inspect, mainlyOn, settled, url, waitFor } from './harness.mjs';
+import { asBoth, inspect, settled, url, waitFor } from './harness.mjs';
 
 /* global document, MutationObserver */
 
@@ -42,7 +42,7 @@ async function useKeyboard(user) {
   await user.open('#/settings');
 }
 
-await mainlyOn('desktop', async (user) => {
+await asBoth(async (user) => {
   const { page, isPhone } = user;
   await user.store({ subject: 'Unread' });
   await user.open('#/');

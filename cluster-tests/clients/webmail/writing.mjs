@@ -168,9 +168,7 @@ async function goBack(user) {
 await asBoth(async (user) => {
   await setUndo(user, 'Off');
   await writeFormatted(user);
-  if (!user.skipsRepeats) {
-    await writeAsTeam(user);
-    await writePlain(user);
-  }
+  await writeAsTeam(user);
+  await writePlain(user);
   if (user.isPhone) await goBack(user);
 }, { allow: /inline event handler/ });
