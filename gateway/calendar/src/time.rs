@@ -49,7 +49,9 @@ impl Time {
     pub fn parse(text: &str) -> Option<Self> {
         let text = text.trim();
         let bare = text.strip_suffix(['Z', 'z']);
-        let digits = bare.unwrap_or(text).replace(['-', ':'], "");
+        // The text can have any length, and no memory is reserved for a copy. A time has at most 15 characters.
+        let digits: String =
+            bare.unwrap_or(text).chars().filter(|c| !matches!(c, '-' | ':')).take(16).collect();
         let (date, time) = digits.split_once(['T', 't']).unwrap_or((&digits, ""));
         if date.len() != 8 || ![0, 4, 6].contains(&time.len()) {
             return None;
@@ -80,13 +82,14 @@ impl Time {
     /// Returns a function that reads a value with the parameters of `property`.
     pub(crate) fn reader(property: &Property) -> impl Fn(&str) -> Option<Self> + use<> {
         let is_date = property.has_parameter("VALUE", "DATE");
-        let zone: Option<Arc<str>> = property.parameter("TZID").map(Arc::from);
+        let zone = property
+            .parameter("TZID")
+            .map(|name| (name.len() <= MAX_ZONE_NAME_OCTETS).then(|| Arc::<str>::from(name)));
         move |text| {
             let time = Self::parse(text)?;
             match (&time.form, &zone) {
                 _ if is_date => Some(Self { local: midnight(time.local), form: Form::Date }),
-                (Form::Floating, Some(zone)) if zone.len() > MAX_ZONE_NAME_OCTETS => None,
-                (Form::Floating, Some(zone)) => Some(Self { form: Form::Zoned(zone.clone()), ..time }),
+                (Form::Floating, Some(zone)) => Some(Self { form: Form::Zoned(zone.clone()?), ..time }),
                 _ => Some(time),
             }
         }
@@ -154,14 +157,15 @@ pub struct Duration {
 impl Duration {
     /// Reads for example `-P1DT12H`. Refuses more than the 10,000 years that dates can span.
     pub fn parse(text: &str) -> Option<Self> {
-        let text = text.trim().to_ascii_uppercase();
+        let text = text.trim();
         let sign = if text.starts_with('-') { -1 } else { 1 };
-        let parts = text.trim_start_matches(['+', '-']).strip_prefix('P')?;
-        let (days, clock) = parts.split_once('T').unwrap_or((parts, ""));
+        let parts = text.trim_start_matches(['+', '-']).strip_prefix(['P', 'p'])?;
+        let (days, clock) = parts.split_once(['T', 't']).unwrap_or((parts, ""));
         let sum = |text: &str, units: &[(char, i64)]| {
             text.split_inclusive(char::is_alphabetic).try_fold(0_i64, |sum, part| {
-                let (digits, unit) =
-                    units.iter().find_map(|(letter, unit)| Some((part.strip_suffix(*letter)?, unit)))?;
+                let (digits, unit) = units.iter().find_map(|(letter, unit)| {
+                    Some((part.strip_suffix([*letter, letter.to_ascii_lowercase()])?, unit))
+                })?;
                 Some(sum + i64::from(number(digits)?) * unit)
                     .filter(|sum| *sum < CALENDAR.end - CALENDAR.start)
             })
