@@ -42,6 +42,7 @@ pub struct RestoreOptions {
 
 /// Result of a restore.
 pub struct RestoredInstallation {
+    /// The backup that was restored.
     pub summary: BackupSummary,
     /// Whether a restore point was restored.
     pub is_point: bool,
