@@ -275,6 +275,51 @@ fn undelete_after_merge_keeps_revocations_of_gap() {
 }
 
 #[test]
+fn password_called_given_takes_its_access_along_in_merge() {
+    let own = "a password of my own";
+    let send = |caller: &ApiCaller, method: &str, name: &str, part: &str, body: Value| {
+        caller.ok(method, &format!("/accounts/{}{part}", address(name)), &body);
+    };
+    let change = |node: &TestServer, name: &str, was_given: bool| {
+        let body = json!({ "current": PASSWORD, "new": own, "was_given": was_given });
+        send(&ApiCaller::log_in(node, &address(name)), "PUT", name, "/password", body);
+    };
+    let grant = |node: &TestServer, name: &str| {
+        let session = ApiCaller::log_in(node, &address(name));
+        let bob = address("bob");
+        send(&session, "PUT", name, "/shares", json!({ "mailbox": "INBOX", "with": bob, "rights": "lr" }));
+        send(&session, "PATCH", name, "/filter", json!({ "forwarding": { "to": [bob], "keep_copy": true } }));
+        cli(node, &format!("account app-password {name}@ --add phone"));
+    };
+    let places = Places::new();
+    let (mut south, [mut north]) = places.start();
+    let names = ["plain", "here", "early", "late", "closed"];
+    names.into_iter().for_each(|name| south.add_account(name));
+    ["plain", "early", "closed"].into_iter().for_each(|name| grant(&south, name));
+    begin_gap(&mut north);
+    change(&south, "plain", false);
+    ["early", "late", "closed"].into_iter().for_each(|name| change(&south, name, true));
+    grant(&south, "here");
+    take_over(&mut south, &mut north);
+    change(&north, "here", true);
+    grant(&north, "late");
+    cli(&north, "account delete closed@ --yes");
+    merge(&north, &south);
+    cli(&north, "account undelete closed@");
+
+    for name in names {
+        for (part, text) in [("/app-passwords", "phone"), ("/filter", "bob@"), ("/shares", "bob@")] {
+            wait_for(&format!("{part} of {name}"), || {
+                (get(&north, name, part).to_string().contains(text) == (name == "plain")).then_some(())
+            });
+        }
+    }
+    cli(&north, "account app-password late@ --add tablet");
+    merge(&north, &south);
+    assert!(cli(&north, "account app-password late@").contains("tablet"), "the access has ended twice");
+}
+
+#[test]
 fn owner_renamed_in_both_regions_stays_removed() {
     let places = Places::new();
     let (mut south, [mut north]) = places.start();

@@ -37,6 +37,7 @@ impl Revised for Account {
             password_forms: Vec::new(),
             password_origin: PasswordOrigin::Unknown,
             has_shares_to_end: false,
+            given_password_ended: None,
             scram: Vec::new(),
             session_epoch: 0,
             revocations: 0,

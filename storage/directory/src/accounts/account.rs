@@ -210,10 +210,8 @@ impl Directory {
             account.session_epoch = before.session_epoch;
             account.revocations = before.revocations + u32::from(ends_sessions || has_new_password);
             if was_given {
-                revocation::clear_credentials(tx, id);
-                account.temporary_password = None;
                 account.password_origin = PasswordOrigin::AfterHelpdesk;
-                given_password::end_delegated_access(tx, &mut account).await?;
+                given_password::end_all_access(tx, &mut account).await?;
             } else if has_new_password {
                 self.end_with_password(tx, before.password_origin, &mut account).await?;
             }

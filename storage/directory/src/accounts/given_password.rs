@@ -15,7 +15,7 @@ use sterna_storage_kv::{DataFormat, RangeOptions, Transaction};
 use sterna_storage_types::{AccountId, Error, Result, boxed};
 
 use super::rehash::password_mark;
-use super::tenure;
+use super::{revocation, tenure};
 use crate::model::{Account, PasswordOrigin, may_send_mail_on};
 use crate::records::{ApiToken, AppPasswordRecord};
 use crate::store::Directory;
@@ -81,11 +81,14 @@ impl Directory {
         let is_removed = old.password_hash.is_some() && restored.password_hash.is_none();
         let has_ended = old.password_origin == PasswordOrigin::Helpdesk
             && (is_removed || restored.password_origin != PasswordOrigin::Helpdesk);
-        // Nothing records whether the user has called the password a given one, so this errs towards true.
+        // A purge forgets whether the user has called the password a given one, so this errs towards true.
         let may_be_given =
             [old, restored].iter().any(|one| one.password_origin == PasswordOrigin::AfterHelpdesk)
                 && password_mark(old) != password_mark(restored);
-        old.has_shares_to_end || may_be_given || (has_ended && self.shared.config.end_with_given_password)
+        old.has_shares_to_end
+            || restored.given_password_ended > old.given_password_ended
+            || may_be_given
+            || (has_ended && self.shared.config.end_with_given_password)
     }
 
     /// Reads [`Account::has_shares_to_end`] without the cache.
@@ -107,8 +110,18 @@ impl Directory {
     }
 }
 
+/// Ends what a password may have made that its user has called a given one. The caller writes the account's record.
+pub(crate) async fn end_all_access(tx: &mut Transaction, account: &mut Account) -> Result<()> {
+    revocation::clear_credentials(tx, account.id);
+    account.temporary_password = None;
+    account.drop_old_scram_keys();
+    end_delegated_access(tx, account).await?;
+    account.given_password_ended = account.withdrawn;
+    Ok(())
+}
+
 /// Ends what the last row of the table adds. The caller writes the account's record.
-pub(super) async fn end_delegated_access(tx: &mut Transaction, account: &mut Account) -> Result<()> {
+async fn end_delegated_access(tx: &mut Transaction, account: &mut Account) -> Result<()> {
     let id = account.id;
     tenure::end(account);
     if let Some(active) = ACTIVE_ACCOUNT_SCRIPTS.at(id).get(tx).await?

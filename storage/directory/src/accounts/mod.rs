@@ -3,7 +3,7 @@
 pub(crate) mod account;
 pub(crate) mod changed_accounts;
 pub(crate) mod create_accounts;
-mod given_password;
+pub(crate) mod given_password;
 mod identity;
 pub(crate) mod recent_changes;
 pub(crate) mod rehash;

@@ -58,6 +58,7 @@ impl Directory {
         let mut account = self.prepare_account(new, init_mailboxes).await?;
         account.copy_settings(old);
         account.password_forms.clone_from(&old.password_forms);
+        account.given_password_ended = old.given_password_ended;
         account.has_left = old.has_left;
         account.is_forward_paused = old.is_forward_paused;
         account.is_filter_paused = old.is_filter_paused;
@@ -117,6 +118,7 @@ impl Directory {
                 account.password_hash = closed.password_hash.clone().filter(|_| !account.shared);
                 account.password_forms.clone_from(&closed.password_forms);
                 account.password_origin = closed.password_origin;
+                account.given_password_ended = closed.given_password_ended;
                 account.identity.clone_from(&closed.identity);
                 account.second_factor = closed.second_factor;
                 factor = self.second_factor(closed.id).await?.filter(|factor| factor.is_confirmed);

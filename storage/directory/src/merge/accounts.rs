@@ -10,7 +10,7 @@ use sterna_storage_types::{AccountId, Error, OperationId, Result, Timestamp};
 use super::closed;
 use super::credentials::confirmed;
 use crate::accounts::rehash::form_of;
-use crate::accounts::tenure;
+use crate::accounts::{given_password, tenure};
 use crate::lifecycle::last_access;
 use crate::model::{Account, Domain, QuarantineDigest};
 use crate::records::{AccountRecord, CacheKey, DomainRecord, Fate, Link};
@@ -69,6 +69,11 @@ async fn revoked_password(directory: &Directory, here: &Account, change: &Change
     // A restore may have brought back an earlier hash than the one in the baseline.
     forms.extend(directory.password_forms(here));
     Ok(forms.into_iter().any(|form| change.removes_digest(form)).then_some(password))
+}
+
+/// Returns whether the user has called a password a given one in the former region, and not here since.
+fn ends_given_password(here: &Account, former: &Account, change: &Change) -> bool {
+    change.adds(WITHDRAWN, former.withdrawn) && former.given_password_ended > here.given_password_ended
 }
 
 pub(super) async fn apply_account(
@@ -169,6 +174,10 @@ async fn restrict_closed(
             // Shares and identities follow when an undelete settles the account.
             directory.end_with_password(tx, before.password_origin, &mut account).await?;
         }
+        if ends_given_password(&account, former, change) {
+            account.withdrawn = account.withdrawn.max(former.withdrawn);
+            given_password::end_all_access(tx, &mut account).await?;
+        }
         account.drop_old_scram_keys();
         account.is_forward_paused |= change.adds(FORWARD_PAUSED, true) && !account.enabled;
         // Above the former region's values, to which a session or a link may be bound.
@@ -192,7 +201,8 @@ async fn end_sessions(
     let Some(record) = ACCOUNTS.at(id).get(tx).await? else { return Ok(Vec::new()) };
     let mut account = Account::from(record);
     let is_revoked = change.adds(REVOCATIONS, former.revocations);
-    let has_ended = change.adds(SESSIONS, former.session_epoch);
+    let was_given = ends_given_password(&account, former, change);
+    let has_ended = was_given || change.adds(SESSIONS, former.session_epoch);
     // Above the values of both regions, to which a session or a link may be bound.
     if is_revoked {
         account.revocations = account.revocations.max(former.revocations) + 1;
@@ -203,6 +213,9 @@ async fn end_sessions(
     if change.adds(WITHDRAWN, former.withdrawn) {
         account.withdrawn = account.withdrawn.max(former.withdrawn);
         tenure::end(&mut account);
+    }
+    if was_given {
+        given_password::end_all_access(tx, &mut account).await?;
     }
     if is_revoked && has_ended {
         tx.clear_range(BROWSER_SESSIONS.of(id).range());

@@ -158,6 +158,8 @@ macro_rules! declare_account {
                 password_origin: PasswordOrigin = PasswordOrigin::Unknown,
                 /// Whether the mail store has yet to end the shares that were made with a helpdesk's password.
                 has_shares_to_end: bool = false,
+                /// The value of `withdrawn` when its user last replaced a password and called it a given one.
+                given_password_ended: Option<Timestamp> = None,
                 /// The Raft group that stores its mail.
                 mail_group: MailGroup = MailGroup::default(),
                 /// A second password, which an administrator has created.

@@ -78,6 +78,9 @@ pub(crate) struct AccountRecord {
     /// Requires `DataFormat::ORIGINS`.
     #[serde(default)]
     has_shares_to_end: bool,
+    /// An older release drops the field when it changes the record. A merge then sees an ordinary change of password.
+    #[serde(default)]
+    given_password_ended: Option<Timestamp>,
 }
 
 impl Record for AccountRecord {
@@ -130,6 +133,7 @@ impl From<&Account> for AccountRecord {
             password_forms: account.password_forms.clone(),
             password_origin: account.password_origin,
             has_shares_to_end: account.has_shares_to_end,
+            given_password_ended: account.given_password_ended,
             identity: account.identity.clone().map(|identity| (identity.issuer, identity.subject)),
         }
     }
@@ -173,6 +177,7 @@ impl From<AccountRecord> for Account {
             password_forms: record.password_forms,
             password_origin: record.password_origin,
             has_shares_to_end: record.has_shares_to_end,
+            given_password_ended: record.given_password_ended,
             login_source: None,
             identity: record.identity.map(|(issuer, subject)| ExternalIdentity { issuer, subject }),
             login: None,
