@@ -273,7 +273,10 @@ fn follower_with_zeroed_commits_receives_them_again() {
     wait_for("the lost entries", || {
         (LogEnd::of(&cluster.nodes[damaged], "groups/mail").1 > end + 1024).then_some(())
     });
-    mail::wait_for_messages(&cluster.nodes[damaged], "ann", 2);
+    for node in &cluster.nodes {
+        assert!(!node.log().contains("panicked"), "{}", node.log());
+        mail::wait_for_messages(node, "ann", 2);
+    }
 }
 
 #[test]
