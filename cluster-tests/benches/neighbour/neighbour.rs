@@ -121,31 +121,38 @@ impl Meetings {
         smtp.ask("EHLO client.test", "250");
         let login = STANDARD.encode(format!("\0{}\0{PASSWORD}", address(COLLEAGUE)));
         smtp.ask(&format!("AUTH PLAIN {login}"), "235");
-        let meetings = Self { smtp, http_port };
+        let mut meetings = Self { smtp, http_port };
         assert!(meetings.has_event("first"));
+        // A promoted region does no background work until the leases of the lost one have ended. That wait is no cost
+        // of the input.
+        meetings.invite("before");
         meetings
     }
 
     /// Returns the longest time from sending an invitation as mail until the calendar has it. The pauses grow, so
     /// that the invitations last for eight minutes.
     fn longest_invitation(mut self, is_over: &AtomicBool) -> Duration {
-        let [from, to] = [COLLEAGUE, NEIGHBOUR].map(address);
         let mut longest = Duration::ZERO;
         for number in (0..INVITATIONS).take_while(|_| !is_over.load(Ordering::Relaxed)) {
-            let uid = format!("meeting{number}");
-            let started = Instant::now();
-            self.smtp.ask(&format!("MAIL FROM:<{from}>"), "250");
-            self.smtp.ask(&format!("RCPT TO:<{to}>"), "250");
-            self.smtp.ask("DATA", "354");
-            self.smtp.ask(&format!("From: {from}\r\n{}.", invitation(&from, &to, &uid, "")), "250");
-            while !self.has_event(&uid) {
-                assert!(started.elapsed() < Duration::from_secs(60), "the invitation is not applied");
-                thread::park_timeout(Duration::from_millis(10));
-            }
-            longest = longest.max(started.elapsed());
+            longest = longest.max(self.invite(&format!("meeting{number}")));
             thread::park_timeout(Duration::from_millis(100) * (number + 3));
         }
         longest
+    }
+
+    /// Sends an invitation, and returns the time until the calendar has it.
+    fn invite(&mut self, uid: &str) -> Duration {
+        let [from, to] = [COLLEAGUE, NEIGHBOUR].map(address);
+        let started = Instant::now();
+        self.smtp.ask(&format!("MAIL FROM:<{from}>"), "250");
+        self.smtp.ask(&format!("RCPT TO:<{to}>"), "250");
+        self.smtp.ask("DATA", "354");
+        self.smtp.ask(&format!("From: {from}\r\n{}.", invitation(&from, &to, uid, "")), "250");
+        while !self.has_event(uid) {
+            assert!(started.elapsed() < Duration::from_secs(60), "the invitation is not applied");
+            thread::park_timeout(Duration::from_millis(10));
+        }
+        started.elapsed()
     }
 
     fn has_event(&self, uid: &str) -> bool {
