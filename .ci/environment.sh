@@ -35,8 +35,6 @@ optimized=--config=.ci/optimized.toml
 use_test_profile() {
     CARGO_TARGET_DIR="$(realpath -m "${CARGO_TARGET_DIR:-target}")"
     export CARGO_TARGET_DIR
-    # CI compiles everything only once, so incremental compilation would only cost time and gigabytes.
-    export CARGO_INCREMENTAL="${CARGO_INCREMENTAL:-0}"
     export RUSTC_WORKSPACE_WRAPPER="${RUSTC_WORKSPACE_WRAPPER:-$PWD/.ci/compile}"
 }
 
