@@ -75,6 +75,12 @@ pub fn received(facts: &Received<'_>) -> String {
     line
 }
 
+/// Returns whether header fields that this server has written contain the `for` clause of [`received()`]. Only a
+/// message with a single recipient gets it.
+pub fn names_recipient(fields: &str) -> bool {
+    fields.contains("\r\n\tfor <")
+}
+
 /// Formats an address literal: `[192.0.2.1]` or `[IPv6:2001:db8::1]` (RFC 5321 §4.1.3).
 pub fn address_literal(address: IpAddr) -> String {
     match address.to_canonical() {

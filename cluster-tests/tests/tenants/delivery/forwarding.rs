@@ -1,12 +1,13 @@
 //! Forwarding ends with a suspension or a ban, and administrators see it.
 
 use std::fs;
+use std::net::TcpListener;
 
 use serde_json::json;
 use sterna_cluster_tests::admin_api::ApiCaller;
 use sterna_cluster_tests::host::wait_for;
-use sterna_cluster_tests::server::{DOMAIN, address};
-use sterna_cluster_tests::{needs, require};
+use sterna_cluster_tests::server::{DOMAIN, Options, TestServer, address};
+use sterna_cluster_tests::{binary, needs, require};
 
 use super::customers::{Customers, EVE};
 use crate::support::incoming::json;
@@ -48,6 +49,21 @@ fn assert_leaving(customers: &Customers, local: &str, count: usize) {
     wait_for("the notifications", || (customers.reached() >= total).then_some(()));
     customers.settle();
     assert_eq!(customers.reached(), total);
+}
+
+/// Schedules a message from Ann, and puts it on hold. Returns its queue id.
+fn schedule(server: &TestServer, recipients: &[String]) -> String {
+    let ann = address("ann");
+    let mut wire = mail::log_in_to_submit(server, "ann");
+    wire.ask(&format!("MAIL FROM:<{ann}> HOLDFOR=6"), "250");
+    for recipient in recipients {
+        wire.ask(&format!("RCPT TO:<{recipient}>"), "250");
+    }
+    wire.ask("DATA", "354");
+    let reply = wire.ask(&format!("From: {ann}\r\nSubject: later\r\n\r\nHello.\r\n."), "250");
+    let id = reply[0].rsplit(' ').next().expect("a queue id");
+    server.cli(&["queue", "hold", id]);
+    id.to_owned()
 }
 
 #[test]
@@ -94,7 +110,6 @@ fn scheduled_mail_follows_no_ended_forward() {
     require!(needs::program("smtp-sink"));
     let customers = Customers::start(&["ann", "bob", "cy", "dora", "ed", "fay", "gus"], "");
     let server = &customers.server;
-    let ann = address("ann");
     let desk = "desk@away.test";
     let forwards = [
         ("gus", "gus@away.test"),
@@ -107,21 +122,13 @@ fn scheduled_mail_follows_no_ended_forward() {
     for (account, target) in forwards {
         set(&customers, account, &["--forward", target, "--no-copy"]);
     }
-    let mut wire = mail::log_in_to_submit(server, "ann");
-    wire.ask(&format!("MAIL FROM:<{ann}> HOLDFOR=6"), "250");
-    for (account, _) in forwards {
-        wire.ask(&format!("RCPT TO:<{}>", address(account)), "250");
-    }
-    wire.ask("DATA", "354");
-    let reply = wire.ask(&format!("From: {ann}\r\nSubject: later\r\n\r\nHello.\r\n."), "250");
-    let id = reply[0].rsplit(' ').next().expect("a queue id");
-    server.cli(&["queue", "hold", id]);
+    let id = schedule(server, &forwards.map(|(account, _)| address(account)));
     set(&customers, "bob", &["--disable"]);
     set(&customers, "cy", &["--no-forward"]);
     set(&customers, "dora", &["--disable"]);
     set(&customers, "gus", &["--forward", "fay@away.test"]);
     server.cli(&["account", "delete", &address("fay"), "--yes"]);
-    server.cli(&["queue", "release", id]);
+    server.cli(&["queue", "release", &id]);
     mail::wait_for_empty_queue(server);
 
     assert_eq!(customers.reached(), 2);
@@ -131,6 +138,79 @@ fn scheduled_mail_follows_no_ended_forward() {
     assert_eq!(["bob", "cy"].map(|account| mail::count(server, account)), [1, 1]);
     let report = mail::wait_for_messages(server, "ann", 1).remove(0);
     assert!(report.contains(&address("fay")) && !report.contains("away.test"), "{report}");
+}
+
+#[test]
+fn scheduled_mail_skips_leavers_forward_to_other_customer() {
+    require!(needs::program("smtp-sink"));
+    let customers = Customers::start(&["ann", "bob", "cy", "dora"], "");
+    let server = &customers.server;
+    set(&customers, "bob", &["--forward", EVE, "--no-copy"]);
+    set(&customers, "cy", &["--forward", EVE, "--keep-copy"]);
+    activate(&customers, "dora", "main", &format!("redirect \"{EVE}\";"));
+    let ids = [
+        schedule(server, &[address("bob")]),
+        schedule(server, &["cy", "bob"].map(address)),
+        // These two have a second way to Eve.
+        schedule(server, &[address("cy"), EVE.to_owned()]),
+        schedule(server, &["cy", "dora"].map(address)),
+    ];
+    for account in ["bob", "cy"] {
+        set(&customers, account, &["--disable"]);
+    }
+    for id in &ids {
+        server.cli(&["queue", "release", id]);
+    }
+    mail::wait_for_empty_queue(server);
+    let count = |account: &str| json(server, &["account", "show", account])["messages"].take();
+    assert_eq!([count(&address("bob")), count(&address("cy")), count(EVE)], [2, 3, 2]);
+}
+
+#[test]
+fn ended_forward_stays_ended_after_crash() {
+    require!(needs::program("smtp-sink"));
+    let mut customers = Customers::start(&["ann", "bob"], "");
+    // A server that never greets keeps the first attempt from ending.
+    let silent = TcpListener::bind("127.0.0.1:0").expect("a free port");
+    silent.set_nonblocking(true).expect("a socket");
+    let relay = silent.local_addr().expect("an address").to_string();
+    customers.server.cli(&["domain", "add", "relay.test", "--relay-to", &relay]);
+    set(&customers, "bob", &["--forward", PRIVATE, "--no-copy"]);
+    let id = schedule(&customers.server, &[address("bob"), "postmaster@relay.test".to_owned()]);
+    set(&customers, "bob", &["--disable"]);
+    customers.server.cli(&["queue", "release", &id]);
+    let connection = wait_for("the first attempt", || silent.accept().ok());
+    customers.server.kill();
+    drop(connection);
+    customers.server.run();
+    // The second attempt reaches the relay after the local delivery.
+    let _connection = wait_for("the second attempt", || silent.accept().ok());
+    let entry = json(&customers.server, &["queue", "show", &id]).to_string();
+    assert!(entry.contains("relay.test") && !entry.contains(PRIVATE), "{entry}");
+    assert_eq!(customers.reached(), 0);
+    assert_eq!(json(&customers.server, &["account", "show", &address("bob")])["messages"], 1);
+}
+
+#[test]
+fn mail_scheduled_before_upgrade_follows_no_ended_forward() {
+    require!(needs::last_release());
+    let options = Options { binary: binary::last_release(), ..Options::default() };
+    let mut server = TestServer::start_with(&["ann", "bob"], &options);
+    let bob = address("bob");
+    server.cli(&["domain", "add", "other.test"]);
+    server.cli(&["account", "add", EVE, "--shared"]);
+    server.cli(&["account", "set", &bob, "--forward", EVE, "--keep-copy"]);
+    let ids = [schedule(&server, &[address("bob")]), schedule(&server, &[address("bob"), EVE.to_owned()])];
+    server.stop();
+    server.install(binary::sterna());
+    server.run();
+    server.cli(&["account", "set", &bob, "--disable"]);
+    for id in &ids {
+        server.cli(&["queue", "release", id]);
+    }
+    mail::wait_for_empty_queue(&server);
+    let count = |account: &str| json(&server, &["account", "show", account])["messages"].take();
+    assert_eq!([count(&bob), count(EVE)], [2, 1]);
 }
 
 #[test]

@@ -134,7 +134,8 @@ pub struct Envelope {
     /// What is known about the address in From.
     #[serde(default)]
     pub author_check: AuthorCheck,
-    /// For scheduled mail: the addresses in RCPT that lead to remote recipients which an earlier address has added.
+    /// For scheduled mail: the addresses in RCPT that lead to remote recipients which an earlier address has added,
+    /// and all that lead to an account which one of them reaches from another domain.
     /// `None` for other mail, and from an earlier release.
     #[serde(default)]
     pub shared_targets: Option<Vec<Forward>>,

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use sterna_gateway_smtp::codec::SmtpAddress;
 use sterna_gateway_smtp::codec::parameter::Notify;
 use sterna_storage_directory::{Account, AddressGroup, ExternalForwards};
-use sterna_storage_types::{Address, DomainId, Timestamp};
+use sterna_storage_types::{AccountId, Address, DomainId, Timestamp};
 
 use super::envelope::{DeliveryTarget, Envelope, Forward, Recipient};
 
@@ -146,16 +146,33 @@ pub fn forwards<'a>(wanted: &'a [ResolvedRecipient], recipients: &[Recipient]) -
 /// Returns [`Envelope::shared_targets`], which [`forwards`] leaves out.
 pub fn shared_targets(wanted: &[ResolvedRecipient], recipients: &[Recipient]) -> Vec<Forward> {
     let positions = remote_positions(wanted, recipients);
+    let foreign = foreign_positions(wanted, recipients);
     let mut seen = HashSet::new();
     let mut shared = Vec::new();
     for one in wanted {
         let own = one.remote_keys().filter_map(|key| positions.get(&key).copied());
-        let recipients: Vec<u32> = own.filter(|position| !seen.insert(*position)).collect();
+        let local = one.accounts.iter().filter_map(|account| foreign.get(&account.id).copied());
+        let recipients: Vec<u32> = own.filter(|position| !seen.insert(*position)).chain(local).collect();
         if !recipients.is_empty() {
             shared.push(Forward { address: one.address.clone(), recipients });
         }
     }
     shared
+}
+
+/// Returns the positions in `recipients` of the accounts that an address with another domain name leads to.
+fn foreign_positions(wanted: &[ResolvedRecipient], recipients: &[Recipient]) -> HashMap<AccountId, u32> {
+    let mut foreign = HashSet::new();
+    for one in wanted {
+        let Some(address) = one.address.address() else { continue };
+        let accounts = one.accounts.iter().filter(|account| account.address.domain() != address.domain());
+        foreign.extend(accounts.map(|account| account.id));
+    }
+    let positions = recipients.iter().zip(0..).filter_map(|(recipient, at)| match recipient.target {
+        DeliveryTarget::Local { account, .. } => foreign.contains(&account).then_some((account, at)),
+        DeliveryTarget::Remote => None,
+    });
+    positions.collect()
 }
 
 /// Returns the domain that provides the body's encryption key. This is the domain of the first local
@@ -187,8 +204,6 @@ pub fn can_skip_queue(envelope: &Envelope) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use sterna_storage_types::AccountId;
-
     use super::*;
 
     fn account(id: u64) -> Arc<Account> {

@@ -84,17 +84,11 @@ impl Worker {
         // Meaning: the message was deleted, or another node has taken it over.
         // Remedy: nothing.
         let lost = || tracing::warn!(%id, "claim on queue entry lost, attempt stopped");
-        let was_scheduled = envelope.is_scheduled();
-        if was_scheduled && !Box::pin(self.release(&mut claim, &mut envelope)).await {
+        if envelope.is_scheduled() && !Box::pin(self.release(&mut claim, &mut envelope)).await {
             return;
         }
         let retry_requested = self.retry_requested(&claim.entry, &envelope);
         let mut due = recipients_to_try(&envelope, self.inner.parts.queue.now());
-        // A forward may end only while all ways to its target are known. Groups and scripts add ways without a record,
-        // and an earlier release has recorded none.
-        if was_scheduled && envelope.shared_targets.is_some() {
-            due = Box::pin(self.replace_ended_forwards(id, &mut envelope, due)).await;
-        }
         if !envelope.unfiltered.is_empty() {
             match Box::pin(self.run_later_scripts(&claim, &mut envelope, due)).await {
                 Some(remote) => due = remote,

@@ -1,83 +1,130 @@
 //! Keeps scheduled mail from following a forward that has ended since the message was accepted: its account was
 //! suspended or deleted, or the target was removed. The message then goes where the address leads now.
+//!
+//! A forward may end only while all ways to its target are known. Groups and scripts add ways without a record, so
+//! the check is part of the release, which precedes them.
 
 use std::collections::{HashMap, HashSet};
+use std::time::Duration;
 
+use sterna_gateway_message::received;
 use sterna_gateway_smtp::codec::SmtpAddress;
 use sterna_storage_directory::{Directory, Resolution};
 use sterna_storage_types::{Error, QueueId, Result};
 
 use super::reresolve::replace_recipient;
 use super::worker::Worker;
-use crate::deliver::envelope::{DeliveryTarget, Envelope, RecipientState};
+use crate::deliver::envelope::{DeliveryTarget, Envelope, Recipient, RecipientState};
 use crate::deliver::expand::ResolvedRecipient;
 use crate::deliver::paths::DeliveryPath;
 use crate::deliver::{RecipientFailure, forwarding, storage_reply};
+
+/// Longest time for which failed lookups put off a release. An address with too many targets fails for good, and
+/// must not keep the message from its other recipients.
+const RELEASE_LOOKUP_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Where each address leads now; `None` if it no longer exists.
 type Destinations = HashMap<SmtpAddress, Option<ResolvedRecipient>>;
 
 impl Worker {
-    /// Replaces those of the `due` recipients to which no address forwards any more. Returns the recipients to try.
+    /// Replaces the recipients to which no address forwards any more. `overdue` is the time since the release has
+    /// become due.
     pub(super) async fn replace_ended_forwards(
         &self,
         id: QueueId,
         envelope: &mut Envelope,
-        due: Vec<usize>,
-    ) -> Vec<usize> {
+        overdue: Duration,
+    ) -> Result<()> {
         let directory = &self.inner.parts.directory;
         let mut destinations = Destinations::new();
         let mut ended = Vec::new();
-        let mut positions = Vec::new();
-        let mut failures = Vec::new();
-        for at in due {
+        for (at, recipient) in envelope.recipients.iter().enumerate() {
             let sources = sources(envelope, at);
-            if let Err(error) = look_up(directory, &sources, &mut destinations).await {
-                failures.push((at, RecipientFailure::from(&error).into_temporary()));
-                continue;
+            match has_ended(directory, recipient, &sources, &mut destinations).await {
+                Ok(true) => ended.push((at, sources)),
+                Err(error) if overdue < RELEASE_LOOKUP_TIMEOUT => return Err(error),
+                Ok(false) | Err(_) => {}
             }
-            let current: Vec<&ResolvedRecipient> =
-                sources.iter().filter_map(|source| destinations[source].as_ref()).collect();
-            let address = &envelope.recipients[at].address;
-            if sources.is_empty() || current.iter().any(|one| one.remote_addresses.contains(address)) {
-                positions.push(at);
-                continue;
-            }
-            let target = std::iter::once(envelope.recipients[at].address.to_string());
+        }
+        let mut replaced = Vec::new();
+        let mut failures = Vec::new();
+        for (at, sources) in ended {
+            let recipient = &mut envelope.recipients[at];
+            let target = std::iter::once(match recipient.target {
+                DeliveryTarget::Local { .. } => "an account of another domain".to_owned(),
+                DeliveryTarget::Remote => recipient.address.to_string(),
+            });
             self.trace().record(
                 forwarding::not_forwarded_because(&sources[0], target, "the forwarding has ended").of(id),
             );
-            if current.is_empty() {
-                // A script may still redirect the message to the former target.
-                envelope.recipients[at].address = sources[0].clone();
-                failures.push((
-                    at,
-                    RecipientFailure::permanent("5.1.1", storage_reply::NO_SUCH_USER.text(), None),
-                ));
+            // The former target must not count as served: a script or a group may still lead to it.
+            recipient.address = sources[0].clone();
+            recipient.target = DeliveryTarget::Remote;
+            envelope.unfiltered.retain(|position| *position as usize != at);
+            if sources.iter().any(|source| destinations[source].is_some()) {
+                replaced.push((at, sources));
             } else {
-                ended.push((at, sources));
+                let failure = RecipientFailure::permanent("5.1.1", storage_reply::NO_SUCH_USER.text(), None);
+                failures.push((at, failure));
             }
         }
         if !failures.is_empty() {
             let servers = self.mailbox_servers(id, envelope).await;
             self.record_failures(id, envelope, &servers, failures);
         }
-        positions.extend(replace(envelope, &ended, &destinations));
-        positions
+        replace(envelope, &replaced, &destinations);
+        Ok(())
     }
 }
 
-/// Returns the addresses in RCPT that have led to a recipient, if it is the remote target of a forward.
+/// Returns the addresses in RCPT that have led to a recipient, if it may be the target of a forward and all of them
+/// are known. For an entry of an earlier release, they are known only if the sender has named a single address.
 fn sources(envelope: &Envelope, at: usize) -> Vec<SmtpAddress> {
+    let recipient = &envelope.recipients[at];
+    let is_single = received::names_recipient(&envelope.added_header);
     let path = envelope.routes.as_ref().map(|routes| routes.of(at).path);
-    if envelope.recipients[at].target != DeliveryTarget::Remote
-        || !matches!(path, Some(DeliveryPath::Forward | DeliveryPath::GroupOwners))
-    {
-        return Vec::new();
-    }
-    let further =
+    let is_forward = matches!(path, Some(DeliveryPath::Forward | DeliveryPath::GroupOwners));
+    let keeps_sent_copy = envelope.sent_copy.map(|(account, _)| account);
+    let recorded =
         envelope.shared_targets.iter().flatten().filter(|one| one.recipients.contains(&(at as u32)));
-    envelope.forwarded_by(at).into_iter().chain(further.map(|one| &one.address)).cloned().collect()
+    let recorded = recorded.map(|one| &one.address);
+    match recipient.target {
+        DeliveryTarget::Local { account, .. } if keeps_sent_copy == Some(account) => Vec::new(),
+        DeliveryTarget::Local { .. } if is_single => vec![recipient.address.clone()],
+        DeliveryTarget::Local { .. } => recorded.cloned().collect(),
+        DeliveryTarget::Remote if is_forward && (is_single || envelope.shared_targets.is_some()) => {
+            envelope.forwarded_by(at).into_iter().chain(recorded).cloned().collect()
+        }
+        DeliveryTarget::Remote => Vec::new(),
+    }
+}
+
+/// Returns whether none of `sources` leads to the recipient any more. If so, `destinations` has them all.
+async fn has_ended(
+    directory: &Directory,
+    recipient: &Recipient,
+    sources: &[SmtpAddress],
+    destinations: &mut Destinations,
+) -> Result<bool> {
+    if recipient.is_final() || sources.is_empty() {
+        return Ok(false);
+    }
+    // An account keeps the mail to an address of its own customer, also if it has been renamed since.
+    if let DeliveryTarget::Local { domain, .. } = recipient.target {
+        for source in sources {
+            let Some(address) = source.address() else { return Ok(false) };
+            let named = directory.receiving_domain(address.domain()).await?;
+            if named.is_none_or(|named| !directory.separates(named.id, domain)) {
+                return Ok(false);
+            }
+        }
+    }
+    look_up(directory, sources, destinations).await?;
+    let leads_there = |one: &ResolvedRecipient| match recipient.target {
+        DeliveryTarget::Local { account, .. } => one.accounts.iter().any(|found| found.id == account),
+        DeliveryTarget::Remote => one.remote_addresses.contains(&recipient.address),
+    };
+    Ok(!sources.iter().filter_map(|source| destinations[source].as_ref()).any(leads_there))
 }
 
 /// Adds the addresses that `destinations` lacks.
@@ -111,27 +158,18 @@ async fn look_up(
     Ok(())
 }
 
-/// Replaces the recipients at these positions by the destinations of their sources. Returns the positions of the new
-/// ones, whose scripts have yet to run.
-fn replace(
-    envelope: &mut Envelope,
-    ended: &[(usize, Vec<SmtpAddress>)],
-    destinations: &Destinations,
-) -> Vec<usize> {
-    // One address may now lead to the ended target of another, which must not count as served.
+/// Replaces the recipients at these positions by the destinations of their sources. The scripts of the new ones
+/// have yet to run.
+fn replace(envelope: &mut Envelope, ended: &[(usize, Vec<SmtpAddress>)], destinations: &Destinations) {
+    // These recipients have the addresses of their sources, which must not count as served.
     for (at, _) in ended {
         envelope.recipients[*at].state = RecipientState::Failed;
     }
     let mut expanded = HashSet::new();
-    let mut positions = Vec::new();
     for (at, sources) in ended {
         let new = sources.iter().filter(|source| expanded.insert(*source));
         let new: Vec<ResolvedRecipient> = new.filter_map(|source| destinations[source].clone()).collect();
         let heirs = replace_recipient(envelope, *at, &new);
-        if heirs.is_empty() {
-            // Other recipients stand for the source.
-            envelope.recipients[*at].address = sources[0].clone();
-        }
         for heir in &heirs {
             let recipient = &mut envelope.recipients[*heir];
             recipient.state = RecipientState::Pending;
@@ -140,7 +178,5 @@ fn replace(
                 DeliveryTarget::Remote => envelope.smtp_utf8 |= !recipient.address.is_ascii(),
             }
         }
-        positions.extend(heirs);
     }
-    positions
 }

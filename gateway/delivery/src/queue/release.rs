@@ -1,5 +1,5 @@
 //! Releases mail that its sender has scheduled (RFC 4865). Until the release is committed, nothing leaves the entry:
-//! no script has run, and no archive has a copy. The sender's rights are checked again first.
+//! no script has run, and no archive has a copy. The sender's rights and the forwards are checked again first.
 
 use std::time::Duration;
 
@@ -64,7 +64,7 @@ impl Worker {
             self.retry_at(claim, due).await;
             return false;
         }
-        match self.commit_release(claim, envelope, *release).await {
+        match self.commit_release(claim, envelope, *release, due).await {
             Ok(()) => {
                 claim.entry.created = queue.now();
                 true
@@ -87,6 +87,7 @@ impl Worker {
         claim: &Claim,
         envelope: &mut Envelope,
         release: FutureRelease,
+        due: Timestamp,
     ) -> Result<()> {
         let parts = &self.inner.parts;
         let id = claim.entry.id;
@@ -94,7 +95,10 @@ impl Worker {
         let refusal = self.refusal(envelope, &release).await?;
         match refusal {
             Some(refusal) => refuse(envelope, refusal, now),
-            None => self.sign_at_release(&claim.entry, envelope, &release.author).await?,
+            None => {
+                self.sign_at_release(&claim.entry, envelope, &release.author).await?;
+                Box::pin(self.replace_ended_forwards(id, envelope, now.since(due))).await?;
+            }
         }
         // Copies in mailboxes are dated by this time, and scripts see it.
         envelope.origin.received = Timestamp::now();
