@@ -149,7 +149,8 @@ pub(super) fn replace_recipient(
     let into = expand::expand(resolved, before.next_attempt);
     let goes_there = |new: &Recipient, known: &Recipient| match new.target {
         DeliveryTarget::Local { .. } => known.target == new.target,
-        DeliveryTarget::Remote => known.address == new.address,
+        // A local recipient has the address that led to it, which may have become a group since.
+        DeliveryTarget::Remote => known.target == new.target && known.address == new.address,
     };
     let served = || envelope.recipients.iter().filter(|known| known.state != RecipientState::Failed);
     let is_new = |new: &Recipient| !served().any(|known| goes_there(new, known));
@@ -172,4 +173,25 @@ pub(super) fn replace_recipient(
         envelope.forwards.push(Forward { address, recipients });
     }
     positions
+}
+
+#[cfg(test)]
+mod tests {
+    use sterna_gateway_smtp::codec::SmtpAddress;
+    use sterna_storage_types::{AccountId, DomainId, Timestamp};
+
+    use super::*;
+    use crate::deliver::envelope::Origin;
+
+    #[test]
+    fn account_of_former_alias_does_not_stand_for_group() {
+        let now = Timestamp::from_secs(1);
+        let team: SmtpAddress = "team@x.example".parse().expect("valid");
+        let local = DeliveryTarget::Local { account: AccountId(1), domain: DomainId(1) };
+        let recipients =
+            [local, DeliveryTarget::Remote].map(|target| Recipient::new(team.clone(), target, now));
+        let mut envelope = Envelope::new(None, recipients.into(), DomainId(1), Origin::here(now));
+        envelope.finish_recipient(1, RecipientState::Failed);
+        assert_eq!(replace_recipient(&mut envelope, 1, &[expand::ResolvedRecipient::remote(team)]), [1]);
+    }
 }
