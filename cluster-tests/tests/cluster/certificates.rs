@@ -28,6 +28,14 @@ fn certificate(node: &TestServer) -> String {
     fs::read_to_string(node.data().join("cluster/node.pem")).expect("a certificate")
 }
 
+/// Returns the node's saved list, once it has all three nodes.
+fn await_saved_list(node: &TestServer) -> String {
+    wait_for("a saved list of all nodes", || {
+        let saved = fs::read_to_string(node.data().join("cluster/peers.json")).ok()?;
+        saved.contains("\"3\":").then_some(saved)
+    })
+}
+
 fn await_renewals(node: &TestServer, count: usize) {
     wait_for("a renewal", || (node.log().matches("node certificate renewed").count() >= count).then_some(()));
 }
@@ -67,10 +75,7 @@ fn expired_certificate_needs_confirmation_by_third_voter() {
     let clock = FakeClock::default();
     let mut cluster = start(&bodies, [&clock; 3]);
     for node in &cluster.nodes {
-        wait_for("a saved list of all nodes", || {
-            let saved = fs::read_to_string(node.data().join("cluster/peers.json")).ok()?;
-            saved.contains("\"3\":").then_some(())
-        });
+        await_saved_list(node);
     }
     cluster.nodes.iter_mut().for_each(TestServer::kill);
     clock.set(91 * DAY);
@@ -81,6 +86,29 @@ fn expired_certificate_needs_confirmation_by_third_voter() {
     });
     cluster.nodes[2].launch();
     cluster.nodes.iter_mut().for_each(TestServer::await_ready);
+}
+
+#[test]
+fn logged_removal_counts_without_saved_list() {
+    require!(needs::faketime());
+    let bodies = tempfile::tempdir().expect("a temporary folder");
+    let clock = FakeClock::default();
+    // By its own clock, the removed node accepts the voter's certificate.
+    let behind = FakeClock::default();
+    let mut cluster = start(&bodies, [&clock, &clock, &behind]);
+    let [voter, other, removed] = &mut cluster.nodes;
+    let outdated = await_saved_list(voter);
+    removed.stop();
+    voter.cli(&["cluster", "remove", "3"]);
+    voter.kill();
+    other.kill();
+    // As if the voter had crashed before it saved the new list.
+    fs::write(voter.data().join("cluster/peers.json"), outdated).expect("written");
+
+    clock.set(91 * DAY);
+    voter.launch();
+    removed.launch();
+    wait_for("the refusal", || removed.log().contains("too few voters have confirmed to it").then_some(()));
 }
 
 #[test]

@@ -29,6 +29,13 @@ impl Confirmations {
         self.lists.lock().insert(from, (Instant::now(), listed));
     }
 
+    /// Returns the voters and learners in this node's log, or none until the group is open. A removal takes a
+    /// node out of the group first. A majority has logged that, but may not have saved the new node list.
+    pub(crate) fn logged_members(&self) -> BTreeSet<NodeId> {
+        let Some(group) = self.group.get().and_then(Weak::upgrade) else { return BTreeSet::new() };
+        group.status().members.iter().map(|member| member.node).collect()
+    }
+
     /// Returns whether so many voters list `node` that the rest cannot have removed it. This node must list it too.
     pub(crate) fn confirms(&self, node: NodeId) -> bool {
         let Some(group) = self.group.get().and_then(Weak::upgrade) else { return false };

@@ -3,6 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use sterna_storage_kv::DataFormat;
@@ -13,6 +14,9 @@ use tokio::sync::watch;
 
 use super::confirmations::Confirmations;
 use super::stated_data::StatedData;
+
+/// How long a list that was read from the database confirms its nodes. A running node reads it far more often.
+const READ_LIST_TTL: Duration = Duration::from_secs(60);
 
 /// A snapshot of the cluster's nodes.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -84,6 +88,8 @@ pub struct NodeTable(Arc<Inner>);
 #[derive(Debug, Default)]
 struct Inner {
     members: watch::Sender<Arc<NodeList>>,
+    /// When `members` was last read from the database.
+    read_at: Mutex<Option<Instant>>,
     moves: Mutex<BTreeMap<NodeId, AddressChange>>,
     /// Addresses reported by nodes that are missing from this node's copy of the node list. Such nodes may
     /// have joined while this node was down. Their addresses are needed because one of them may be the
@@ -144,6 +150,7 @@ impl NodeTable {
             }
             differs
         });
+        *self.0.read_at.lock() = Some(Instant::now());
         is_news
     }
 
@@ -200,6 +207,22 @@ impl NodeTable {
     /// Returns the node lists that other nodes have stated.
     pub(crate) fn confirmations(&self) -> &Confirmations {
         &self.0.confirmations
+    }
+
+    /// Returns the nodes that this node confirms in its handshakes: those in both its list and its log.
+    pub(crate) fn confirmable(&self) -> BTreeSet<NodeId> {
+        let list = self.current();
+        let mut nodes = self.0.confirmations.logged_members();
+        nodes.retain(|node| list.keys.contains_key(node));
+        nodes
+    }
+
+    /// Returns whether the database or enough voters have confirmed that a listed node is still a member.
+    pub(crate) fn is_confirmed(&self, node: NodeId, now: Instant) -> bool {
+        // The list stays complete while the start waits, and while FoundationDB is unavailable.
+        let is_recent = self.0.read_at.lock().is_some_and(|at| now < at + READ_LIST_TTL);
+        (is_recent && self.current().is_complete)
+            || (self.confirmable().contains(&node) && self.0.confirmations.confirms(node))
     }
 
     /// Subscribes to changes.
@@ -297,6 +320,15 @@ mod tests {
         assert!(peers.replace(roster("old:1")), "the stored address has changed since");
         assert!(peers.report_address(node, address("new:1")) && peers.replace(roster("third:1")));
         assert_eq!(peers.address(node), Some(address("third:1")));
+    }
+
+    #[test]
+    fn complete_list_confirms_only_while_recent() {
+        let peers = NodeTable::default();
+        let before = Instant::now();
+        peers.replace(NodeList { is_complete: true, ..NodeList::default() });
+        assert!(peers.is_confirmed(NodeId(2), before));
+        assert!(!peers.is_confirmed(NodeId(2), Instant::now() + READ_LIST_TTL));
     }
 
     #[test]

@@ -4,6 +4,7 @@
 
 use std::fmt;
 use std::sync::Arc;
+use std::time::Instant;
 
 use rustls::client::danger::{ServerCertVerified, ServerCertVerifier};
 use rustls::client::{ClientConfig, Resumption};
@@ -176,7 +177,7 @@ fn is_exempt_from_dates(facts: &CertificateInfo, peers: &NodeTable) -> bool {
 /// Returns whether the holder of a certificate that has passed TLS may exchange more than node lists. Outside the
 /// certificate's dates, a saved list does not suffice: the holder may have been removed while this node was off.
 pub(crate) fn is_trusted(facts: &CertificateInfo, peers: &NodeTable) -> bool {
-    let is_confirmed = || peers.current().is_complete || peers.confirmations().confirms(facts.identity.node);
+    let is_confirmed = || peers.is_confirmed(facts.identity.node, Instant::now());
     facts.is_valid(Timestamp::now()) || (is_exempt_from_dates(facts, peers) && is_confirmed())
 }
 

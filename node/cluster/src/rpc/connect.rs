@@ -181,7 +181,7 @@ impl Dialer {
         let mut sender = start_http(stream, task).await?;
         let data = self.peers.stated().statement_to(to);
         let own = Hello::new(self.incarnation).at(self.address.clone()).with_data(data);
-        let greeting = own.listing(&self.peers.current()).write();
+        let greeting = own.listing(&self.peers.confirmable()).write();
         let response = send_request(&mut sender, handshake::HELLO, greeting.into()).await?;
         let (status, octets) = read_response(response, HELLO_OCTETS).await?;
         if let Ok(theirs) = Hello::read(&octets) {

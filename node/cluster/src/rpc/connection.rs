@@ -87,7 +87,7 @@ impl NodeConnection {
             (StatusCode::UPGRADE_REQUIRED, format!("incompatible releases; the called node says about node {}: {reason}", self.from.node))
         })?;
         self.peers.confirmations().heard(self.from.node, theirs.listed());
-        let own = Hello::new(self.incarnation).listing(&self.peers.current());
+        let own = Hello::new(self.incarnation).listing(&self.peers.confirmable());
         if !tls::is_trusted(&self.certificate, &self.peers) {
             return Ok(answer(handshake::UNCONFIRMED, own.write()));
         }

@@ -12,7 +12,6 @@ use sterna_storage_raft::cluster::NodeAddress;
 use sterna_storage_raft::{Channel, NodeId};
 
 use super::releases::{OLDEST_PEER, Release};
-use crate::node_table::NodeList;
 use crate::pki::identity::{Identity, Incarnation};
 use crate::stated_data::DataStatement;
 
@@ -96,7 +95,7 @@ pub(crate) struct Hello {
     /// What the node says about its data.
     #[serde(default)]
     pub(crate) data: DataStatement,
-    /// The nodes in its node list. Releases up to 1.0 do not send this field.
+    /// The nodes that it confirms as members. Releases up to 1.0 do not send this field.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     listed: BTreeSet<u64>,
 }
@@ -122,12 +121,12 @@ impl Hello {
         Self { data, ..self }
     }
 
-    /// Adds this node's node list.
-    pub(crate) fn listing(self, nodes: &NodeList) -> Self {
-        Self { listed: nodes.keys.keys().take(HELLO_NODES).map(|node| node.0).collect(), ..self }
+    /// Adds the nodes that this node confirms as members.
+    pub(crate) fn listing(self, nodes: &BTreeSet<NodeId>) -> Self {
+        Self { listed: nodes.iter().take(HELLO_NODES).map(|node| node.0).collect(), ..self }
     }
 
-    /// Returns the nodes in the sender's node list.
+    /// Returns the nodes that the sender confirms as members.
     pub(crate) fn listed(&self) -> BTreeSet<NodeId> {
         self.listed.iter().copied().map(NodeId).collect()
     }
