@@ -115,6 +115,25 @@ fn locked_buckets_get_checksums_also_with_parts() {
 }
 
 #[test]
+fn only_https_needs_ca_certificates() {
+    let s3 = S3Server::start(&[BUCKET]);
+    let (collector, _) = refusing_service();
+    let traces = format!("[monitoring.opentelemetry]\nendpoint = {collector:?}\nratio = 0.0\n");
+    let mut options = options(&s3, &traces);
+    options.environment.extend([("SSL_CERT_FILE", "/dev/null"), ("SSL_CERT_DIR", "/dev/null")]);
+    let mut server = TestServer::start_with(&["ann"], &options);
+    deliver(&server, 0..1, 1000);
+    wait_until_packed(&server);
+    server.stop();
+
+    let endpoint = format!("{:?}", s3.endpoint());
+    server.reconfigure(&endpoint, &endpoint.replace("http:", "https:"));
+    server.launch();
+    assert!(!server.wait().success());
+    assert!(server.log().contains("no CA certificates for HTTPS"));
+}
+
+#[test]
 fn credentials_for_two_services_cause_warning() {
     let s3 = S3Server::start(&[BUCKET]);
     for (host, is_warned) in [("127.0.0.1", false), ("localhost", true)] {

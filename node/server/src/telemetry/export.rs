@@ -4,6 +4,7 @@
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use anyhow::Context;
 use async_trait::async_trait;
 use bytes::BytesMut;
 use opentelemetry::KeyValue;
@@ -36,8 +37,13 @@ impl SpanExport {
     /// Starts the thread that sends spans. `host_name` names this node in traces. Must be called inside the
     /// Tokio runtime.
     pub fn start(config: &OpenTelemetrySection, host_name: String) -> anyhow::Result<Self> {
+        let mut builder = reqwest::Client::builder().no_proxy().timeout(OTLP_TIMEOUT);
+        if config.url.scheme() == "http" {
+            // Otherwise the client reads the system's CA certificates, and fails if there are none.
+            builder = builder.tls_certs_only(Vec::new());
+        }
         let collector = Collector {
-            client: reqwest::Client::builder().no_proxy().timeout(OTLP_TIMEOUT).build()?,
+            client: builder.build().context("creating the client for monitoring.opentelemetry")?,
             runtime: Handle::current(),
             is_available: AtomicBool::new(true),
         };

@@ -16,6 +16,7 @@ use super::bucket::RequestLimits;
 use super::checksums::ChecksumClient;
 use super::config::{BucketConfig, BucketKind, Credentials};
 use super::credentials::{ReloadingKeyFile, azure_credential, fixed, from_env, key_pair, parsed};
+use super::error::causes;
 use super::metrics::{MeteredConnector, RequestMetrics};
 use super::service_url;
 
@@ -64,20 +65,21 @@ impl Bucket {
         let connector = MeteredConnector { meter: meter.clone() };
         let name = format!("{} bucket {:?}", kind_name(config.kind), config.bucket);
         let limits = RequestLimits { timeout: config.timeout, requests: config.requests };
+        let unbuilt = |error: object_store::Error| wrong("store", explain(&error));
         match config.kind {
             BucketKind::S3 => {
                 let builder = s3(config)?.with_http_connector(connector);
-                let store = builder.clone().build().map_err(|error| wrong("store", error))?;
+                let store = builder.clone().build().map_err(unbuilt)?;
                 let checksums = Some(Arc::new(ChecksumClient::new(builder)));
                 Ok(Self { checksums, ..Self::remote(store, prefix, meter, name, limits) })
             }
             BucketKind::Gcs => {
                 let store = gcs(config)?.with_http_connector(connector).build();
-                Ok(Self::remote(store.map_err(|error| wrong("store", error))?, prefix, meter, name, limits))
+                Ok(Self::remote(store.map_err(unbuilt)?, prefix, meter, name, limits))
             }
             BucketKind::Azure => {
                 let store = azure(config)?.with_http_connector(connector).build();
-                Ok(Self::remote(store.map_err(|error| wrong("store", error))?, prefix, meter, name, limits))
+                Ok(Self::remote(store.map_err(unbuilt)?, prefix, meter, name, limits))
             }
         }
     }
@@ -95,9 +97,32 @@ fn wrong(setting: &str, what: impl std::fmt::Display) -> Error {
     Error::Invalid(format!("bodies.{setting}: {what}").into())
 }
 
+/// Returns why a client cannot be built. Without CA certificates, the error itself says only "builder error".
+fn explain(error: &object_store::Error) -> String {
+    if causes(error).any(|cause| cause.to_string().contains("No CA certificates")) {
+        return "no CA certificates for HTTPS: install the package ca-certificates, or set `authority`"
+            .into();
+    }
+    error.to_string()
+}
+
+/// Returns whether the client may use HTTPS: for the service, for a proxy, or to fetch tokens.
+fn may_use_https(config: &BucketConfig) -> bool {
+    let is_plain = |url: &str| url.starts_with("http://");
+    let fetches_tokens = match config.credentials {
+        Credentials::Environment => config.kind == BucketKind::Gcs,
+        Credentials::File(_) => false,
+        Credentials::Instance => true,
+    };
+    let is_route_plain =
+        config.endpoint.as_deref().is_some_and(is_plain) && config.proxy.as_deref().is_none_or(is_plain);
+    fetches_tokens || !is_route_plain
+}
+
 fn client(config: &BucketConfig) -> Result<ClientOptions> {
     let options = ClientOptions::new()
         .with_allow_http(config.plain_http)
+        .with_no_system_certificates(!may_use_https(config))
         .with_connect_timeout(config.connect_timeout)
         .with_timeout(LONGEST_REQUEST)
         .with_pool_max_idle_per_host(config.requests);
@@ -201,7 +226,8 @@ fn gcs(config: &BucketConfig) -> Result<GoogleCloudStorageBuilder> {
             let plain = builder.clone();
             let keys = ReloadingKeyFile::open(path, move |text, name| {
                 let store = plain.clone().with_service_account_key(text).build();
-                let store = store.map_err(|error| Error::Invalid(format!("{name}: {error}").into()))?;
+                let store =
+                    store.map_err(|error| Error::Invalid(format!("{name}: {}", explain(&error)).into()))?;
                 Ok(store.credentials().clone())
             });
             let keys = keys.map_err(|error| wrong("credentials_file", error))?;

@@ -94,7 +94,8 @@ fn is_disk_full(error: &E) -> bool {
         .is_some_and(sterna_storage_types::error::is_out_of_space)
 }
 
-fn causes(error: &E) -> impl Iterator<Item = &(dyn StdError + 'static)> {
+/// Returns the sources of the error, the outermost first.
+pub(super) fn causes(error: &E) -> impl Iterator<Item = &(dyn StdError + 'static)> {
     type Cause<'a> = &'a (dyn StdError + 'static);
     fn next<'a>(cause: &Cause<'a>) -> Option<Cause<'a>> {
         let cause: Cause<'a> = *cause;
