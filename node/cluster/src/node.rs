@@ -110,10 +110,7 @@ impl ClusterNode {
         let answers = Arc::new(GroupRegistry::default());
 
         let placement = Placement::open(config, &folder, identity.cluster)?;
-        let generation = match placement.is_frozen() {
-            true => None,
-            false => begin_generation(config, identity, &peers, &caller).await?,
-        };
+        let generation = begin_generation(&placement, identity, &peers, &caller).await?;
         let opening = std::time::Instant::now();
         let raft = open_groups(&placement, identity.node, &caller, &answers).await?;
         let engines = Engines::open(config, raft.as_ref()).await.context("opening the metadata")?;
@@ -157,17 +154,22 @@ impl ClusterNode {
             formats,
             drain: Drain::new(),
         };
-        if let Some(groups) = membership.raft.as_ref().filter(|_| membership.uses_raft()) {
-            membership.peers.confirmations().set_group(&groups.config);
-        }
-        membership.start_mirrors(data).await.context("opening the copy of the directory")?;
-        // A new node does not know yet whether its region is the primary one.
-        if membership.peers.current().primary_region.is_some() {
-            membership.start_standby_copy().await?;
-        }
-        membership.exchange(incarnation)?.listen(&config.cluster.listen, &membership.drain)?;
+        membership.begin_serving(config, incarnation).await?;
         tracing::info!(cluster = %identity.cluster, node = %identity.node, "running as a node of a cluster");
         Ok(Arc::new(membership))
+    }
+
+    /// Starts the copies that a node of a backup region keeps, and opens the cluster port.
+    async fn begin_serving(&self, config: &Config, incarnation: Incarnation) -> anyhow::Result<()> {
+        if let Some(groups) = self.raft.as_ref().filter(|_| self.uses_raft()) {
+            self.peers.confirmations().set_group(&groups.config);
+        }
+        self.start_mirrors(&config.server.data).await.context("opening the copy of the directory")?;
+        // A new node does not know yet whether its region is the primary one.
+        if self.peers.current().primary_region.is_some() {
+            self.start_standby_copy().await?;
+        }
+        self.exchange(incarnation)?.listen(&config.cluster.listen, &self.drain)
     }
 
     /// Starts to copy the bodies if this node is a standby with a bucket of its own.
@@ -537,14 +539,16 @@ impl ClusterNode {
     }
 }
 
-/// Compares the node's folders with the bucket. Returns `None` for a node that has no Raft groups of its own.
+/// Compares the node's folders with the bucket. Returns `None` for a node that is frozen, or has no Raft
+/// groups of its own.
 async fn begin_generation(
-    config: &Config,
+    placement: &Placement,
     identity: Identity,
     peers: &NodeTable,
     caller: &RpcClient,
 ) -> anyhow::Result<Option<Arc<Generation>>> {
-    if config.cluster.frontend || !config.metadata.involves(MetadataEngine::Raft) {
+    let config = &placement.config;
+    if placement.is_frozen() || config.cluster.frontend || !config.metadata.involves(MetadataEngine::Raft) {
         return Ok(None);
     }
     let generation = Generation::open(config, identity, peers.stated().clone()).await?;
