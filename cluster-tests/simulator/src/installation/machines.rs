@@ -85,7 +85,7 @@ fn prepare_folder(folder: &Path, binaries: &Binaries) -> std::io::Result<()> {
     symlink(&binaries.foundationdb_client, folder.join("usr/lib/libfdb_c.so"))?;
     symlink("/usr/bin/sterna", folder.join("proc/self/exe"))?;
     fs::write(folder.join("proc/meminfo"), "MemTotal: 4000000 kB\n")?;
-    // The client of the bucket needs a root certificate, even without TLS.
+    // A server warns if the system has no root certificate.
     fs::write(folder.join("etc/ssl/certs/ca-certificates.crt"), include_str!("authority.pem"))?;
     fs::write(folder.join("etc/sterna/token"), TOKEN)?;
     fs::write(folder.join("etc/sterna/cluster-secret"), "the secret of the cluster")?;
