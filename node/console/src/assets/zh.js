@@ -1260,7 +1260,7 @@ export const chinese = {
   'The name under which the former server has published the key': '原服务器发布该密钥时使用的名称',
   'The new messages do not fit into the quota. Import less, or have the quota raised.': '新邮件超出了配额。请减少导入量，或申请提高配额。',
   'The new passwords differ.': '两次输入的新密码不一致。',
-  'The old address stays as an alias. Mail programs need the new one to log in. A move to another domain ends the role and the groups outside that domain, unless sharing across domains is on.': '旧地址保留为别名。邮件程序需要使用新地址登录。除非已开启跨域名共享，否则移到其他域名后，该域名之外的角色和群组成员身份将终止。',
+  'The old address stays as an alias. Mail programs need the new one to log in. A move to another domain ends the role and the groups outside that domain, unless sharing across domains is on. A role for the whole server stays.': '旧地址保留为别名。邮件程序需要使用新地址登录。除非已开启跨域名共享，否则移到其他域名后，该域名之外的角色和群组成员身份将终止。管理整个服务器的角色会保留。',
   'The part before the @ of a new account that administers this domain. Empty: none': '管理该域名的新账户在 @ 之前的部分。留空：不创建',
   'The password alone is then enough to log in.': '之后仅凭密码即可登录该账户。',
   'The password is changed. Other logins have ended.': '密码已修改，其他登录已失效。',

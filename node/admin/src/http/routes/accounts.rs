@@ -57,7 +57,8 @@ pub(super) fn accounts() -> Section {
         row(api::rename_account(), Address, Always, "Renames an account", account::rename)
             .renames()
             .details(
-                "After a move to another domain, `references` lists what still leads to the old address.",
+                "After a move to another domain, `references` lists the places in groups that the account has lost, \
+                 and what still leads to the old address.",
             )
             .errors("409 if the new address is in use; 507 if the mail exceeds the new domain's quota."),
         row(

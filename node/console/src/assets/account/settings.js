@@ -51,7 +51,7 @@ export function rename({ address }) {
   const input = h('input', { name: 'address', value: readable(address), required: true, autocapitalize: 'none', spellcheck: 'false' });
   dialog({
     title: t('Rename {name}', { name: readable(address) }),
-    content: field(t('New address'), input, t('The old address stays as an alias. Mail programs need the new one to log in. A move to another domain ends the role and the groups outside that domain, unless sharing across domains is on.')),
+    content: field(t('New address'), input, t('The old address stays as an alias. Mail programs need the new one to log in. A move to another domain ends the role and the groups outside that domain, unless sharing across domains is on. A role for the whole server stays.')),
     label: t('Rename'),
     submit: async (given) => {
       const reply = await call('POST /accounts/{address}/rename', { path: { address }, body: { address: given.address } });
