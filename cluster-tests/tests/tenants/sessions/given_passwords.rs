@@ -146,13 +146,17 @@ fn password_from_administrator_ends_only_its_credentials() {
     assert_eq!(access.remaining(&server), ALL[1..]);
 }
 
+fn start_with_backups(folder: &tempfile::TempDir) -> (TestServer, ApiCaller, ApiCaller) {
+    start(&format!(
+        "[backup]\nstore = \"folder\"\nfolder = {:?}\ninterval_seconds = 0\n",
+        folder.path().join("backups")
+    ))
+}
+
 #[test]
 fn restore_returns_nothing_of_given_password() {
     let folder = tempfile::tempdir().expect("a temporary folder");
-    let (server, admin, helpdesk) = start(&format!(
-        "[backup]\nstore = \"folder\"\nfolder = {:?}\ninterval_seconds = 0\n",
-        folder.path().join("backups")
-    ));
+    let (server, admin, helpdesk) = start_with_backups(&folder);
     for name in ["restored", "undeleted"] {
         let account = address(name);
         add_account(&helpdesk, name);
@@ -168,6 +172,49 @@ fn restore_returns_nothing_of_given_password() {
         access.jmap = JmapClient::log_in_with(&server, &account, &text(&phone["password"])).expect("a login");
         assert_eq!(access.remaining(&server), [""; 0], "{name}");
     }
+}
+
+#[test]
+fn restore_omits_bcc_that_user_has_ended() {
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    let (server, admin, _) = start_with_backups(&folder);
+    let log_in = |name: &str| {
+        let phone = admin.ok("POST", &at(name, "/app-passwords"), &json!({ "name": "Phone" }));
+        JmapClient::log_in_with(&server, &address(name), &text(&phone["password"])).expect("a login")
+    };
+    let names = ["closed-given", "closed-own", "purged-given", "purged-same"];
+    for name in names {
+        add_account(&admin, name);
+        let jmap = log_in(name);
+        let identity = text(&all(&jmap, "Identity")[0]["id"]);
+        let help = json!([{ "email": address("help") }]);
+        let change = json!({ "bcc": help, "replyTo": help, "textSignature": "Regards" });
+        assert_eq!(update(&jmap, "Identity", &identity, change), Ok(()));
+    }
+    server.cli(&["backup", "run"]);
+    let returns_bcc = |name: &str, is_purged: bool| {
+        let account = address(name);
+        server.cli(&["account", "delete", &account, "--yes"]);
+        if is_purged {
+            server.cli(&["account", "purge", &account, "--yes"]);
+        }
+        server.cli(&["backup", "restore", "--account", &account]);
+        let identities = json!(all(&log_in(name), "Identity")).to_string();
+        assert!(identities.contains("Regards"), "{identities}");
+        identities.contains("help@")
+    };
+    for name in names {
+        let was_given = name.ends_with("given");
+        if name != "purged-same" {
+            let change = json!({ "current": PASSWORD, "new": OWN, "was_given": was_given });
+            ApiCaller::log_in(&server, &address(name)).ok("PUT", &at(name, "/password"), &change);
+            // After this reset, the password's origin no longer shows what the user has said.
+            admin.ok("PATCH", &at(name, ""), &json!({ "password": "a third long password" }));
+        }
+        assert_eq!(returns_bcc(name, name.starts_with("purged")), !was_given, "{name}");
+    }
+    admin.ok("PATCH", &at("purged-given", ""), &json!({ "password": OWN }));
+    assert!(!returns_bcc("purged-given", false), "a second restore");
 }
 
 #[test]

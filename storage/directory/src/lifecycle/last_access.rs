@@ -64,7 +64,7 @@ impl LastAccess {
         factor: &mut Option<SecondFactor>,
     ) {
         self.restrict_settings(account);
-        if self.password.is_some() && directory.open_forms(&self.password_forms).contains(&form_of(account)) {
+        if self.had_form(directory, account) {
             account.password_forms.clone_from(&self.password_forms);
         } else if password_digest(account) != self.password {
             account.password_hash = None;
@@ -89,6 +89,15 @@ impl LastAccess {
                 *factor = None;
             }
         }
+    }
+
+    /// Returns whether the account still had the password that `old` has in a backup, or still had none.
+    pub(crate) fn had_password(&self, directory: &Directory, old: &Account) -> bool {
+        self.had_form(directory, old) || password_digest(old) == self.password
+    }
+
+    fn had_form(&self, directory: &Directory, old: &Account) -> bool {
+        self.password.is_some() && directory.open_forms(&self.password_forms).contains(&form_of(old))
     }
 
     /// Like [`Self::restrict`], for all but the credentials.

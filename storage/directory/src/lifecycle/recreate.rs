@@ -6,7 +6,7 @@ use bytes::Bytes;
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::table::Value;
 use sterna_storage_kv::{RangeOptions, Transaction};
-use sterna_storage_types::{AccountId, DomainId, Result, boxed};
+use sterna_storage_types::{AccountId, DomainId, Result, Timestamp, boxed};
 
 use super::last_access;
 use crate::access::second_factor::SecondFactor;
@@ -134,6 +134,14 @@ impl Directory {
                 last
             }
         };
+        // A purge forgets whether the user has called a password a given one, so any change counts as that. The
+        // earliest possible time is assumed, because a later one would keep a merge from repeating a real change.
+        let is_never_purged = closed.as_ref().is_some_and(|(_, closed)| closed.id == old.id);
+        if !is_never_purged && last.as_ref().is_some_and(|last| !last.had_password(self, old)) {
+            let earliest = old.given_password_ended.map_or(1, |ended| ended.as_millis() + 1);
+            account.given_password_ended =
+                account.given_password_ended.max(Some(Timestamp::from_millis(earliest)));
+        }
         Ok(Predecessor { account, factor, key, last, closed: closed.map(|(key, _)| key) })
     }
 }

@@ -159,6 +159,7 @@ macro_rules! declare_account {
                 /// Whether the mail store has yet to end the shares that were made with a helpdesk's password.
                 has_shares_to_end: bool = false,
                 /// The value of `withdrawn` when its user last replaced a password and called it a given one.
+                /// A restore that cannot rule this out raises it just above the value in the backup.
                 given_password_ended: Option<Timestamp> = None,
                 /// The Raft group that stores its mail.
                 mail_group: MailGroup = MailGroup::default(),
