@@ -55,7 +55,7 @@ fn assert_leaving(customers: &Customers, local: &str, count: usize) {
 fn schedule(server: &TestServer, recipients: &[String]) -> String {
     let ann = address("ann");
     let mut wire = mail::log_in_to_submit(server, "ann");
-    wire.ask(&format!("MAIL FROM:<{ann}> HOLDFOR=6"), "250");
+    wire.ask(&format!("MAIL FROM:<{ann}> HOLDFOR=15"), "250");
     for recipient in recipients {
         wire.ask(&format!("RCPT TO:<{recipient}>"), "250");
     }
