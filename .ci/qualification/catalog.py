@@ -44,6 +44,7 @@ OF_RELEASE = {
     (LAST_RELEASE, "raft"): ["going_back_to_copies_one_by_one_loses_no_mail"],
     (LAST_RELEASE, "single"): [
         "entries_of_other_release_stay_findable",
+        "mail_scheduled_before_upgrade_follows_no_ended_forward",
         "owner_deleted_by_other_release_leaves_no_rights",
     ],
 }
