@@ -1,4 +1,4 @@
-//! Backups and restores with wrong clocks, damaged objects, earlier restores and reused addresses.
+//! Backups and restores with wrong clocks, full disks, damaged objects, earlier restores and reused addresses.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -11,6 +11,7 @@ use sterna_cluster_tests::{needs, require};
 
 use super::mail_backup::{json, utc};
 use crate::bucket::server::{deliver, wait_until_packed};
+use crate::disk::full::Mount;
 use crate::support::mail;
 
 const YEAR_SECONDS: i64 = 365 * 86_400;
@@ -68,6 +69,41 @@ fn backups_continue_after_clock_was_ahead() {
         let first = json(&server, &["backup", "list"])["items"][0]["at"].as_i64()?;
         (right < first && first < wrong).then_some(())
     });
+}
+
+#[test]
+fn lower_keep_rule_frees_full_disk() {
+    require!(needs::tmpfs());
+    let disk = Mount::new(16);
+    let folder = disk.folder.path().join("backups");
+    let mut server = TestServer::start_with(&["ann"], &options(&folder));
+    let times: Vec<_> = (0..4)
+        .map(|number| {
+            server.add_account(&format!("user{number}"));
+            back_up(&server)
+        })
+        .collect();
+    let listed = |server: &TestServer| -> Vec<i64> {
+        let list = json(server, &["backup", "list"]);
+        list["items"].as_array().expect("a list").iter().filter_map(|item| item["at"].as_i64()).collect()
+    };
+    // This message needs more space than the expiry frees.
+    deliver(&server, 0..1, 600_000);
+    mail::wait_for_empty_queue(&server);
+    disk.fill();
+    let pieces = files(&folder.join("metadata")).len();
+    let rule = "\ninterval_seconds = 0\nkeep_last = 2\nkeep_daily = 0\nkeep_weekly = 0\nkeep_monthly = 0";
+    server.restart_with("\ninterval_seconds = 0", rule);
+    for _ in 0..3 {
+        run(&mut server.command(&["backup", "run"])).failed();
+        assert_eq!(listed(&server), times[2..]);
+        assert!(files(&folder.join("metadata")).len() < pieces);
+    }
+    server.cli(&["backup", "verify"]);
+    disk.empty();
+    let newest = back_up(&server);
+    assert_eq!(listed(&server), [times[3], newest]);
+    server.cli(&["backup", "verify"]);
 }
 
 /// Kills the server, and leaves only the cluster key in its data folder.

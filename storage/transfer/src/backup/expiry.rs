@@ -4,11 +4,13 @@ use std::collections::HashSet;
 
 use futures::{StreamExt, TryStreamExt, stream};
 use sterna_storage_bodies::ObjectName;
-use sterna_storage_types::Result;
+use sterna_storage_types::{Error, Result, Timestamp};
 
+use super::copied_objects::skip_damage;
 use super::keep_rule::KeepRule;
 use super::moment::Moment;
 use super::sealing::BlobId;
+use super::table::decode_pairs;
 use super::target::{BACKUP_CONCURRENCY, BackupTarget, blob_path};
 
 /// The pieces of metadata and the body objects that the remaining backups need.
@@ -18,37 +20,86 @@ struct Needed {
     objects: HashSet<ObjectName>,
 }
 
-/// Deletes the manifests of the backups that `keep` does not retain, and of the restore points before the oldest
-/// of the `keep.last` latest backups.
-pub(super) async fn expire(target: &BackupTarget, keep: KeepRule) -> Result<()> {
-    let moments = target.moments().await?;
+/// Returns the backups that `keep` does not retain, and the restore points before the oldest of the `keep.last`
+/// latest backups.
+fn expired(moments: &[Moment], keep: KeepRule) -> Vec<Moment> {
     let backups: Vec<_> = moments.iter().filter(|moment| !moment.is_point).copied().collect();
     let times: Vec<_> = backups.iter().map(|moment| moment.at).collect();
     let kept = keep.select(&times);
-    let Some(&recent) = backups.get(backups.len().saturating_sub(keep.last.max(1))) else { return Ok(()) };
+    let Some(&recent) = backups.get(backups.len().saturating_sub(keep.last.max(1))) else {
+        return Vec::new();
+    };
     let is_kept = |moment: Moment| if moment.is_point { moment > recent } else { kept.contains(&moment.at) };
-    for moment in target.spare_moments().await? {
-        // Without its manifest, a spare protects nothing from deletion, and must not count as the newest moment.
-        if !is_kept(moment) || moments.binary_search(&moment).is_err() {
-            target.delete_spare(moment.path()).await?;
+    moments.iter().copied().filter(|moment| !is_kept(*moment)).collect()
+}
+
+/// Deletes the manifests that have expired, after a successful backup.
+pub(super) async fn expire(target: &BackupTarget, keep: KeepRule) -> Result<()> {
+    let moments = target.moments().await?;
+    if moments.iter().all(|moment| moment.is_point) {
+        return Ok(());
+    }
+    // Without its manifest, a spare protects nothing from deletion, and must not count as the newest moment.
+    let is_orphan = |spare: Moment| moments.binary_search(&spare).is_err();
+    delete_manifests(target, &expired(&moments, keep), &is_orphan).await
+}
+
+/// Deletes the manifests that have expired, before a backup, and returns whether there were any. Counts only up to
+/// the backup of `last_success`, because a failed run can leave a manifest. Deletes nothing if that backup is
+/// known to be damaged: an older one may be the last sound one.
+pub(super) async fn expire_ahead(
+    target: &BackupTarget,
+    keep: KeepRule,
+    last_success: Option<Timestamp>,
+) -> Result<bool> {
+    let mut moments = target.moments().await?;
+    if let Some(place) = moments.iter().position(|moment| Some(moment.at) == last_success) {
+        moments.truncate(place + 1);
+    }
+    let old = expired(&moments, keep);
+    let newest = moments.iter().copied().rfind(|moment| !moment.is_point);
+    let Some(newest) = newest.filter(|_| !old.is_empty()) else { return Ok(false) };
+    let mut needed = Needed::default();
+    needed.add_moment(target, newest).await?;
+    for path in target.damaged().await? {
+        if ObjectName::from_path(&path).is_some_and(|name| needed.objects.contains(&name))
+            || path.filename().and_then(BlobId::parse).is_some_and(|id| needed.blobs.contains(&id))
+        {
+            return Err(Error::Corrupt(format!("object {path} of the newest backup").into()));
         }
     }
-    for moment in moments {
-        if !is_kept(moment) {
-            target.delete_manifest(moment).await?;
+    delete_manifests(target, &old, &|_| false).await?;
+    Ok(true)
+}
+
+/// Deletes the manifests of `old`, which is sorted, with their spares, and the spares that `is_orphan` selects.
+async fn delete_manifests(
+    target: &BackupTarget,
+    old: &[Moment],
+    is_orphan: &(dyn Fn(Moment) -> bool + Sync),
+) -> Result<()> {
+    for spare in target.spare_moments().await? {
+        if old.binary_search(&spare).is_ok() || is_orphan(spare) {
+            target.delete_spare(spare.path()).await?;
         }
+    }
+    for moment in old {
+        target.delete_manifest(*moment).await?;
     }
     Ok(())
 }
 
-/// Deletes the objects that were needed only by deleted or unfinished backups. Must not run while a backup is
-/// being made. If a remaining backup cannot be read, nothing is deleted.
+/// Deletes the objects that no backup needs, except the body objects that an unfinished backup has recorded. Must
+/// not run while a backup is being made. If a remaining backup cannot be read, nothing is deleted.
 pub(super) async fn delete_unneeded(target: &BackupTarget) -> Result<()> {
     let mut needed = Needed::default();
-    for moment in target.moments().await? {
-        let manifest = target.manifest_of(moment).await?;
-        for id in manifest.tables() {
-            needed.add_table(target, id, id == manifest.objects).await?;
+    for moment in target.restorable_moments().await? {
+        needed.add_moment(target, moment).await?;
+    }
+    for list in target.unfinished().await? {
+        let pairs = skip_damage(target.read(&list).await.and_then(decode_pairs))?;
+        for (key, _) in pairs.unwrap_or_default() {
+            needed.objects.insert(ObjectName::of_key(&key)?);
         }
     }
     let blobs = target.blobs().await?.into_iter().filter(|id| !needed.blobs.contains(id));
@@ -71,6 +122,14 @@ pub(super) async fn delete_unneeded(target: &BackupTarget) -> Result<()> {
 }
 
 impl Needed {
+    async fn add_moment(&mut self, target: &BackupTarget, moment: Moment) -> Result<()> {
+        let manifest = target.manifest_of(moment).await?;
+        for id in manifest.tables() {
+            self.add_table(target, id, id == manifest.objects).await?;
+        }
+        Ok(())
+    }
+
     async fn add_table(&mut self, target: &BackupTarget, id: BlobId, lists_objects: bool) -> Result<()> {
         if !self.blobs.insert(id) {
             return Ok(());

@@ -12,7 +12,7 @@ use sterna_storage_kv::{DataFormat, Database};
 use sterna_storage_types::{Error, Result, Timestamp, boxed};
 
 use super::copied_objects::{CopiedObjects, skip_damage};
-use super::expiry::{delete_unneeded, expire};
+use super::expiry::{delete_unneeded, expire, expire_ahead};
 use super::keep_rule::KeepRule;
 use super::moment::{CLOCK_TOLERANCE, Moment, free_time};
 use super::records::{BackupProgress, BackupSummary, Lineage, Manifest};
@@ -61,15 +61,36 @@ pub struct BackupRun<'a> {
 
 #[boxed]
 impl BackupRun<'_> {
-    /// Makes the backup, then deletes the old backups that the keep rule does not select. Only one backup may
-    /// run at a time: see [`super::BackupLease`]. Fails with `Invalid` if the target contains anything other
-    /// than this installation's backups.
+    /// Makes the backup. Before and after it, deletes the old backups that the keep rule does not select. Only
+    /// one backup may run at a time: see [`super::BackupLease`]. Fails with `Invalid` if the target contains
+    /// anything other than this installation's backups.
     pub async fn run(&self) -> Result<BackupSummary> {
+        let state = BackupState::load(&self.source.databases.mail).await?;
+        self.claim(&state).await?;
+        match expire_ahead(self.target, self.keep, state.last.map(|last| last.at)).await {
+            Ok(true) => {
+                // An error ends the run: a deletion that is still under way could remove a reused object.
+                skip_damage(delete_unneeded(self.target).await)?;
+            }
+            Ok(false) => {}
+            Err(error) => log_failed_expiry(&error),
+        }
+        let outcome = Box::pin(self.make(&state)).await;
+        // Earlier expiries and failed runs may have left objects whose space the next attempt can use.
+        if matches!(outcome, Err(Error::DiskFull(_)))
+            && let Err(error) = delete_unneeded(self.target).await
+        {
+            log_failed_expiry(&error);
+        }
+        outcome
+    }
+
+    /// Makes the backup in the claimed target, then deletes the backups that it replaces.
+    async fn make(&self, state: &BackupState) -> Result<BackupSummary> {
         let InstallationDatabases { mail: db, config } = &self.source.databases;
         let target = self.target;
-        let state = BackupState::load(db).await?;
         let began_in_store = db.now().await?;
-        let mut copier = self.begin(&state, false).await?;
+        let mut copier = self.begin(false).await?;
         for database in [db, config] {
             if let Err(error) = database.run_idempotent(async |tx| Bookmark::place(tx).await).await {
                 tracing::debug!(%error, "cannot place the bookmark, the next backup will read all metadata");
@@ -87,9 +108,7 @@ impl BackupRun<'_> {
             expired = delete_unneeded(target).await;
         }
         if let Err(error) = expired {
-            // Meaning: the old backups still use space.
-            // Remedy: see `error`; `sterna backup verify` lists damaged backups.
-            tracing::warn!(%error, "deleting old backups failed, will be retried after the next backup");
+            log_failed_expiry(&error);
         }
         Ok(summary)
     }
@@ -98,20 +117,27 @@ impl BackupRun<'_> {
     /// only a backup that reads all metadata can continue. Needs the lease, like [`Self::run`].
     pub async fn add_point(&self) -> Result<Option<Timestamp>> {
         let state = BackupState::load(&self.source.databases.mail).await?;
-        let mut copier = self.begin(&state, true).await?;
+        self.claim(&state).await?;
+        let mut copier = self.begin(true).await?;
         let last = skip_damage(last_snapshot(&copier).await)?.flatten();
         Ok(self.complete(&mut copier, last).await?.map(|summary| summary.at))
     }
 
-    /// Claims the target. Lists it if the last run was interrupted, to find what that run has copied.
-    async fn begin(&self, state: &BackupState, is_point: bool) -> Result<SnapshotCopier<'_>> {
+    /// Claims the target for this installation.
+    async fn claim(&self, state: &BackupState) -> Result<()> {
         let databases = &self.source.databases;
         let target = self.target;
         let Some(installation) = identity(&databases.mail).await? else {
             return Err(Error::Invalid("nothing to back up: this installation has no data yet".into()));
         };
         let is_known = !self.is_new_target && state.last.is_some() && state.target == target.name();
-        target.claim(&databases.mail, installation.cluster(), is_known).await?;
+        target.claim(&databases.mail, installation.cluster(), is_known).await
+    }
+
+    /// Opens the copier. Lists the target if the last run was interrupted, to find what that run has copied.
+    async fn begin(&self, is_point: bool) -> Result<SnapshotCopier<'_>> {
+        let databases = &self.source.databases;
+        let target = self.target;
         let bodies = ObjectClient::new(self.source.bodies.clone(), MIGRATION_TIMEOUT, None);
         let written =
             WrittenBlobs { rate: TransferRate::new(self.octets_per_second), ..WrittenBlobs::default() };
@@ -157,6 +183,12 @@ impl BackupRun<'_> {
         }
         Ok(Some(manifest.summary))
     }
+}
+
+fn log_failed_expiry(error: &Error) {
+    // Meaning: the old backups still use space.
+    // Remedy: see `error`; `sterna backup verify` lists damaged backups.
+    tracing::warn!(%error, "deleting old backups failed, will be retried after the next backup");
 }
 
 /// Returns the newest backup or restore point if the next one should add only its changes.

@@ -466,6 +466,7 @@ async fn interrupted_backup_continues() {
         _ = run => panic!("the backup finished before it was interrupted"),
     }
     assert!(home.target.backups().await.expect("lists").is_empty());
+    super::expiry::delete_unneeded(&home.target).await.expect("deleted");
     let summary = home.back_up().await;
     assert_eq!(summary.objects, 12);
     assert!(summary.written_octets < summary.object_octets * 2 / 3, "{summary:?}");
@@ -625,6 +626,24 @@ async fn old_backups_expire_with_their_objects() {
     assert_eq!(home.problems(false).await, Vec::<String>::new());
     let spares = files().iter().filter(|file| file.contains("/spare/")).count();
     assert!(spares < 11 && files().len() == 2 * spares + 1, "only the marker has no spare: {:?}", files());
+}
+
+#[tokio::test]
+async fn early_expiry_keeps_last_good_backup() {
+    let home = Installation::new().await;
+    let ann = home.account("ann@a.example").await;
+    let first = home.back_up().await.at;
+    home.append(ann, "INBOX", &texts(1, 300_000)).await;
+    let second = home.back_up().await.at;
+    let keep = KeepRule { last: 1, ..KEEP_ALL };
+    // As if the second run had failed after it wrote its manifest.
+    assert!(!super::expiry::expire_ahead(&home.target, keep, Some(first)).await.expect("reads"));
+    let body = walk(&home.folder.path().join("backup/bodies")).remove(0);
+    flip_bit(std::path::Path::new(&body), 1000);
+    assert_eq!(home.problems(false).await.len(), 1);
+    let refused = super::expiry::expire_ahead(&home.target, keep, Some(second)).await;
+    assert!(matches!(refused, Err(Error::Corrupt(_))));
+    assert_eq!(home.target.backups().await.expect("lists").len(), 2);
 }
 
 #[tokio::test]
