@@ -1,6 +1,6 @@
 //! Deletes old backups, then everything that no backup needs any more.
 
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 
 use futures::{StreamExt, TryStreamExt, stream};
 use sterna_storage_bodies::ObjectName;
@@ -9,6 +9,7 @@ use sterna_storage_types::{Error, Result, Timestamp};
 use super::copied_objects::skip_damage;
 use super::keep_rule::KeepRule;
 use super::moment::Moment;
+use super::records::CopiedObject;
 use super::sealing::BlobId;
 use super::table::decode_pairs;
 use super::target::{BACKUP_CONCURRENCY, BackupTarget, blob_path};
@@ -59,17 +60,47 @@ pub(super) async fn expire_ahead(
     let old = expired(&moments, keep);
     let newest = moments.iter().copied().rfind(|moment| !moment.is_point);
     let Some(newest) = newest.filter(|_| !old.is_empty()) else { return Ok(false) };
+    check_intact(target, newest).await?;
+    // Refused deletions must not open the circuit breaker for the backup that follows.
+    delete_manifests(&target.with_brief_retries(), &old, &|_| false).await?;
+    Ok(true)
+}
+
+/// Fails if an object of the backup is marked as damaged, is missing, or is a body object of the wrong length. The
+/// markers alone do not suffice: a run removes those of the last two kinds before it has succeeded.
+async fn check_intact(target: &BackupTarget, newest: Moment) -> Result<()> {
     let mut needed = Needed::default();
     needed.add_moment(target, newest).await?;
-    for path in target.damaged().await? {
-        if ObjectName::from_path(&path).is_some_and(|name| needed.objects.contains(&name))
-            || path.filename().and_then(BlobId::parse).is_some_and(|id| needed.blobs.contains(&id))
-        {
-            return Err(Error::Corrupt(format!("object {path} of the newest backup").into()));
+    let mut blobs = target.blobs().await?;
+    let mut lengths = HashMap::new();
+    for folder in &ObjectName::FOLDERS[..2] {
+        let mut listed = target.objects.list(folder);
+        while let Some((path, octets)) = listed.try_next().await? {
+            if let Some(name) = ObjectName::from_path(&path) {
+                lengths.insert(name, octets);
+            }
         }
     }
-    delete_manifests(target, &old, &|_| false).await?;
-    Ok(true)
+    for path in target.damaged().await? {
+        if let Some(name) = ObjectName::from_path(&path) {
+            lengths.remove(&name);
+        } else if let Some(id) = path.filename().and_then(BlobId::parse) {
+            blobs.remove(&id);
+        }
+    }
+    if !needed.blobs.is_subset(&blobs) {
+        return Err(Error::Corrupt("metadata of the newest backup".into()));
+    }
+    let manifest = target.manifest_of(newest).await?;
+    for chunk in target.table(manifest.objects).await?.chunks {
+        for (key, value) in target.pairs(chunk.id).await? {
+            let name = ObjectName::of_key(&key)?;
+            if lengths.get(&name) != Some(&CopiedObject::decode(&value)?.octets) {
+                return Err(Error::Corrupt(format!("object {} of the newest backup", name.path()).into()));
+            }
+        }
+    }
+    Ok(())
 }
 
 /// Deletes the manifests of `old`, which is sorted, with their spares, and the spares that `is_orphan` selects.

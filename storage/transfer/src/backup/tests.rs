@@ -643,6 +643,13 @@ async fn early_expiry_keeps_last_good_backup() {
     assert_eq!(home.problems(false).await.len(), 1);
     let refused = super::expiry::expire_ahead(&home.target, keep, Some(second)).await;
     assert!(matches!(refused, Err(Error::Corrupt(_))));
+    // A failed run has removed the marker of a truncated object.
+    std::fs::write(&body, b"short").expect("written");
+    for path in home.target.damaged().await.expect("lists") {
+        home.target.unmark_damaged(&path).await.expect("deleted");
+    }
+    let refused = super::expiry::expire_ahead(&home.target, keep, Some(second)).await;
+    assert!(matches!(refused, Err(Error::Corrupt(_))));
     assert_eq!(home.target.backups().await.expect("lists").len(), 2);
 }
 
