@@ -48,6 +48,7 @@ pub mod server;
 pub mod signed_dns;
 pub mod smtp_sink;
 pub mod sql_server;
+pub mod store_clock;
 pub mod test_env;
 pub mod trace_collector;
 pub mod transcript;

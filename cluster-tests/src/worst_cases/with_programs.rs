@@ -2,6 +2,7 @@
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::Mutex;
+use std::time::Duration;
 
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use serde_json::json;
@@ -16,6 +17,7 @@ use crate::host::{TIMEOUT, free_port, wait_for, wait_within};
 use crate::identity_provider::IdentityProvider;
 use crate::knot::Knot;
 use crate::server::{DOMAIN, Service, TestServer, address};
+use crate::store_clock;
 
 /// The alias domains whose records are published. Each connection publishes three.
 const PUBLISHED_NAMES: usize = 300;
@@ -53,7 +55,7 @@ fn first_failure(mut outcomes: impl Iterator<Item = String>, success: &str) -> S
     outcomes.find(|outcome| outcome != success).unwrap_or_else(|| success.to_owned())
 }
 
-/// Stores mail while the server's clock is two days behind. The daily upkeep begins soon after this function returns.
+/// Stores mail that is two days old by both clocks. The daily upkeep begins soon after this function returns.
 fn old_mail(stage: &mut Stage) {
     stage.create_accounts(DOMAIN, 1000);
     // Only the last limit applies to a folder, so each folder is compared with all.
@@ -70,6 +72,9 @@ fn old_mail(stage: &mut Stage) {
     drop(client);
 
     clock.set(0);
+    stage.server.stop();
+    store_clock::advance(&stage.server, Duration::from_hours(48));
+    stage.server.run();
     stage.server.restart_in(clock.environment_with_timers());
     let age = || upkeep_metric(&stage.server, "oldest_task_age_seconds");
     wait_for("the pause of the upkeep", || age().filter(|seconds| *seconds > 0.0));

@@ -13,7 +13,7 @@ use sterna_cluster_tests::host::wait_within;
 use sterna_cluster_tests::programs;
 use sterna_cluster_tests::s3::S3Server;
 use sterna_cluster_tests::server::TestServer;
-use sterna_storage_kv::{Database, LocalConfig, LocalEngine};
+use sterna_cluster_tests::store_clock;
 
 use super::server::{assert_messages, deliver, options, wait_until_packed};
 use super::support::BUCKET;
@@ -39,18 +39,6 @@ fn segments(s3: &S3Server) -> BTreeSet<OsString> {
     listed.map(|file| file.expect("a file").file_name()).collect()
 }
 
-/// Sets the store clock of a stopped server ahead.
-fn advance_clock(server: &TestServer, by: Duration) {
-    let runtime = tokio::runtime::Runtime::new().expect("a runtime");
-    runtime.block_on(async {
-        let path = server.data().join("metadata");
-        let engine = LocalEngine::open(LocalConfig { path, ..LocalConfig::default() }).await.expect("opens");
-        let database = Database::new(engine);
-        database.advance_clock(by).await.expect("committed");
-        database.close().await;
-    });
-}
-
 /// Expunges two thirds of these UIDs, waits until the server has rewritten their segments, and stops the
 /// server.
 fn expunge_and_rewrite(server: &mut TestServer, s3: &S3Server, uids: Range<usize>) {
@@ -60,7 +48,7 @@ fn expunge_and_rewrite(server: &mut TestServer, s3: &S3Server, uids: Range<usize
     mail::command(&mut wire, &format!("UID STORE {} +FLAGS.SILENT (\\Deleted)", expunged.join(",")));
     mail::command(&mut wire, "EXPUNGE");
     stop(server);
-    advance_clock(server, RETENTION);
+    store_clock::advance(server, RETENTION);
     let before = segments(s3);
     server.run();
     let is_rewritten = || (!segments(s3).is_subset(&before)).then_some(());

@@ -1,13 +1,15 @@
 //! Makes wall clocks jump while servers run. The queue must neither give up on a message nor postpone its
 //! retries, and no accepted mail may be lost.
 
+use std::time::Duration;
+
 use sterna_cluster_tests::cluster::TestCluster;
 use sterna_cluster_tests::dns::NameServer;
 use sterna_cluster_tests::fake_clock::FakeClock;
 use sterna_cluster_tests::host::{free_port, loopback_address, wait_for};
 use sterna_cluster_tests::server::{Options, TestServer};
 use sterna_cluster_tests::smtp_sink::Sink;
-use sterna_cluster_tests::{needs, require};
+use sterna_cluster_tests::{needs, require, store_clock};
 
 use crate::support::mail;
 
@@ -102,4 +104,33 @@ fn queue_survives_clock_jumps_of_one_node() {
     assert!(sink.wait_for(1)[0].contains("Subject: later"));
     wait_for("an empty queue", || mail::queue(&trio.nodes[1]).is_empty().then_some(()));
     assert_eq!(mail::count(&trio.nodes[2], "ann"), 0, "the sender must get no report");
+}
+
+#[test]
+fn mail_saved_a_year_behind_expires_on_time() {
+    require!(needs::faketime());
+    let clock = FakeClock::default();
+    let settings = "[metadata]\nengine = \"local\"\n".to_owned();
+    let options = Options { settings, environment: clock.environment(), ..Options::default() };
+    let mut server = TestServer::start_with(&["ann"], &options);
+    // The message in Trash becomes 31 days old, and the one in Junk 29.
+    for (folder, days) in [("Trash", 2), ("Junk", 29)] {
+        let mut wire = mail::log_in(&server, "ann");
+        clock.set(-365 * DAY);
+        mail::command(&mut wire, &format!("APPEND {folder} {{16+}}\r\nSubject: x\r\n\r\nHi"));
+        clock.set(0);
+        drop(wire);
+        server.stop();
+        store_clock::advance(&server, Duration::from_hours(24 * days));
+        server.run();
+    }
+    server.stop();
+    server.shorten_intervals("upkeep=1");
+    server.run();
+    wait_for("the daily upkeep", || server.log().contains("with an age limit deleted").then_some(()));
+    let mut wire = mail::log_in(&server, "ann");
+    for (folder, left) in [("Trash", 0), ("Junk", 1)] {
+        let status = mail::command(&mut wire, &format!("STATUS {folder} (MESSAGES)"));
+        assert!(status[0].ends_with(&format!("(MESSAGES {left})")), "{status:?}");
+    }
 }

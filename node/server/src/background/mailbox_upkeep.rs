@@ -11,7 +11,7 @@ use sterna_node_config::RetentionSection;
 use sterna_storage_directory::{Account, AgeLimit, Domain, NEW_DOMAIN_TRASH_DAYS};
 use sterna_storage_kv::shards::{Duty, FailureLog, Outcome, Shard, ShardSet, Worker};
 use sterna_storage_kv::{Database, idempotency};
-use sterna_storage_mail::mailstore::{Mailbox, SpecialUse};
+use sterna_storage_mail::mailstore::{ExpiryTime, Mailbox, SpecialUse};
 use sterna_storage_types::{OperationId, Result, Timestamp};
 
 use super::spared_accounts::SparedAccounts;
@@ -30,7 +30,7 @@ const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 /// What decides, besides a domain's settings, which messages are too old.
 #[derive(Clone, Copy)]
 struct Expiry<'a> {
-    now: Timestamp,
+    now: ExpiryTime,
     spared: &'a SparedAccounts,
 }
 
@@ -69,7 +69,7 @@ async fn look_after_due(
         owned.iter().zip(markers).filter_map(|(shard, done)| done.is_none().then_some(shard)).collect();
     if !due.is_empty() {
         let date = confirmed_date(&stores.mail_db, now, Timestamp::now()).await?;
-        look_after_all(stores, retention, due, date, notices).await?;
+        look_after_all(stores, retention, due, ExpiryTime { wall: date, store: now }, notices).await?;
         let mark = stores.mail_db.run_idempotent(async |tx| {
             due.iter()
                 .try_for_each(|shard| idempotency::store_result(tx, marker(shard), now.plus(2 * DAY), &()))
@@ -103,7 +103,7 @@ async fn look_after_all(
     stores: &Stores,
     retention: RetentionSection,
     shards: ShardSet,
-    now: Timestamp,
+    now: ExpiryTime,
     notices: Option<&MailFilter>,
 ) -> Result<()> {
     let spared = Box::pin(SparedAccounts::read(&stores.directory, retention)).await?;
@@ -206,7 +206,7 @@ async fn expire(stores: &Stores, domain: &Domain, account: &Account, expiry: Exp
         let before = now.minus(DAY * days);
         if let Some(bin) = bin.filter(|_| !limit.is_some_and(|limit| applies(limit, mailbox))) {
             let since = stores.mail.inferior_since(account.id, mailbox.id, bin.id).await?;
-            if since.is_none_or(|since| since >= before) {
+            if since.is_none_or(|since| since >= before.wall) {
                 continue;
             }
         }
@@ -247,6 +247,10 @@ mod tests {
         RetentionSection::default()
     }
 
+    fn by_both_clocks(time: Timestamp) -> ExpiryTime {
+        ExpiryTime { wall: time, store: time }
+    }
+
     async fn append(stores: &Stores, account: &Account, mailbox: &str) {
         let body = stores.bodies.write(account.domain, [b'x'; 300].as_slice()).await.expect("stored");
         let message = NewMessage {
@@ -285,9 +289,15 @@ mod tests {
             append(&stores, account, mailbox).await;
         }
         let left = async |days: u32| {
-            look_after_all(&stores, usual(), ShardSet::ALL, Timestamp::now().plus(DAY * days), None)
-                .await
-                .expect("done");
+            look_after_all(
+                &stores,
+                usual(),
+                ShardSet::ALL,
+                by_both_clocks(Timestamp::now().plus(DAY * days)),
+                None,
+            )
+            .await
+            .expect("done");
             let mut left = Vec::new();
             for account in &accounts {
                 left.push(stores.mail.usage(account.id).await.expect("read").messages);
@@ -321,7 +331,7 @@ mod tests {
         let [from, to] = ["Moved", "Trash/Moved"].map(|name| name.parse::<MailboxName>().expect("a name"));
         stores.mail.rename_mailbox(account.id, &from, &to).await.expect("renamed");
         for (days, left) in [(29, 4), (30, 2), (31, 1)] {
-            look_after_all(&stores, usual(), ShardSet::ALL, filled.plus(DAY * days), None)
+            look_after_all(&stores, usual(), ShardSet::ALL, by_both_clocks(filled.plus(DAY * days)), None)
                 .await
                 .expect("done");
             assert_eq!(
@@ -359,9 +369,15 @@ mod tests {
             (31, "INBOX Lists/Keep Listserv Trash"),
             (91, "INBOX Listserv"),
         ] {
-            look_after_all(&stores, usual(), ShardSet::ALL, Timestamp::now().plus(DAY * days), None)
-                .await
-                .expect("done");
+            look_after_all(
+                &stores,
+                usual(),
+                ShardSet::ALL,
+                by_both_clocks(Timestamp::now().plus(DAY * days)),
+                None,
+            )
+            .await
+            .expect("done");
             let mut left = Vec::new();
             for mailbox in stores.mail.mailboxes(account.id).await.expect("listed") {
                 if stores.mail.status(account.id, mailbox.id).await.expect("read").messages > 0 {
@@ -429,7 +445,7 @@ mod tests {
             [(usual(), 2, [0, 0, 2, 2, 2]), (usual(), 31, [0, 0, 1, 1, 1]), (spare_none, 2, [0; 5])]
         {
             let now = Timestamp::now().plus(DAY * days);
-            look_after_all(&stores, retention, ShardSet::ALL, now, None).await.expect("done");
+            look_after_all(&stores, retention, ShardSet::ALL, by_both_clocks(now), None).await.expect("done");
             let mut left = Vec::new();
             for account in &accounts {
                 left.push(stores.mail.usage(account.id).await.expect("read").messages);
@@ -455,9 +471,15 @@ mod tests {
             append(&stores, &account, "Trash").await;
             accounts.push(account);
         }
-        look_after_all(&stores, usual(), ShardSet::ALL, Timestamp::now().plus(DAY * 31), None)
-            .await
-            .expect("done");
+        look_after_all(
+            &stores,
+            usual(),
+            ShardSet::ALL,
+            by_both_clocks(Timestamp::now().plus(DAY * 31)),
+            None,
+        )
+        .await
+        .expect("done");
         for account in &accounts {
             assert_eq!(stores.mail.usage(account.id).await.expect("read").messages, 0);
         }

@@ -63,6 +63,7 @@ pub use commands::copy_move::{CopyTarget, CopyUid};
 pub use commands::deleted::{DeletedMail, DeletedMessage};
 pub use commands::edit_mailboxes::MailboxChange;
 pub use commands::edit_messages::{CopyEdit, Editor, MessageEdit, NewCopy};
+pub use commands::expunge::ExpiryTime;
 pub use commands::identities::{IDENTITY_OCTETS, STORED_IDENTITIES};
 pub use commands::import::IMPORT_LOOKUPS;
 pub use commands::logins::RECENT_LOGINS;

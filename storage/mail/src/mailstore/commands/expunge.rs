@@ -1,6 +1,8 @@
 //! EXPUNGE, and the expiry of old messages: removes messages in batches. Their records and bodies are
 //! retained, so that they can be restored.
 
+use std::time::Duration;
+
 use sterna_storage_kv::{RangeOptions, Transaction};
 use sterna_storage_types::{
     AccountId, MailboxId, MailboxKey, ModSeq, Result, SystemFlag, Timestamp, Uid, UidSet, boxed,
@@ -21,13 +23,35 @@ use crate::mailstore::write::message_cursor::MessageCursor;
 /// leaves the messages that have got `\Deleted` since.
 const EXPUNGE_CHOICES: usize = 4;
 
+/// One moment by both clocks. A message expires only if it is old by both, because the wall clock may have been
+/// behind when the message was added.
+#[derive(Debug, Clone, Copy)]
+pub struct ExpiryTime {
+    /// The time that is compared with SAVEDATE.
+    pub wall: Timestamp,
+    /// The time of the store clock.
+    pub store: Timestamp,
+}
+
+impl ExpiryTime {
+    /// Returns the moment that is `age` earlier.
+    #[must_use]
+    pub fn minus(self, age: Duration) -> Self {
+        Self { wall: self.wall.minus(age), store: self.store.minus(age) }
+    }
+
+    fn is_after(self, message: &StoredMessage) -> bool {
+        message.save_date < self.wall && message.added.is_none_or(|added| added < self.store)
+    }
+}
+
 /// Which messages to remove.
 #[derive(Debug, Clone, Copy)]
 enum ExpungeFilter {
     /// Messages with `\Deleted`.
     Marked,
     /// Messages that were added to the mailbox before this time.
-    SavedBefore(Timestamp),
+    SavedBefore(ExpiryTime),
 }
 
 /// The UIDs that one commit has removed, and the position of the next.
@@ -35,16 +59,15 @@ type Batch<'a> = (Vec<Uid>, Option<MessageCursor<'a>>);
 
 #[boxed]
 impl MailStore {
-    /// Removes the messages that were added to a mailbox before `time`, by the wall clock. Returns how many
-    /// were removed.
-    pub async fn expire(&self, account: AccountId, mailbox: MailboxId, time: Timestamp) -> Result<usize> {
+    /// Removes the messages that were added to a mailbox before `time`. Returns how many were removed.
+    pub async fn expire(&self, account: AccountId, mailbox: MailboxId, time: ExpiryTime) -> Result<usize> {
         let mailbox = MailboxKey { account, mailbox };
         // UID order is also the order of the save dates, so the first message is the oldest.
         let all = MESSAGES.of(mailbox).between(1, u32::MAX);
         let first = RangeOptions { limit: Some(1), ..RangeOptions::SNAPSHOT };
         let first = self.inner.db.begin().range(all, first).collect().await?;
         let Some((_, oldest)) = first.first() else { return Ok(0) };
-        if StoredMessage::decode(oldest)?.save_date >= time {
+        if !time.is_after(&StoredMessage::decode(oldest)?) {
             return Ok(0);
         }
         let counters = load::read_counters(&mut self.inner.db.begin(), mailbox).await?;
@@ -131,7 +154,7 @@ impl MailStore {
         for (uid, message) in messages {
             let is_last = match filter {
                 ExpungeFilter::Marked => edit.counters.deleted == 0,
-                ExpungeFilter::SavedBefore(time) => message.save_date >= time,
+                ExpungeFilter::SavedBefore(time) => !time.is_after(&message),
             };
             if is_last {
                 rest = None;

@@ -59,6 +59,8 @@ pub(in crate::mailstore) struct StoredMessage {
     pub(in crate::mailstore) size_octets: u64,
     pub(in crate::mailstore) prefix_octets: u32,
     pub(in crate::mailstore) body: BodyId,
+    // `save_date` by the store clock. Sterna 1.0 ignores it, and drops it when it rewrites the record.
+    pub(in crate::mailstore) added: Option<Timestamp>,
 }
 
 pub(in crate::mailstore) fn put_flags(out: &mut Vec<u8>, flags: &StoredFlags) {
@@ -77,7 +79,7 @@ pub(in crate::mailstore) fn take_flags(from: &mut Reader<'_>) -> Result<StoredFl
 }
 
 impl StoredMessage {
-    /// Returns the record of a new message. The caller sets flags and MODSEQ.
+    /// Returns the record of a new message. The caller sets flags, MODSEQ and `added`.
     pub(in crate::mailstore) fn from_new(message: &NewMessage, now: Timestamp) -> Self {
         Self {
             flags: StoredFlags::default(),
@@ -87,6 +89,7 @@ impl StoredMessage {
             size_octets: message.size_octets(),
             prefix_octets: message.local_header.len() as u32,
             body: message.body.id(),
+            added: None,
         }
     }
 
@@ -105,6 +108,9 @@ impl StoredMessage {
         varint::put(out, self.size_octets);
         varint::put(out, u64::from(self.prefix_octets));
         out.extend_from_slice(&self.body.0);
+        if let Some(added) = self.added {
+            varint::put_signed(out, added.as_millis().wrapping_sub(self.save_date.as_millis()));
+        }
     }
 
     pub(in crate::mailstore) fn decode(value: &[u8]) -> Result<Self> {
@@ -121,6 +127,11 @@ impl StoredMessage {
             size_octets: from.number()?,
             prefix_octets: from.small()?,
             body: BodyId(from.fixed()?),
+            added: if from.is_empty() {
+                None
+            } else {
+                Some(Timestamp::from_millis(saved.wrapping_add(from.signed()?)))
+            },
         })
     }
 
@@ -252,7 +263,8 @@ mod tests {
 
     fn message() -> impl Strategy<Value = StoredMessage> {
         let flags = (0u8..32, prop::collection::btree_set(any::<u16>(), 0..6));
-        let numbers = (any::<u64>(), any::<i64>(), any::<i64>(), any::<u64>(), any::<u32>());
+        let numbers =
+            (any::<u64>(), any::<i64>(), any::<i64>(), any::<u64>(), any::<u32>(), any::<Option<i64>>());
         (flags, numbers, any::<[u8; 16]>()).prop_map(|((system, keywords), numbers, body)| StoredMessage {
             flags: StoredFlags {
                 system: SystemFlags::from_bits(system),
@@ -264,6 +276,7 @@ mod tests {
             size_octets: numbers.3,
             prefix_octets: numbers.4,
             body: BodyId(body),
+            added: numbers.5.map(Timestamp::from_millis),
         })
     }
 

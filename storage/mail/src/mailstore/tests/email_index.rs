@@ -219,11 +219,9 @@ async fn index_and_log_follow_random_changes() {
             before = emails.into_iter().map(|one| (one.id, one)).collect();
         }
         for mailbox in fixture.store.mailboxes(ACCOUNT).await.expect("lists") {
-            fixture
-                .store
-                .expire(ACCOUNT, mailbox.id, Timestamp::from_millis(i64::MAX))
-                .await
-                .expect("expires");
+            let end = Timestamp::from_millis(i64::MAX);
+            let time = crate::mailstore::ExpiryTime { wall: end, store: end };
+            fixture.store.expire(ACCOUNT, mailbox.id, time).await.expect("expires");
         }
         fixture.index().await;
         // Only the head, the cursors and the log are left.

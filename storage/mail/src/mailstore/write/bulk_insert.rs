@@ -10,7 +10,7 @@ use bytes::Bytes;
 use sterna_storage_bodies::Owner;
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{RangeOptions, Transaction};
-use sterna_storage_types::{Error, Flags, MailboxKey, Result, Uid};
+use sterna_storage_types::{Error, Flags, MailboxKey, Result, Timestamp, Uid};
 
 use super::mailbox_edit::{KeywordTableEdit, MailboxEdit};
 use crate::mailstore::quota::QuotaHeadroom;
@@ -52,6 +52,8 @@ pub(in crate::mailstore) struct BulkInsert {
 pub(in crate::mailstore) struct BulkInsertBatch {
     mailbox: MailboxKey,
     modseq: u64,
+    // When the bulk insert began, by the store clock.
+    since: Timestamp,
     next: u32,
     keywords: KeywordTableEdit,
     added: Vec<(StoredFlags, u64)>,
@@ -86,6 +88,7 @@ impl BulkInsert {
         Ok(BulkInsertBatch {
             mailbox: self.mailbox,
             modseq: self.reservation.modseq,
+            since: self.reservation.since,
             next: self.next,
             keywords: KeywordTableEdit::default(),
             added: Vec::new(),
@@ -127,6 +130,7 @@ impl BulkInsertBatch {
         summary: Bytes,
     ) {
         message.modseq = self.modseq;
+        message.added = Some(self.since);
         MESSAGES.at(self.mailbox, self.next).set(tx, &message);
         tx.set(SUMMARIES.key(self.mailbox, self.next), summary);
         self.added.push((message.flags, message.size_octets));

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use sterna_storage_bodies::BodyStore;
 use sterna_storage_kv::Transaction;
-use sterna_storage_types::{DomainId, Error, Flags, MailboxKey, ModSeq, Result, Uid};
+use sterna_storage_types::{DomainId, Error, Flags, MailboxKey, ModSeq, Result, Timestamp, Uid};
 
 use super::expunged::retain_expunged;
 use crate::account_objects::account_changed;
@@ -95,6 +95,8 @@ pub(in crate::mailstore) struct MailboxEdit {
     // Changes by UID, with each UID at most once. `finish` sorts them.
     changes: Vec<(u32, Option<StoredFlags>)>,
     modseq: ModSeq,
+    // By the store clock.
+    now: Timestamp,
     touched: bool,
     has_own_changes: bool,
 }
@@ -122,6 +124,7 @@ impl MailboxEdit {
             keywords: KeywordTableEdit::default(),
             changes: Vec::new(),
             modseq,
+            now: tx.now().await?,
             touched: false,
             has_own_changes: false,
         })
@@ -168,6 +171,7 @@ impl MailboxEdit {
     ) -> Result<Uid> {
         let uid = self.next_uid()?;
         message.modseq = self.modseq.0;
+        message.added = Some(self.now);
         MESSAGES.at(self.mailbox, uid.get()).set(tx, &message);
         tx.set(SUMMARIES.key(self.mailbox, uid.get()), summary);
         self.counters.uid_next = uid.get() + 1;
