@@ -45,6 +45,48 @@ fn doctor_lists_leavers_who_forward() {
 }
 
 #[test]
+fn doctor_alerts_weeks_before_token_expires() {
+    require!(needs::faketime());
+    let names = NameServer::start();
+    let clock = FakeClock::default();
+    let options = Options {
+        name_server: Some(names.address()),
+        environment: clock.environment(),
+        ..Options::default()
+    };
+    let server = TestServer::start_with(&["ann"], &options);
+    let ann = format!("ann@{DOMAIN}");
+    server.cli(&["account", "role", &ann, "--domains", DOMAIN]);
+    let add =
+        |name: &str, days: &str| json(&server, &["account", "token", &ann, "--add", name, "--days", days]);
+    let old = add("Entra", "90");
+    let id = old["id"].as_str().expect("text");
+    add("one task", "7");
+    let on_day = |day: i64| {
+        clock.set(day * 86_400);
+        finding(&json(&server, &["doctor", "--store"])["findings"], "API tokens")
+    };
+    for day in [6, 59] {
+        assert_eq!(on_day(day)["state"], "ok", "day {day}");
+    }
+    for (day, text, is_alert) in [
+        (61, "days left: 29", false),
+        (62, "`Entra` of ann@", false),
+        (63, "days left: 27", true),
+        (91, "has expired", true),
+    ] {
+        let found = on_day(day);
+        assert!(found["text"].to_string().contains(text) && found["alert"] == is_alert, "{found:#}");
+        assert!(found["cure"].to_string().contains(id), "{found:#}");
+        assert_eq!(found["subject"], "server", "customers read the findings of domains");
+    }
+    add("Entra", "30");
+    assert_eq!(on_day(92)["state"], "ok");
+    assert_eq!(on_day(107)["state"], "problem");
+    assert_eq!(on_day(152)["state"], "ok");
+}
+
+#[test]
 fn one_node_runs_doctor_at_two_and_alerts() {
     require!(needs::faketime());
     let names = NameServer::start();

@@ -228,6 +228,7 @@ const WALL_CLOCK: &[(&str, &str)] = &[
     ("storage/transfer/src/standby/copy_queue.rs", "the age of a body, from its id"),
     ("storage/bodies/src/disk_cache.rs", "file times, for the order of eviction"),
     ("node/operations/src/doctor/sync.rs", "the age of the last sync, for a finding"),
+    ("node/operations/src/doctor/tokens.rs", "the expiry of API tokens"),
     ("node/provision/src/status.rs", "when a sync has ended, for display"),
     ("storage/transfer/src/backup/run.rs", "the time of a backup, for display"),
     ("storage/transfer/src/backup/state.rs", "when a backup failed, and the downtime since the last one"),

@@ -7,7 +7,7 @@
 //! `strict` and `tls_ports` check the host's TLS, and `blocklists` looks up the host's addresses. `server`
 //! checks the state that the server reports, `bodies` reads a few bodies, `machine` checks certificates, disk
 //! and clock, and `caa` checks whether certificates can be issued. `order_states` reports their orders.
-//! [`Checker`] combines these checks.
+//! `tokens` checks the expiry of API tokens. [`Checker`] combines these checks.
 //! [`Doctor`] runs all checks and stores the result, `history` compares that result with the result of the
 //! previous run, and `schedule` starts a run each day.
 
@@ -36,6 +36,7 @@ mod sync;
 #[cfg(test)]
 mod tests;
 mod tls_ports;
+mod tokens;
 mod web;
 
 pub use backups::check_backups;
@@ -57,3 +58,4 @@ pub use service::{Doctor, Installation};
 pub use sterna_node_api::finding::{Finding, RECORDS, SERVER, State};
 pub use strict::check_tls;
 pub use sync::check_sync;
+pub use tokens::check_tokens;

@@ -8,7 +8,8 @@ use sterna_node_api::{ChecksQuery, DomainChecksQuery, RelayTarget, Text, text};
 use sterna_node_cluster::readiness::STORES_ANSWER_TIMEOUT;
 use sterna_node_operations::doctor::{
     Checker, Finding, Installation, State, check_backups, check_bodies, check_key_task, check_leavers,
-    check_open_groups, check_server, check_sync, check_versions, shows_pending_key, without_phishing_checks,
+    check_open_groups, check_server, check_sync, check_tokens, check_versions, shows_pending_key,
+    without_phishing_checks,
 };
 use sterna_storage_directory::Domain;
 use sterna_storage_types::{DomainName, Error, boxed};
@@ -77,6 +78,7 @@ async fn server_findings(
         findings.push(check_backups(backups).await);
     }
     findings.extend(Box::pin(check_sync(&state.sync, state.access.scim.group_senders.is_some())).await);
+    findings.extend(check_tokens(&state.directory, state.access.tokens_gain_rights).await);
     let mut hosts = Vec::new();
     if with_hosts {
         let all = state.mail_hosts().await?;
