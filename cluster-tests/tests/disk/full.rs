@@ -7,7 +7,9 @@ use std::net::{Ipv4Addr, TcpStream};
 use std::path::Path;
 use std::process::Command;
 
+use serde_json::json;
 use sterna_cluster_tests::host::wait_for;
+use sterna_cluster_tests::jmap_client::JmapClient;
 use sterna_cluster_tests::line_client::LineClient;
 use sterna_cluster_tests::server::{Options, PASSWORD, Service, TestServer, address};
 use sterna_cluster_tests::{needs, require};
@@ -121,6 +123,51 @@ fn full_disk_causes_only_temporary_errors() {
     server.run();
     assert_eq!(mail::messages(&server, "ann").len(), count);
     assert!(Path::new(&data).exists());
+}
+
+#[test]
+fn full_disk_hides_no_mail_from_jmap() {
+    require!(needs::tmpfs());
+    let mount = Mount::new(256);
+    let options = Options { data: Some(mount.folder.path().join("data")), ..Options::default() };
+    let server = TestServer::start_with(&["ann", "new", "behind", "current"], &options);
+    let accounts = ["new", "behind", "current"];
+    let [new, behind, current] = accounts.map(|name| JmapClient::log_in(&server, name).expect("a session"));
+    // A call makes the account's index current. A single delivery does not.
+    assert_eq!(email_counts(&behind), [Some(0); 3]);
+    for name in accounts {
+        mail::deliver(&server, name, "before");
+        wait_for("the delivery", || (mail::count(&server, name) == 1).then_some(()));
+    }
+    assert_eq!(email_counts(&current), [Some(1); 3]);
+    mount.fill();
+    deliver_until_refused(&server, 5_000);
+    for client in [&new, &behind] {
+        let counts = email_counts(client);
+        assert!(counts.iter().flatten().all(|count| *count == 1), "{counts:?}");
+    }
+    assert_eq!(email_counts(&current), [Some(1); 3]);
+    mount.empty();
+    for client in [&new, &behind] {
+        wait_for("the index to catch up", || (email_counts(client) == [Some(1); 3]).then_some(()));
+    }
+}
+
+/// Counts an account's Emails with three methods. `None` stands for a temporary error.
+fn email_counts(client: &JmapClient) -> [Option<u64>; 3] {
+    let list = |method: &str, field: &str| match client.call(method, json!({})) {
+        Ok(response) => Some(response[field].as_array().expect("a list").clone()),
+        Err(error) => {
+            assert_eq!(error, "serverUnavailable", "{method}");
+            None
+        }
+    };
+    [
+        list("Email/query", "ids").map(|ids| ids.len() as u64),
+        list("Email/get", "list").map(|emails| emails.len() as u64),
+        list("Mailbox/get", "list")
+            .map(|mailboxes| mailboxes.iter().filter_map(|mailbox| mailbox["totalEmails"].as_u64()).sum()),
+    ]
 }
 
 fn append_is_refused(server: &TestServer) {

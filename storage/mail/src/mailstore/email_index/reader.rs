@@ -60,6 +60,22 @@ pub struct ListedEmail {
     pub thread: u64,
 }
 
+/// Why an index lacks acknowledged changes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Lag {
+    TooManyChanges,
+    DiskFull,
+}
+
+impl Lag {
+    fn error(self) -> Error {
+        match self {
+            Self::TooManyChanges => Error::Overloaded("the account's mail is being indexed".into()),
+            Self::DiskFull => Error::DiskFull("cannot index the account's mail".into()),
+        }
+    }
+}
+
 /// The index of an account. All reads see one version, unless [`Self::is_mixed`] says otherwise.
 pub struct EmailIndex {
     store: MailStore,
@@ -69,7 +85,7 @@ pub struct EmailIndex {
     state: Arc<IndexState>,
     losses: u64,
     is_whole: bool,
-    is_current: bool,
+    lag: Option<Lag>,
     is_mixed: bool,
     /// The user's own `\Seen` flags, by mailbox and block. `None` if the common flags apply.
     seen: HashMap<(MailboxId, u32), Option<SeenBlock>>,
@@ -79,12 +95,12 @@ pub struct EmailIndex {
 impl MailStore {
     /// Opens the index with all commits that were acknowledged before the call. Fails with `NotFound` if the
     /// account is deleted or closed, and with `Overloaded` if too many changes are missing. The worker then
-    /// applies them. While the disk is full, the index may lack changes.
+    /// applies them. Fails with `DiskFull` if changes are missing and there is no space to apply them.
     pub async fn email_index(&self, view: EmailView) -> Result<EmailIndex> {
         let index = self.recent_email_index(view).await?;
-        match index.is_current {
-            true => Ok(index),
-            false => Err(Error::Overloaded("the account's mail is being indexed".into())),
+        match index.lag {
+            None => Ok(index),
+            Some(lag) => Err(lag.error()),
         }
     }
 
@@ -93,9 +109,9 @@ impl MailStore {
         Box::pin(async move {
             let mut tx = self.inner.db.begin();
             let id = index_for(&mut tx, &view).await?;
-            let Opened { tx, state, losses, is_current } = Box::pin(self.open_state(tx, id)).await?;
+            let Opened { tx, state, losses, lag } = Box::pin(self.open_state(tx, id)).await?;
             if !state.head.is_built {
-                return Err(Error::Overloaded("the account's mail is being indexed".into()));
+                return Err(lag.unwrap_or(Lag::TooManyChanges).error());
             }
             let store = self.clone();
             let is_whole =
@@ -108,7 +124,7 @@ impl MailStore {
                 state,
                 losses,
                 is_whole,
-                is_current,
+                lag,
                 is_mixed: false,
                 seen: HashMap::new(),
             })
@@ -122,7 +138,7 @@ struct Opened {
     tx: Transaction,
     state: Arc<IndexState>,
     losses: u64,
-    is_current: bool,
+    lag: Option<Lag>,
 }
 
 impl MailStore {
@@ -142,20 +158,19 @@ impl MailStore {
             }
         };
         match state {
-            Some(state) => Ok(Opened { tx, state, losses: stamp.losses, is_current: true }),
+            Some(state) => Ok(Opened { tx, state, losses: stamp.losses, lag: None }),
             None => Box::pin(self.open_after_catching_up(id)).await,
         }
     }
 
     async fn open_after_catching_up(&self, id: IndexId) -> Result<Opened> {
-        let (current, is_current) = match self.catch_up(id, Instant::now() + EMAIL_INDEX_WAIT).await {
-            Ok(Some(current)) => (Some(current), true),
-            Ok(None) => (None, false),
-            // The mail that is indexed stays readable. The other changes get later positions.
-            Err(Error::DiskFull(_)) => (None, true),
+        let (current, lag) = match self.catch_up(id, Instant::now() + EMAIL_INDEX_WAIT).await {
+            Ok(Some(current)) => (Some(current), None),
+            Ok(None) => (None, Some(Lag::TooManyChanges)),
+            Err(Error::DiskFull(_)) => (None, Some(Lag::DiskFull)),
             Err(error) => return Err(error),
         };
-        if !is_current {
+        if lag == Some(Lag::TooManyChanges) {
             let account = id.account;
             let leave = async |tx: &mut Transaction| {
                 schedule(tx, account);
@@ -169,11 +184,11 @@ impl MailStore {
         if let Some(current) = current {
             self.inner.current_indexes.remember(id, &current);
             if current.holds(&mut tx, id, stamp).await? {
-                return Ok(Opened { tx, state: current.state, losses, is_current });
+                return Ok(Opened { tx, state: current.state, losses, lag });
             }
         }
         let state = Arc::new(IndexState::read(&mut tx, id).await?);
-        Ok(Opened { tx, state, losses, is_current })
+        Ok(Opened { tx, state, losses, lag })
     }
 }
 
