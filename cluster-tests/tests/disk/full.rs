@@ -135,10 +135,14 @@ fn full_disk_hides_no_mail_from_jmap() {
     let [new, behind, current] = accounts.map(|name| JmapClient::log_in(&server, name).expect("a session"));
     // A call makes the account's index current. A single delivery does not.
     assert_eq!(email_counts(&behind), [Some(0); 3]);
-    for name in accounts {
+    for name in accounts.into_iter().chain(["ann"]) {
         mail::deliver(&server, name, "before");
         wait_for("the delivery", || (mail::count(&server, name) == 1).then_some(()));
     }
+    let mut imap = mail::log_in(&server, "ann");
+    mail::command(&mut imap, "EXAMINE INBOX");
+    let thread = mail::command(&mut imap, "FETCH 1 THREADID").remove(0);
+    mail::deliver(&server, "ann", "not indexed");
     assert_eq!(email_counts(&current), [Some(1); 3]);
     mount.fill();
     deliver_until_refused(&server, 5_000);
@@ -147,6 +151,7 @@ fn full_disk_hides_no_mail_from_jmap() {
         assert!(counts.iter().flatten().all(|count| *count == 1), "{counts:?}");
     }
     assert_eq!(email_counts(&current), [Some(1); 3]);
+    assert!(mail::command(&mut imap, "FETCH 1 THREADID").contains(&thread));
     mount.empty();
     for client in [&new, &behind] {
         wait_for("the index to catch up", || (email_counts(client) == [Some(1); 3]).then_some(()));

@@ -9,7 +9,7 @@ use sterna_node_mailbox::message_loader::{BATCH_MESSAGES, MessageLoader};
 use sterna_node_mailbox::pacer::Pacer;
 use sterna_node_mailbox::{memory, object_id};
 use sterna_storage_mail::mailstore::{EmailIndex, EmailView};
-use sterna_storage_types::{AccountId, Result, Uid, UidSet};
+use sterna_storage_types::{AccountId, Error, Result, Uid, UidSet};
 
 use super::context::CommandContext;
 use crate::codec::command::SearchKey;
@@ -29,7 +29,16 @@ pub(super) async fn of_messages(
     user: AccountId,
     uids: &[Uid],
 ) -> Result<BTreeMap<Uid, u64>> {
-    open(loader, user).await?.threads_of_messages(loader.mailbox, uids).await
+    let disk_full = match open(loader, user).await {
+        Ok(mut index) => return index.threads_of_messages(loader.mailbox, uids).await,
+        Err(error @ Error::DiskFull(_)) => error,
+        Err(error) => return Err(error),
+    };
+    // A message keeps its Thread, so an outdated index is enough if it has all these messages.
+    let view = EmailView::for_threads(loader.account, user);
+    let mut index = budget::long_work(loader.context.store.recent_email_index(view)).await?;
+    let threads = index.threads_of_messages(loader.mailbox, uids).await?;
+    if threads.len() == uids.len() { Ok(threads) } else { Err(disk_full) }
 }
 
 /// The messages in the open mailbox of each Thread that a search names.
