@@ -7,7 +7,9 @@ use std::io::{Cursor, Write as _};
 use std::process::{Command, Stdio};
 
 use base64::prelude::{BASE64_STANDARD, Engine as _};
-use serde_json::Value;
+use rand::rngs::StdRng;
+use rand::{Rng, SeedableRng};
+use serde_json::{Value, json};
 use sterna_cluster_tests::binary::{self, sterna};
 use sterna_cluster_tests::cluster::TestCluster;
 use sterna_cluster_tests::host::wait_for;
@@ -15,7 +17,7 @@ use sterna_cluster_tests::server::{Options, TestServer, address};
 use sterna_cluster_tests::worst_cases::scripts::{slow_documents, with_documents};
 use sterna_cluster_tests::{needs, require};
 
-use crate::support::mail;
+use crate::support::{jmap_objects, mail};
 
 const MESSAGES: usize = 300;
 
@@ -95,6 +97,79 @@ fn index_changes_no_search_result() {
     assert_eq!(search(&server), expected);
     wait_for_index(&server);
     assert_eq!(search(&server), expected);
+}
+
+/// Starts a server with two messages that contain "hare", and damages the body of the first.
+fn server_with_damaged_body() -> TestServer {
+    let settings = "[bodies]\nstaging_octets = 4096\n".to_owned();
+    let mut server = TestServer::start_with(&["ann"], &Options { settings, ..Options::default() });
+    // A message of this length gets an object of its own at once.
+    let mut random = StdRng::seed_from_u64(1);
+    let lines: Vec<_> = (0..60_000).map(|_| format!("{:x}\r\n", random.random::<u128>())).collect();
+    for (subject, text) in [("broken", lines.concat()), ("intact", String::new())] {
+        let message = format!("Subject: {subject}\r\n\r\nhare\r\n{text}");
+        let append = format!("APPEND INBOX {{{}+}}\r\n{message}", message.len());
+        mail::command(&mut mail::log_in(&server, "ann"), &append);
+    }
+    server.stop();
+    for object in fs::read_dir(server.data().join("bodies/bodies")).expect("a folder") {
+        let path = object.expect("an object").path();
+        let damaged: Vec<u8> = fs::read(&path).expect("a file").iter().map(|octet| !octet).collect();
+        fs::write(path, damaged).expect("a writable folder");
+    }
+    server.run();
+    server
+}
+
+#[test]
+fn imap_search_skips_damaged_body() {
+    let server = server_with_damaged_body();
+    for (key, expected) in [
+        ("BODY hare", "* SEARCH 2"),
+        ("NOT BODY hare", "* SEARCH"),
+        ("NOT TEXT absent", "* SEARCH 2"),
+        ("NOT HEADER X-Keep yes", "* SEARCH 2"),
+        ("OR BODY hare SUBJECT broken", "* SEARCH 1 2"),
+    ] {
+        assert_eq!(found(&server, key), expected, "{key}");
+    }
+    wait_for("the log line", || server.log().contains("damaged message left out of a search").then_some(()));
+}
+
+#[test]
+fn jmap_answers_despite_damaged_body() {
+    let server = server_with_damaged_body();
+    let client = jmap_objects::client(&server, "ann");
+    let call = |name: &str, arguments: Value| jmap_objects::call(&client, name, arguments);
+    let query = |filter: &Value| call("Email/query", json!({"filter": filter}))["ids"].take();
+    let ids = ["broken", "intact"].map(|subject| query(&json!({"subject": subject}))[0].take());
+    let not = |conditions: Value| json!({"operator": "NOT", "conditions": conditions});
+    for filter in [
+        json!({"text": "hare"}),
+        not(json!([{"body": "absent"}])),
+        not(json!([{"body": "absent"}, {"hasKeyword": "$flagged"}])),
+        not(json!([{"body": "absent", "minSize": 1}])),
+        not(json!([not(json!([{"body": "hare"}, {"hasKeyword": "$flagged"}]))])),
+    ] {
+        assert_eq!(query(&filter), json!([ids[1]]), "{filter}");
+    }
+
+    let snippets = call("SearchSnippet/get", json!({"emailIds": ids, "filter": {"body": "hare"}}));
+    assert_eq!(snippets["list"][0], json!({"emailId": ids[0], "subject": null, "preview": null}));
+    assert_eq!(snippets["list"][1]["preview"], "<mark>hare</mark>");
+
+    let properties = ["subject", "bodyValues", "header:Subject"];
+    let get = |ids: &[Value]| {
+        client.call("Email/get", json!({"ids": ids, "properties": properties, "fetchAllBodyValues": true}))
+    };
+    let emails = get(&ids).expect("both Emails");
+    assert_eq!(emails["list"][1]["bodyValues"]["0"]["value"], "hare\n");
+    let damaged = &emails["list"][0];
+    assert!(damaged["subject"] == "broken" && damaged.get("header:Subject").is_none(), "{damaged}");
+    let text = &damaged["bodyValues"]["0"];
+    assert!(text["isEncodingProblem"] == true && text["isTruncated"] == true, "{text}");
+    assert!(text["value"].as_str().is_some_and(|value| value.contains("damaged")), "{text}");
+    assert_eq!(get(&ids[..1]), Err("serverFail".to_owned()));
 }
 
 /// Returns a message with these documents, as a literal.

@@ -204,8 +204,7 @@ impl Compiler<'_> {
         let is_not = operator.as_str() == Some("NOT");
         self.is_negated ^= is_not;
         let list = list.iter().map(|one| self.compile(one)).collect::<MethodResult<_>>()?;
-        self.is_negated ^= is_not;
-        match operator.as_str() {
+        let part = match operator.as_str() {
             Some("AND") => Ok(self.join(list, Query::All, Expression::All)),
             Some("OR") => Ok(self.join(list, Query::Any, Expression::Any)),
             Some("NOT") => Ok(match self.join(list, Query::Any, Expression::Any) {
@@ -213,7 +212,9 @@ impl Compiler<'_> {
                 Part::Test(expression) => Part::Test(expression.negated()),
             }),
             _ => Err(unsupported("unknown operator")),
-        }
+        };
+        self.is_negated ^= is_not;
+        part
     }
 
     /// Joins parts with an operator, which is given for searches and for tests.
@@ -245,8 +246,11 @@ impl Compiler<'_> {
         match part {
             Part::Test(expression) => expression,
             Part::Search(query) => {
-                self.searches.push(query);
-                Expression::Test(Condition::Found(self.searches.len() - 1))
+                // No search finds a damaged message. Below NOT, that would make it a result of the filter, so
+                // the search is for the opposite there.
+                let found = Expression::Test(Condition::Found(self.searches.len()));
+                self.searches.push(if self.is_negated { query.negated() } else { query });
+                if self.is_negated { found.negated() } else { found }
             }
         }
     }

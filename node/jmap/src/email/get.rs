@@ -6,7 +6,7 @@ use futures::future::try_join_all;
 use serde::Deserialize;
 use serde_json::{Map, Value};
 use sterna_node_mailbox::message_loader::{LoadedSummary, MessageLoader, MessageRecords};
-use sterna_storage_mail::mailstore::MessageReader;
+use sterna_storage_mail::mailstore::{MessageMetadata, MessageReader};
 
 use super::properties::{EmailProperties, MessageView, PropertyArguments};
 use super::results::{all_emails, ids_of};
@@ -63,9 +63,24 @@ pub(crate) async fn get(request: &mut Request<'_>, given: Value) -> MethodResult
     let emails = emails.into_iter().flatten().collect::<Vec<_>>();
     let output = request.budget.output();
     let mut list = Vec::with_capacity(emails.len());
+    let mut damaged = 0;
     for step in emails.chunks(JMAP_PARALLEL_READS) {
-        let step = step.iter().map(|email| object(request, &properties, &folders, email, &output));
-        list.extend(try_join_all(step).await?);
+        let reads = step.iter().map(|email| intact_object(request, &properties, &folders, email, &output));
+        let objects = try_join_all(reads).await?;
+        for (email, intact) in step.iter().zip(objects) {
+            if let Some(intact) = intact {
+                list.push(intact);
+                continue;
+            }
+            // `/get` has no error for one object, and `notFound` would mean that it was deleted. The call still
+            // fails if that withholds no intact Email, as when a client opens a draft in order to replace it.
+            damaged += 1;
+            if damaged == emails.len() {
+                return Err(MethodError::new(ErrorType::ServerFail));
+            }
+            let properties = properties.for_damaged();
+            list.push(Box::pin(object(request, &properties, &folders, email, &output)).await?);
+        }
     }
     if let Some(index) = finder.into_index() {
         request.passed.leave(Mail { folders, index });
@@ -78,8 +93,28 @@ pub(crate) async fn get(request: &mut Request<'_>, given: Value) -> MethodResult
     ]))
 }
 
+/// Like [`object`], but returns `None` if the message is damaged.
+pub(crate) async fn intact_object(
+    request: &Request<'_>,
+    properties: &EmailProperties,
+    folders: &Folders,
+    email: &Email,
+    output: &Output,
+) -> MethodResult<Option<Value>> {
+    match object(request, properties, folders, email, output).await {
+        Err(error) if error.is_damage() => {
+            let MessageMetadata { account, mailbox, uid, .. } = email.record;
+            // Meaning: the client did not get the text of this message.
+            // Remedy: run `sterna bodies verify --read`.
+            tracing::error!(%account, %mailbox, %uid, "JMAP cannot read a damaged message");
+            Ok(None)
+        }
+        read => read.map(Some),
+    }
+}
+
 /// Returns the requested properties of an Email, which are charged to `output`.
-pub(crate) async fn object(
+async fn object(
     request: &Request<'_>,
     properties: &EmailProperties,
     folders: &Folders,

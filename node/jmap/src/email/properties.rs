@@ -24,6 +24,9 @@ use crate::protocol::request_budget::Output;
 /// No test: a comparison.
 const JMAP_BODY_VALUE_OCTETS: u64 = 4 << 20;
 
+/// Stands for each text of a damaged message, which would otherwise look empty. Valid as plain text and as HTML.
+const DAMAGE_NOTICE: &str = "[This message is damaged on the server. Ask your administrator to restore it.]";
+
 /// Properties that describe the Email's place in the account, as opposed to the content of the message.
 const METADATA: [&str; 7] = ["id", "blobId", "threadId", "mailboxIds", "keywords", "size", "receivedAt"];
 
@@ -73,6 +76,8 @@ pub(crate) struct EmailProperties {
     headers: Vec<HeaderProperty>,
     parts: PartProperties,
     values: ValueOptions,
+    /// Whether the message cannot be read, so that all values come from its summary.
+    is_damaged: bool,
 }
 
 /// Which text parts `bodyValues` contains.
@@ -114,7 +119,20 @@ impl EmailProperties {
             max_octets: arguments.max_body_value_bytes,
         };
         let parts = PartProperties::new(arguments.body_properties)?;
-        Ok(Self { metadata, content, headers, parts, values })
+        Ok(Self { metadata, content, headers, parts, values, is_damaged: false })
+    }
+
+    /// Returns the properties for a damaged message. Header fields are left out, because `null` would mean that
+    /// the message lacks them.
+    pub(crate) fn for_damaged(&self) -> Self {
+        Self {
+            metadata: self.metadata.clone(),
+            content: self.content.iter().filter(|name| *name != "headers").cloned().collect(),
+            headers: Vec::new(),
+            parts: self.parts.without_headers(),
+            values: self.values,
+            is_damaged: true,
+        }
     }
 
     /// Returns whether the summary is needed, which is the case if the client requests a content property or a
@@ -146,7 +164,7 @@ impl EmailProperties {
 
     /// Returns the sorted indexes of the parts whose size is requested and known only after decoding.
     fn measured_parts(&self, structure: &Structure<'_>) -> Vec<usize> {
-        if !self.parts.has("size") || !structure.parts().iter().any(is_encoded) {
+        if self.is_damaged || !self.parts.has("size") || !structure.parts().iter().any(is_encoded) {
             return Vec::new();
         }
         let BodyLists { text, html, attachments } = body_lists(structure);
@@ -164,6 +182,9 @@ impl EmailProperties {
 
     /// Returns whether the octets of the message with this summary must be read.
     pub(crate) fn needs_octets(&self, summary: &Summary<'_>) -> bool {
+        if self.is_damaged {
+            return false;
+        }
         let ValueOptions { text, html, all, .. } = self.values;
         self.has("bodyValues") && (text || html || all)
             || self.needs_header(summary)
@@ -245,7 +266,8 @@ impl MessageView<'_> {
                 "attachments" => writer.list(&lists.attachments).await?,
                 "bodyStructure" => writer.part(0, true).await?,
                 "headers" => header_forms::all(&header, output).await?,
-                "bodyValues" => self.values(&lists, properties.values).await?,
+                "bodyValues" => self.values(&lists, properties).await?,
+                name if properties.is_damaged => self.of_summary(name).await?,
                 name => match field_beyond_summary(self.summary, name) {
                     Some(field) => field.value(&header, output).await?,
                     None => self.of_summary(name).await?,
@@ -312,8 +334,8 @@ impl MessageView<'_> {
     }
 
     /// Returns `bodyValues`: the decoded text of each requested text part.
-    async fn values(&self, lists: &BodyLists, options: ValueOptions) -> MethodResult {
-        let ValueOptions { text, html, all, max_octets } = options;
+    async fn values(&self, lists: &BodyLists, properties: &EmailProperties) -> MethodResult {
+        let ValueOptions { text, html, all, max_octets } = properties.values;
         let structure = &self.summary.structure;
         let mut indexes: Vec<usize> = leaves(structure).filter(|_| all).collect();
         indexes.extend(lists.text.iter().filter(|_| text));
@@ -323,6 +345,11 @@ impl MessageView<'_> {
         indexes.dedup();
         let mut values = Map::new();
         for index in indexes {
+            if properties.is_damaged {
+                self.output.add(SMALL_OBJECT_OCTETS).await?;
+                values.insert(index.to_string(), damaged_body_value(max_octets));
+                continue;
+            }
             let part = &structure.parts()[index];
             let length = part.octets().min(JMAP_BODY_VALUE_OCTETS) as usize;
             let _held = self.output.budget().hold(length).await?;
@@ -361,6 +388,15 @@ fn body_value(part: &Part<'_>, encoded: &[u8], max_octets: u64) -> Value {
         ("value", text.into()),
         ("isEncodingProblem", is_problem.into()),
         ("isTruncated", is_truncated.into()),
+    ])
+}
+
+/// Returns the `EmailBodyValue` of a text part that cannot be read.
+fn damaged_body_value(max_octets: u64) -> Value {
+    object_of([
+        ("value", truncated(DAMAGE_NOTICE.to_owned(), max_octets, false).into()),
+        ("isEncodingProblem", true.into()),
+        ("isTruncated", true.into()),
     ])
 }
 

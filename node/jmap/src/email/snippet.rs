@@ -118,7 +118,9 @@ async fn snippet(
         return Ok(json!({"emailId": id, "subject": null, "preview": null}));
     }
     let read = request.budget.output();
-    let object = get::object(request, &source.properties, &source.folders, &email, &read).await?;
+    let object = get::intact_object(request, &source.properties, &source.folders, &email, &read).await?;
+    // RFC 8621 §5: both are null if the server cannot determine them.
+    let Some(object) = object else { return Ok(json!({"emailId": id, "subject": null, "preview": null})) };
     let subject = object["subject"].as_str().unwrap_or_default();
     // Each octet may become an entity between two tags, in a string that has twice the capacity it needs.
     let subject = output.build(40 * subject.len(), || marked(subject, of_subject, usize::MAX).into()).await?;

@@ -43,6 +43,12 @@ impl PartProperties {
         Ok(Self { names, headers })
     }
 
+    /// Returns these properties without those that contain header fields.
+    pub(crate) fn without_headers(&self) -> Self {
+        let names = self.names.iter().filter(|name| *name != "headers").cloned().collect();
+        Self { names, headers: Vec::new() }
+    }
+
     /// Returns whether the client requests this property.
     pub(crate) fn has(&self, property: &str) -> bool {
         self.names.iter().any(|name| name == property)

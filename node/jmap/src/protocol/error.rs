@@ -23,17 +23,18 @@ pub(crate) fn shortened(description: impl Into<String>) -> String {
 pub(crate) struct MethodError {
     kind: ErrorType,
     description: Option<String>,
+    is_damage: bool,
 }
 
 pub(crate) type MethodResult<T = Value> = Result<T, MethodError>;
 
 impl MethodError {
     pub(crate) fn new(kind: ErrorType) -> Self {
-        Self { kind, description: None }
+        Self { kind, description: None, is_damage: false }
     }
 
     pub(crate) fn described(kind: ErrorType, description: impl Into<String>) -> Self {
-        Self { kind, description: Some(shortened(description)) }
+        Self { kind, description: Some(shortened(description)), is_damage: false }
     }
 
     pub(crate) fn invalid(description: impl Into<String>) -> Self {
@@ -42,6 +43,11 @@ impl MethodError {
 
     pub(crate) fn kind(&self) -> ErrorType {
         self.kind
+    }
+
+    /// Returns whether the cause is damaged stored data.
+    pub(crate) fn is_damage(&self) -> bool {
+        self.is_damage
     }
 
     /// Returns the arguments of the `error` response.
@@ -60,6 +66,12 @@ impl From<Error> for MethodError {
             // Remedy: see `error`.
             tracing::warn!(%error, "JMAP call failed temporarily, the client can retry");
             return Self::new(ErrorType::ServerUnavailable);
+        }
+        if matches!(error, Error::Corrupt(_)) {
+            // Meaning: stored data is damaged.
+            // Remedy: see `error`, and run `sterna bodies verify --read`.
+            tracing::error!(%error, "JMAP call found corrupt data");
+            return Self { is_damage: true, ..Self::new(ErrorType::ServerFail) };
         }
         // Meaning: the client got `serverFail`: damaged data or a bug.
         // Remedy: see `error`, and report the log.

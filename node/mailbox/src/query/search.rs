@@ -6,19 +6,20 @@ use sterna_gateway_message::search::{RawCharset, RegionKind, SEARCHED_FILE_OCTET
 use sterna_gateway_message::{Section, Summary};
 use sterna_storage_bodies::BODY_READ_AHEAD_OCTETS;
 use sterna_storage_mail::mailstore::{MessageEntry, MessageMetadata, MessageReader, Snapshot};
-use sterna_storage_types::{UidSet, boxed};
+use sterna_storage_types::{Error, UidSet, boxed};
 
 use super::compiled::{CompiledQuery, KnownData, is_in_envelope};
 use super::indexed_texts::IndexedTexts;
 use crate::column_loader::{ColumnLoader, Coverage};
-use crate::error::MailboxResult;
+use crate::error::{MailboxError, MailboxResult};
 use crate::memory;
 use crate::message_loader::{MessageLoader, MessageRecords, READ_HEADER_OCTETS, RequiredData, batches};
 use crate::pacer::Pacer;
 use crate::progress::Progress;
 use crate::search::{MessageText, TextSection};
 
-/// A search in one mailbox.
+/// A search in one mailbox. If the result for a message depends on damaged octets, the message matches neither
+/// the query nor its negation, because clients delete what they find.
 #[derive(Clone, Copy)]
 pub struct MailboxSearch<'s> {
     /// Reads the mailbox.
@@ -137,8 +138,17 @@ impl MailboxSearch<'_> {
             for candidate in unsure {
                 pacer.step().await;
                 let Some(reader) = readers.next().await else { break };
-                if Box::pin(matches(loader, query, indexed, &candidate, &reader?)).await? {
-                    found.insert(candidate.records.uid);
+                let uid = candidate.records.uid;
+                match Box::pin(matches(loader, query, indexed, &candidate, reader)).await {
+                    Ok(true) => found.insert(uid),
+                    Ok(false) => {}
+                    Err(MailboxError::Storage(error @ Error::Corrupt(_))) => {
+                        let MessageLoader { account, mailbox, .. } = loader;
+                        // Meaning: the search has answered for the other messages.
+                        // Remedy: run `sterna bodies verify --read`.
+                        tracing::error!(%account, %mailbox, %uid, %error, "damaged message left out of a search");
+                    }
+                    Err(error) => return Err(error),
                 }
             }
         }
@@ -160,7 +170,11 @@ impl MailboxSearch<'_> {
             return Ok(open.clone());
         }
         let column_loader = ColumnLoader { loader, known, coverage: Coverage::BestEffort };
-        let (columns, _held) = column_loader.load(progress, kinds, open).await?;
+        let (columns, _held) = match column_loader.load(progress, kinds, open).await {
+            // A summary that is too large to be stored is computed from the body, which may be damaged.
+            Err(MailboxError::Storage(Error::Corrupt(_))) => return Ok(open.clone()),
+            loaded => loaded?,
+        };
         let mut cursors: Vec<_> = columns.iter().map(|column| column.entries(open).peekable()).collect();
         let mut values = Vec::new();
         let mut undecided = UidSet::new();
@@ -220,7 +234,7 @@ async fn matches(
     query: &CompiledQuery,
     indexed: &IndexedTexts,
     candidate: &Candidate<'_>,
-    reader: &MessageReader,
+    reader: Result<MessageReader, Error>,
 ) -> MailboxResult<bool> {
     let record = candidate.record;
     let Some(loaded) = loader.summary(candidate.records).await? else { return Ok(false) };
@@ -236,6 +250,7 @@ async fn matches(
     if let Some(answer) = query.matches(&evidence) {
         return Ok(answer);
     }
+    let reader = &reader?;
     let _held = memory::hold(loader.context.budget, reading_octets(summary, reader)).await?;
     let (header, mut fields, mut decided);
     if query.headers || envelopes.contains(&None) {

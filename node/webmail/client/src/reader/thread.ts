@@ -105,8 +105,10 @@ export class ThreadView {
     }
   }
 
-  private addContents(list: (Content & { id: string })[]): void {
-    this.contents.value = new Map([...this.contents.value, ...list.map((one) => [one.id, one] as const)]);
+  /** The server leaves out the `headers` of a damaged message. */
+  private addContents(list: (Omit<Content, "headers"> & Partial<Content> & { id: string })[]): void {
+    const added = list.map((one) => [one.id, { ...one, headers: one.headers ?? [] }] as const);
+    this.contents.value = new Map<string, Content>([...this.contents.value, ...added]);
   }
 
   private page(ids: string[]): string[] {
