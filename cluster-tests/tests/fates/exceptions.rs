@@ -85,7 +85,14 @@ const UNFILLED: &[(Filled, &str, &[&str])] = &[
     (
         ON_RAFT,
         "only a second region hands mail over",
-        &["CONFIRMATION_REQUESTS", "BODY_ORIGINS", "DERIVATIONS", "HELD_COPIES", "KEPT_MESSAGES"],
+        &[
+            "CONFIRMATION_REQUESTS",
+            "BODY_ORIGINS",
+            "DERIVATIONS",
+            "DERIVATION_PARTS",
+            "HELD_COPIES",
+            "KEPT_MESSAGES",
+        ],
     ),
     (
         ON_RAFT,

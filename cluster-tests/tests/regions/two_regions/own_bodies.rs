@@ -116,6 +116,17 @@ fn promotion_writes_uncopied_bodies_from_held_mail() {
 
 #[test]
 fn promotion_writes_all_bodies_of_held_mail() {
+    check_bodies_after_promotion("");
+}
+
+#[test]
+fn promotion_writes_bodies_with_long_changed_headers() {
+    let fields: Vec<_> = (0..250).map(|number| format!("X-Filler: {number:0900}\r\n")).collect();
+    check_bodies_after_promotion(&fields.concat());
+}
+
+/// Checks that a promotion keeps all copies of messages whose headers begin with `fields`.
+fn check_bodies_after_promotion(fields: &str) {
     let mut regions = Regions::start(1);
     let Regions { primary, standby, south, .. } = &mut regions;
     let [ann, bob, list] = ["ann", "bob", "list"].map(address);
@@ -128,7 +139,7 @@ fn promotion_writes_all_bodies_of_held_mail() {
     // The first object uses up the rate limit, so the later ones are never copied. The list removes `List-Id`.
     let long = incompressible(300_000);
     for (subject, recipients) in [("direct", vec![&ann[..], &bob, eve]), ("listed", vec![&list[..]])] {
-        let message = format!("List-Id: <far.test>\r\nSubject: {subject}\r\n\r\n{long}");
+        let message = format!("{fields}List-Id: <far.test>\r\nSubject: {subject}\r\n\r\n{long}");
         incoming::send(standby, "someone@far.test", &recipients, &message);
         wait_for("the delivery", || {
             let is_last = |text: &String| text.contains(&format!("Subject: {subject}"));

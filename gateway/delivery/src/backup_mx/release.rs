@@ -122,9 +122,9 @@ impl BackupMx {
     async fn supply(&self, kept: &Kept, body: BodyId, derived: Option<&DerivedBody>) -> Result<bool> {
         let PrimaryStores { database, bodies, .. } = self.inner.primary.stores()?;
         let write = async {
-            let Derivation { tail_octets, front } = match derived {
+            let Derivation { tail_octets, front, .. } = match derived {
                 Some(derived) => derived.derivation(database).await?,
-                None => Derivation { tail_octets: kept.body_size, front: Vec::new() },
+                None => Derivation { tail_octets: kept.body_size, front: Vec::new(), parts: 0 },
             };
             let copies = if front.is_empty() { 1 } else { 2 };
             let _memory = self.reserve(copies * kept.body_size).await?;

@@ -10,9 +10,11 @@ use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{Database, PageOptions, Pager, Transaction};
 use sterna_storage_types::{BodyId, Error, Result, boxed};
 
-use super::hand_over_tables::{BODY_ORIGINS, CONFIRMATION_REQUESTS, DERIVATIONS, Derivation, Origin};
+use super::hand_over_tables::{
+    BODY_ORIGINS, CONFIRMATION_REQUESTS, DERIVATION_PARTS, DERIVATIONS, Derivation, Origin,
+};
 
-/// Longest changed header that is recorded, in octets. It must fit into one value.
+/// A changed header is recorded in parts of this many octets. Each must fit into one value.
 const DERIVED_HEADER_OCTETS: usize = 96_000;
 /// Number of records that one transaction reads.
 const DERIVED_BATCH: usize = 64;
@@ -42,13 +44,13 @@ pub async fn record_derived(metadata: &Database, source: BodyText<'_>, body: Bod
     let Some(origin) = origin else { return Ok(()) };
     let tail_octets = origin.tail_octets.min(common_tail(source.text, body.text) as u64);
     let front = &body.text[..body.text.len() - tail_octets as usize];
-    if front.len() > DERIVED_HEADER_OCTETS {
-        // Meaning: a promotion loses this copy unless the standby has copied its body.
-        // Remedy: nothing.
-        tracing::warn!(body = %body.id, "changed header is too long, the backup region cannot protect this copy");
-        return Ok(());
+    let (first, rest) = front.split_at(front.len().min(DERIVED_HEADER_OCTETS));
+    let mut derivation = Derivation { tail_octets, front: first.to_vec(), parts: 0 };
+    // The parts come first, so a replica that has the record has them all.
+    for part in rest.chunks(DERIVED_HEADER_OCTETS) {
+        Box::pin(record_part(metadata, &origin, body.id, derivation.parts, part)).await?;
+        derivation.parts += 1;
     }
-    let derivation = Derivation { tail_octets, front: front.to_vec() };
     let origin = Origin { tail_octets, ..origin };
     let id = body.id;
     let record = metadata.run_idempotent(async |tx| {
@@ -57,6 +59,26 @@ pub async fn record_derived(metadata: &Database, source: BodyText<'_>, body: Bod
             if CONFIRMATION_REQUESTS.at(*node, origin.held).exists(tx).await? {
                 DERIVATIONS.at(origin.original, *node, id).set(tx, &derivation);
                 BODY_ORIGINS.at(id).set(tx, &origin);
+            }
+        }
+        Ok(())
+    });
+    record.await
+}
+
+/// Records one part of a long header in its own transaction, so that no header exceeds the size of a transaction.
+async fn record_part(
+    metadata: &Database,
+    origin: &Origin,
+    body: BodyId,
+    number: u64,
+    part: &[u8],
+) -> Result<()> {
+    let part = Bytes::copy_from_slice(part);
+    let record = metadata.run_idempotent(async |tx| {
+        for node in &origin.nodes {
+            if CONFIRMATION_REQUESTS.at(*node, origin.held).exists(tx).await? {
+                DERIVATION_PARTS.at(origin.original, *node, body, number).set(tx, &part);
             }
         }
         Ok(())
@@ -96,10 +118,18 @@ impl DerivedBody {
         Ok(found.into_values().collect())
     }
 
-    /// Returns how the body is made. Fails with `NotFound` if its record was deleted meanwhile.
+    /// Returns how the body is made, with its whole front. Fails with `NotFound` if its record was deleted meanwhile.
     pub async fn derivation(&self, metadata: &Database) -> Result<Derivation> {
         let value = metadata.begin().get_snapshot(&self.key).await?;
-        Derivation::decode(&value.ok_or_else(|| Error::NotFound(format!("body {}", self.id).into()))?)
+        let deleted = || Error::NotFound(format!("body {}", self.id).into());
+        let Derivation { tail_octets, mut front, parts } = Derivation::decode(&value.ok_or_else(deleted)?)?;
+        let (original, node, body) = DERIVATIONS.parse(&self.key)?;
+        for number in 0..parts {
+            let row = DERIVATION_PARTS.at(original, node, body, number);
+            let part = row.get_snapshot(&mut metadata.begin()).await?;
+            front.extend_from_slice(&part.ok_or_else(deleted)?);
+        }
+        Ok(Derivation { tail_octets, front, parts: 0 })
     }
 
     /// Deletes the records of all bodies that were made from `original`, and stops tracking it.
@@ -107,6 +137,7 @@ impl DerivedBody {
         let forget = metadata.run_idempotent(async |tx| {
             BODY_ORIGINS.at(original).clear(tx);
             tx.clear_range(DERIVATIONS.of(original).range());
+            tx.clear_range(DERIVATION_PARTS.of(original).range());
             Ok(())
         });
         forget.await
@@ -117,7 +148,11 @@ impl DerivedBody {
 #[boxed]
 pub async fn delete_expired_derivations(metadata: &Database) -> Result<()> {
     let oldest = BodyId::new(metadata.now().await?.minus(DERIVED_RETENTION));
-    for range in [BODY_ORIGINS.prefix().before(oldest), DERIVATIONS.prefix().before(oldest)] {
+    for range in [
+        BODY_ORIGINS.prefix().before(oldest),
+        DERIVATIONS.prefix().before(oldest),
+        DERIVATION_PARTS.prefix().before(oldest),
+    ] {
         metadata.clear_range_in_batches(range).await?;
     }
     Ok(())

@@ -33,6 +33,12 @@ tables! {
         database: Mail, stripe: Subspace, owner: Installation,
         ..presets::INTERNAL
     }
+    /// The rest of a changed header that does not fit into its record in `DERIVATIONS`.
+    pub(crate) DERIVATION_PARTS: Bytes {
+        key: [b"oe", original: BodyId, node: u64, body: BodyId, number: u64],
+        database: Mail, stripe: Subspace, owner: Installation,
+        ..presets::INTERNAL
+    }
 }
 
 /// A request to confirm a message.
@@ -79,6 +85,10 @@ pub struct Derivation {
     pub tail_octets: u64,
     /// The octets before them.
     pub front: Vec<u8>,
+    /// Number of values in `DERIVATION_PARTS` that continue `front`. A release that ignores them writes no body, since
+    /// the size is wrong, and keeps the message.
+    #[serde(default)]
+    pub parts: u64,
 }
 
 impl Record for Derivation {

@@ -15,7 +15,9 @@ use sterna_storage_types::{BodyId, Result, boxed};
 
 use super::body_copy::{STANDBY_PAGE, is_copied};
 use super::derived::{self, DerivedBody};
-use super::hand_over_tables::{CONFIRMATION_REQUESTS, CONFIRMING_STANDBYS, DERIVATIONS, Request};
+use super::hand_over_tables::{
+    CONFIRMATION_REQUESTS, CONFIRMING_STANDBYS, DERIVATION_PARTS, DERIVATIONS, Request,
+};
 
 /// Interval at which a standby looks whether its replica has applied its own answers.
 const APPLIED_INTERVAL: Duration = Duration::from_millis(200);
@@ -226,6 +228,7 @@ impl Confirmer<'_> {
                     None => {
                         tx.clear(key.clone());
                         tx.clear_range(DERIVATIONS.of(*body).and(self.node).range());
+                        tx.clear_range(DERIVATION_PARTS.of(*body).and(self.node).range());
                     }
                 }
             }
