@@ -89,6 +89,7 @@ const UNFILLED: &[(Filled, &str, &[&str])] = &[
             "CONFIRMATION_REQUESTS",
             "BODY_ORIGINS",
             "DERIVATIONS",
+            "LONG_DERIVATIONS",
             "DERIVATION_PARTS",
             "HELD_COPIES",
             "KEPT_MESSAGES",

@@ -67,6 +67,10 @@ mod tests {
                 ),
                 (hand_over_tables::BODY_ORIGINS.key(one), b"ow0123456789abcdef"),
                 (
+                    hand_over_tables::LONG_DERIVATIONS.key(one, 1, other),
+                    b"ol0123456789abcdef\0\0\0\0\0\0\0\x01ghijklmnopqrstuv",
+                ),
+                (
                     hand_over_tables::DERIVATION_PARTS.key(one, 1, other, 2),
                     b"oe0123456789abcdef\0\0\0\0\0\0\0\x01ghijklmnopqrstuv\0\0\0\0\0\0\0\x02",
                 ),

@@ -11,7 +11,7 @@ use sterna_storage_kv::{Database, PageOptions, Pager, Transaction};
 use sterna_storage_types::{BodyId, Error, Result, boxed};
 
 use super::hand_over_tables::{
-    BODY_ORIGINS, CONFIRMATION_REQUESTS, DERIVATION_PARTS, DERIVATIONS, Derivation, Origin,
+    BODY_ORIGINS, CONFIRMATION_REQUESTS, DERIVATION_PARTS, DERIVATIONS, Derivation, LONG_DERIVATIONS, Origin,
 };
 
 /// A changed header is recorded in parts of this many octets. Each must fit into one value.
@@ -57,7 +57,8 @@ pub async fn record_derived(metadata: &Database, source: BodyText<'_>, body: Bod
         for node in &origin.nodes {
             // A standby deletes its records together with its request.
             if CONFIRMATION_REQUESTS.at(*node, origin.held).exists(tx).await? {
-                DERIVATIONS.at(origin.original, *node, id).set(tx, &derivation);
+                let table = if derivation.parts == 0 { &DERIVATIONS } else { &LONG_DERIVATIONS };
+                table.at(origin.original, *node, id).set(tx, &derivation);
                 BODY_ORIGINS.at(id).set(tx, &origin);
             }
         }
@@ -108,11 +109,13 @@ impl DerivedBody {
     /// Returns the bodies that were made from `original`, and that some standby has not confirmed.
     pub async fn all(metadata: &Database, original: BodyId) -> Result<Vec<Self>> {
         let mut found = BTreeMap::new();
-        let mut pager = Pager::new(DERIVATIONS.of(original).range(), PageOptions::pairs(DERIVED_BATCH));
-        while let Some(page) = pager.next(metadata).await? {
-            for (key, _) in page {
-                let (_, _, id) = DERIVATIONS.parse(&key)?;
-                found.insert(id.0, Self { id, key: Bytes::copy_from_slice(&key) });
+        for table in [&DERIVATIONS, &LONG_DERIVATIONS] {
+            let mut pager = Pager::new(table.of(original).range(), PageOptions::pairs(DERIVED_BATCH));
+            while let Some(page) = pager.next(metadata).await? {
+                for (key, _) in page {
+                    let (_, _, id) = table.parse(&key)?;
+                    found.insert(id.0, Self { id, key: Bytes::copy_from_slice(&key) });
+                }
             }
         }
         Ok(found.into_values().collect())
@@ -123,8 +126,8 @@ impl DerivedBody {
         let value = metadata.begin().get_snapshot(&self.key).await?;
         let deleted = || Error::NotFound(format!("body {}", self.id).into());
         let Derivation { tail_octets, mut front, parts } = Derivation::decode(&value.ok_or_else(deleted)?)?;
-        let (original, node, body) = DERIVATIONS.parse(&self.key)?;
         for number in 0..parts {
+            let (original, node, body) = LONG_DERIVATIONS.parse(&self.key)?;
             let row = DERIVATION_PARTS.at(original, node, body, number);
             let part = row.get_snapshot(&mut metadata.begin()).await?;
             front.extend_from_slice(&part.ok_or_else(deleted)?);
@@ -137,6 +140,7 @@ impl DerivedBody {
         let forget = metadata.run_idempotent(async |tx| {
             BODY_ORIGINS.at(original).clear(tx);
             tx.clear_range(DERIVATIONS.of(original).range());
+            tx.clear_range(LONG_DERIVATIONS.of(original).range());
             tx.clear_range(DERIVATION_PARTS.of(original).range());
             Ok(())
         });
@@ -151,6 +155,7 @@ pub async fn delete_expired_derivations(metadata: &Database) -> Result<()> {
     for range in [
         BODY_ORIGINS.prefix().before(oldest),
         DERIVATIONS.prefix().before(oldest),
+        LONG_DERIVATIONS.prefix().before(oldest),
         DERIVATION_PARTS.prefix().before(oldest),
     ] {
         metadata.clear_range_in_batches(range).await?;

@@ -33,7 +33,14 @@ tables! {
         database: Mail, stripe: Subspace, owner: Installation,
         ..presets::INTERNAL
     }
-    /// The rest of a changed header that does not fit into its record in `DERIVATIONS`.
+    /// Like `DERIVATIONS`, for records that have parts. Release 1.0 must not find them: it would fail to write such a
+    /// body, and never reach the other bodies of the message.
+    pub(crate) LONG_DERIVATIONS: Derivation {
+        key: [b"ol", original: BodyId, node: u64, body: BodyId],
+        database: Mail, stripe: Subspace, owner: Installation,
+        ..presets::INTERNAL
+    }
+    /// The rest of a changed header that does not fit into its record in `LONG_DERIVATIONS`.
     pub(crate) DERIVATION_PARTS: Bytes {
         key: [b"oe", original: BodyId, node: u64, body: BodyId, number: u64],
         database: Mail, stripe: Subspace, owner: Installation,
@@ -85,8 +92,7 @@ pub struct Derivation {
     pub tail_octets: u64,
     /// The octets before them.
     pub front: Vec<u8>,
-    /// Number of values in `DERIVATION_PARTS` that continue `front`. A release that ignores them writes no body, since
-    /// the size is wrong, and keeps the message.
+    /// Number of values in `DERIVATION_PARTS` that continue `front`. Always 0 in `DERIVATIONS`.
     #[serde(default)]
     pub parts: u64,
 }

@@ -16,7 +16,7 @@ use sterna_storage_types::{BodyId, Result, boxed};
 use super::body_copy::{STANDBY_PAGE, is_copied};
 use super::derived::{self, DerivedBody};
 use super::hand_over_tables::{
-    CONFIRMATION_REQUESTS, CONFIRMING_STANDBYS, DERIVATION_PARTS, DERIVATIONS, Request,
+    CONFIRMATION_REQUESTS, CONFIRMING_STANDBYS, DERIVATION_PARTS, DERIVATIONS, LONG_DERIVATIONS, Request,
 };
 
 /// Interval at which a standby looks whether its replica has applied its own answers.
@@ -228,6 +228,7 @@ impl Confirmer<'_> {
                     None => {
                         tx.clear(key.clone());
                         tx.clear_range(DERIVATIONS.of(*body).and(self.node).range());
+                        tx.clear_range(LONG_DERIVATIONS.of(*body).and(self.node).range());
                         tx.clear_range(DERIVATION_PARTS.of(*body).and(self.node).range());
                     }
                 }
