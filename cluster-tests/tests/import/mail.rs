@@ -272,6 +272,33 @@ fn repeated_import_leaves_deleted_empty_folder_deleted() {
 }
 
 #[test]
+fn repeated_import_merges_changed_flags() {
+    require!(needs::dovecot(), needs::program("python3"));
+    let dovecot = start_dovecot();
+    let server = TestServer::start(&["file", "imap"]);
+    let path = |letters: &str| dovecot.maildir("old").join(format!("cur/4000000000.last:2,{letters}"));
+    // Imports, checks the flags of the last message, and then changes them as a user.
+    let round = |wanted: &[&str], change: &str| {
+        import_by_imap(&server, &dovecot, "imap", dovecot.port);
+        import_maildir(&server, &dovecot, "file");
+        for account in ["file", "imap"] {
+            let mut wire = mail::log_in(&server, account);
+            mail::command(&mut wire, "SELECT INBOX");
+            let reply = format!("{:?}", mail::command(&mut wire, "FETCH * FLAGS"));
+            for flag in ["Answered", "Deleted", "Flagged", "Seen"] {
+                assert_eq!(reply.contains(flag), wanted.contains(&flag), "{account}, {flag}: {reply}");
+            }
+            mail::command(&mut wire, &format!("STORE * {change}"));
+        }
+    };
+    std::fs::write(path("F"), "Subject: last\n\ntext\n").expect("written");
+    round(&["Flagged"], "+FLAGS (\\Answered)");
+    std::fs::rename(path("F"), path("ST")).expect("renamed");
+    round(&["Answered", "Seen"], "FLAGS (\\Flagged)");
+    round(&["Flagged"], "FLAGS ()");
+}
+
+#[test]
 fn links_in_maildir_copy_no_foreign_file() {
     require!(needs::root(), needs::program("python3"));
     let server = TestServer::start(&["ann"]);

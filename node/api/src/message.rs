@@ -93,7 +93,8 @@ pub struct ImportTargetView {
 #[serde(deny_unknown_fields)]
 pub struct ImportedMessageView {
     /// Identifies this copy of the message. If a message with the same `copy` value was imported into the
-    /// account before, this message is not stored again.
+    /// account before, this message is not stored again. If it is the `source` of an earlier import, the changes
+    /// of `flags` since then are applied to the stored message.
     pub copy: ImportIdView,
     /// Identifies the message at its source.
     pub source: ImportIdView,

@@ -62,6 +62,9 @@ pub struct Unreadable {
     pub reason: String,
 }
 
+/// The flags of messages by their positions, or why the source refuses them.
+pub type SourceFlags = Result<HashMap<u64, Vec<String>>, Unreadable>;
+
 /// A source of mail. If a method call fails as a whole, the import ends. If [`Self::read`] only reports
 /// single messages as [`Unreadable`], the import continues.
 #[async_trait(?Send)]
@@ -105,6 +108,17 @@ pub trait MailSource {
         &mut self,
         messages: &[ListedMessage],
     ) -> anyhow::Result<Vec<Option<Result<SourceMessage, Unreadable>>>>;
+
+    /// Reads the flags of messages of the open folder. Leaves out messages that are gone.
+    async fn flags(&mut self, messages: &[ListedMessage]) -> anyhow::Result<SourceFlags> {
+        let mut found = HashMap::new();
+        for listed in messages {
+            if let Some(Some(Ok(message))) = self.read(std::slice::from_ref(listed)).await?.pop() {
+                found.insert(listed.position, message.flags);
+            }
+        }
+        Ok(Ok(found))
+    }
 
     /// Returns a human-readable name for a message of the open folder.
     fn name(&self, message: &ListedMessage) -> String;

@@ -7,13 +7,14 @@ use sterna_node_api::{
     ImportFolderView, ImportIdView, ImportOutcomeView, ImportedMessageView, NewMailboxView, parse_flags,
 };
 use sterna_storage_mail::mailstore::MailboxName;
+use sterna_storage_types::{ImportId, Timestamp};
 
 use super::covered::{Covered, Mark};
 use super::folders::{self, Choice, Folder};
 use super::observer::{Observer, Progress};
 use super::pending::{Pending, batches, imported};
-use super::target::{Target, Upload};
-use crate::source::{ListedMessage, MailSource, SourceMessage, Unreadable};
+use super::target::{IMPORT_REQUEST_MESSAGES, Target, Upload};
+use crate::source::{Identity, ListedMessage, MailSource, SourceMessage, Unreadable};
 
 /// Memory for one message in the lists of the open folder, and for one level of a folder's name.
 const LISTED_OCTETS: usize = 300;
@@ -28,6 +29,8 @@ struct Amount {
     octets: u64,
     /// The greatest position of a message in the folder.
     last_position: u64,
+    /// Whether a known message has an id of its source, which an update of its flags needs.
+    has_source_ids: bool,
 }
 
 /// Results so far.
@@ -159,6 +162,8 @@ impl<'a> Import<'a> {
                     amount.octets += if one.size_octets <= self.message_octets { one.size_octets } else { 0 };
                 }
                 amount.known = known.len() as u64;
+                amount.has_source_ids =
+                    known.iter().any(|(one, _)| matches!(one.identity, Identity::Source(_)));
                 expected.extend(messages.iter().chain(known.iter().map(|(one, _)| one)).map(mark));
                 self.covered.extend(
                     known.iter().map(|(one, content)| Mark::of(source, one, Mark::Content(*content))),
@@ -201,7 +206,7 @@ impl<'a> Import<'a> {
         if new.create || new.subscribe {
             self.target.create(new).await?;
         }
-        if amount.messages == 0 {
+        if amount.messages == 0 && !amount.has_source_ids {
             return Ok(());
         }
         let listed = self.source.open(folder.index).await?;
@@ -258,6 +263,9 @@ impl<'a> Import<'a> {
         };
         while let Some((batch, messages)) = read.take() {
             let uploads = self.uploads(folder, &mut pending, batch, messages).await?;
+            // These messages were imported from another source, or before their source renumbered them.
+            let recognized = uploads.iter().filter(|(_, upload)| upload.text.is_empty());
+            pending.known.extend(recognized.map(|(message, upload)| (*message, upload.head.content.0)));
             let names: Vec<String> = uploads.iter().map(|(message, _)| self.source.name(message)).collect();
             let uploads: Vec<Upload> = uploads.into_iter().map(|(_, upload)| upload).collect();
             if mailbox.is_none() && !uploads.is_empty() {
@@ -286,6 +294,57 @@ impl<'a> Import<'a> {
                 all_octets: self.all_octets,
             })?;
             read = next?;
+        }
+        self.update_flags(folder, pending.known).await
+    }
+
+    /// Sends the current flags of known messages. The target applies what has changed since the last import.
+    async fn update_flags(
+        &mut self,
+        folder: &Folder,
+        mut known: Vec<(ListedMessage, ImportId)>,
+    ) -> anyhow::Result<()> {
+        // Messages without an id of their source come from exported files, which often lack flags.
+        known.retain(|(one, _)| matches!(one.identity, Identity::Source(_)));
+        if known.is_empty() {
+            return Ok(());
+        }
+        let mailboxes = self.target.mailboxes().await?;
+        let Some(mailbox) = mailboxes.into_iter().find(|one| one.name == folder.mailbox) else {
+            return Ok(());
+        };
+        known.sort_unstable_by_key(|(one, _)| one.position);
+        for batch in known.chunks(IMPORT_REQUEST_MESSAGES / 2) {
+            let listed: Vec<ListedMessage> = batch.iter().map(|(one, _)| *one).collect();
+            let mut flags = match self.source.flags(&listed).await? {
+                Ok(flags) => flags,
+                Err(unreadable) => {
+                    self.fail(folder, unreadable)?;
+                    continue;
+                }
+            };
+            let upload = |(one, content): &(ListedMessage, ImportId)| {
+                let (Identity::Source(id) | Identity::Content(id)) = one.identity;
+                let head = ImportedMessageView {
+                    copy: ImportIdView(id),
+                    source: ImportIdView(id),
+                    content: ImportIdView(*content),
+                    octets: 0,
+                    flags: flags.remove(&one.position)?,
+                    internal_date: Timestamp::from_secs(0),
+                };
+                Some((*one, Upload { head, text: Vec::new() }))
+            };
+            let (sent, uploads): (Vec<_>, Vec<_>) = batch.iter().filter_map(upload).unzip();
+            if uploads.is_empty() {
+                continue;
+            }
+            let outcomes = self.target.store(mailbox.id, uploads).await?;
+            for (one, outcome) in sent.iter().zip(outcomes) {
+                if let ImportOutcomeView::Refused(error) = outcome {
+                    self.fail(folder, Unreadable { name: self.source.name(one), reason: error.message })?;
+                }
+            }
         }
         Ok(())
     }

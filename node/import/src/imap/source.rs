@@ -13,7 +13,9 @@ use super::folders::{self, Listing};
 use super::notice::is_notice;
 use super::response::Value;
 use super::session::Session;
-use crate::source::{Identity, ListedMessage, MailSource, SourceFolder, SourceMessage, Unreadable};
+use crate::source::{
+    Identity, ListedMessage, MailSource, SourceFlags, SourceFolder, SourceMessage, Unreadable,
+};
 use crate::text;
 
 /// Capability of Gmail, whose folders are labels: a message can be in several, or only in All Mail.
@@ -241,6 +243,32 @@ impl MailSource for ImapSource {
             results.push(read.map(|read| read.and_then(check).map_err(unreadable)));
         }
         Ok(results)
+    }
+
+    async fn flags(&mut self, messages: &[ListedMessage]) -> anyhow::Result<SourceFlags> {
+        self.session.begin_step();
+        let uids = sequence_set(messages.iter().map(|message| message.position as u32));
+        let command = format!("UID FETCH {uids} (UID FLAGS)");
+        let fetch = async |connection: &mut Connection| {
+            let mut found: HashMap<u64, Vec<String>> = HashMap::new();
+            let each = |values: Vec<Value>| {
+                let items = items(&values);
+                if let Some(uid) = items.get("UID").and_then(|uid| uid.number::<u64>())
+                    && let Some(flags) = items.get("FLAGS")
+                    && messages.iter().any(|one| one.position == uid)
+                {
+                    found.insert(uid, flags.list().iter().map(Value::text).collect());
+                }
+            };
+            connection.command_each("FETCH", &command, each).await.map(|()| found)
+        };
+        let fetched = self.session.run(fetch).await;
+        match fetched {
+            Err(error) if error.downcast_ref::<ImapError>().is_some_and(is_refusal) => {
+                Ok(Err(Unreadable { name: format!("{}, flags", self.opened), reason: error.to_string() }))
+            }
+            other => other.map(Ok),
+        }
     }
 
     fn name(&self, message: &ListedMessage) -> String {

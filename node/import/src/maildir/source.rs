@@ -13,7 +13,9 @@ use sterna_storage_types::Timestamp;
 
 use super::folders::{self, MaildirFolder};
 use super::{file_name, subscriptions, uid_list};
-use crate::source::{Identity, ListedMessage, MailSource, SourceFolder, SourceMessage, Unreadable};
+use crate::source::{
+    Identity, ListedMessage, MailSource, SourceFlags, SourceFolder, SourceMessage, Unreadable,
+};
 use crate::{links, text};
 
 /// First octets of files that a plugin of Dovecot has compressed or encrypted.
@@ -183,6 +185,14 @@ impl MailSource for Maildir {
             Err(error) => Some(Err(Unreadable { name: self.name(message), reason: error.to_string() })),
         };
         Ok(messages.iter().map(read).collect())
+    }
+
+    async fn flags(&mut self, messages: &[ListedMessage]) -> anyhow::Result<SourceFlags> {
+        let flags = |message: &ListedMessage| {
+            let name = self.files[message.position as usize].name();
+            (message.position, file_name::flags(file_name::split(&name).1, &self.keywords))
+        };
+        Ok(Ok(messages.iter().map(flags).collect()))
     }
 
     fn name(&self, message: &ListedMessage) -> String {

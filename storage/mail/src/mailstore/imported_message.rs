@@ -1,7 +1,7 @@
 //! Input and result types of an import from another mail server. The store records the ids of imported
 //! messages, so that it stores each message only once.
 
-use sterna_storage_types::ImportId;
+use sterna_storage_types::{Flags, ImportId};
 
 use super::NewMessage;
 
@@ -18,6 +18,9 @@ pub struct ImportedMessage {
     /// The message. `None` if the caller knows that `copy` was imported before, and only wants to record the
     /// new `source`.
     pub message: Option<NewMessage>,
+    /// The flags at the source. If `copy` is the `source` of an earlier import, their changes since then are
+    /// applied to the stored message.
+    pub flags: Flags,
 }
 
 /// Result of importing one message.

@@ -2,11 +2,13 @@
 //! import id, so a message that is imported several times is stored only once.
 
 use sterna_storage_kv::Transaction;
-use sterna_storage_kv::record::Record;
-use sterna_storage_types::{AccountId, Error, ImportId, MailboxId, MailboxKey, Result, Timestamp, boxed};
+use sterna_storage_types::{
+    AccountId, Error, Flags, ImportId, MailboxId, MailboxKey, Result, SystemFlag, Timestamp, Uid, boxed,
+};
 
+use super::store_flags::apply_difference;
 use crate::mailstore::quota::QuotaHeadroom;
-use crate::mailstore::records::import::{IMPORTS, ImportRecord};
+use crate::mailstore::records::import::{IMPORTS, ImportRecord, StoredCopy};
 use crate::mailstore::records::mailbox::read_account;
 use crate::mailstore::write::mailbox_edit::MailboxEdit;
 use crate::mailstore::{ImportOutcome, ImportedMessage, MailStore, NewMessage, Quota};
@@ -102,9 +104,15 @@ impl MailStore {
     ) -> Result<Result<ImportOutcome>> {
         let ImportBatch { edit, headroom, now } = batch;
         let account = edit.mailbox.account;
-        let record = ImportRecord { content: imported.content }.encode();
-        let copy = IMPORTS.key(account, imported.copy);
-        let outcome = if tx.get(&copy).await?.is_some() {
+        let mut copy = imported.copy;
+        let known = IMPORTS.at(account, copy).get(tx).await?;
+        let outcome = if let Some(known) = known {
+            if let Some(original) = known.copy {
+                copy = original;
+                if let Err(error) = update_flags(tx, edit, copy, &imported.flags).await {
+                    return if matches!(error, Error::TooLarge(_)) { Ok(Err(error)) } else { Err(error) };
+                }
+            }
             ImportOutcome::Existed
         } else if let Some(message) = &imported.message {
             if let Err(error) = message.check() {
@@ -115,13 +123,19 @@ impl MailStore {
                 return if matches!(error, Error::TooLarge(_)) { Ok(Err(error)) } else { Err(error) };
             }
             headroom.reserve(message.size_octets())?;
-            self.insert_message(tx, edit, message, *now).await?;
-            tx.set(copy, record.clone());
+            let uid = self.insert_message(tx, edit, message, *now).await?.get();
+            let stored =
+                StoredCopy { mailbox: edit.mailbox.mailbox, uid, source_flags: message.flags.clone() };
+            let record = ImportRecord { stored: Some(stored), ..ImportRecord::new(imported.content) };
+            IMPORTS.at(account, copy).set(tx, &record);
             ImportOutcome::Stored
         } else {
             return Ok(Ok(ImportOutcome::TextNeeded));
         };
-        tx.set(IMPORTS.key(account, imported.source), record);
+        if imported.source != imported.copy && imported.source != copy {
+            let record = ImportRecord { copy: Some(copy), ..ImportRecord::new(imported.content) };
+            IMPORTS.at(account, imported.source).set(tx, &record);
+        }
         Ok(Ok(outcome))
     }
 
@@ -129,7 +143,7 @@ impl MailStore {
     pub async fn record_imported_folder(&self, account: AccountId, id: ImportId) -> Result<()> {
         let record = self.inner.db.run_idempotent(async |tx| {
             read_account(tx, account).await?;
-            IMPORTS.at(account, id).set(tx, &ImportRecord { content: id });
+            IMPORTS.at(account, id).set(tx, &ImportRecord::new(id));
             Ok(())
         });
         record.await
@@ -140,6 +154,32 @@ impl MailStore {
         read_account(&mut self.inner.db.begin(), account).await?;
         self.inner.db.clear_range_in_batches(IMPORTS.of(account).range()).await
     }
+}
+
+/// Applies the changes of flags at the source since the last import, if the copy is still in its mailbox.
+async fn update_flags(
+    tx: &mut Transaction,
+    edit: &mut MailboxEdit,
+    copy: ImportId,
+    flags: &Flags,
+) -> Result<()> {
+    let MailboxKey { account, mailbox } = edit.mailbox;
+    let Some(mut record) = IMPORTS.at(account, copy).get(tx).await? else { return Ok(()) };
+    if let Some(stored) = &mut record.stored
+        && stored.mailbox == mailbox
+        && stored.source_flags != *flags
+        && let Some(uid) = Uid::new(stored.uid)
+    {
+        let mut before = std::mem::replace(&mut stored.source_flags, flags.clone());
+        // An import deletes nothing, so `\Deleted` never counts as added.
+        if flags.contains(SystemFlag::Deleted) {
+            before.system = before.system.with(SystemFlag::Deleted);
+        }
+        if apply_difference(tx, edit, uid, &before, flags).await? {
+            IMPORTS.at(account, copy).set(tx, &record);
+        }
+    }
+    Ok(())
 }
 
 /// Returns how many of the messages fit into one transaction, at least one.

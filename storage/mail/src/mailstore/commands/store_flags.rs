@@ -162,6 +162,40 @@ impl MailStore {
     }
 }
 
+/// Changes only those flags of a message that differ between `before` and `after`. Returns `false` if the
+/// message is gone, or if `edit` has changed it already. Writes nothing if it fails with `TooLarge`.
+pub(super) async fn apply_difference(
+    tx: &mut Transaction,
+    edit: &mut MailboxEdit,
+    uid: Uid,
+    before: &Flags,
+    after: &Flags,
+) -> Result<bool> {
+    if after.keywords.len() > KEYWORDS_PER_MESSAGE {
+        return Err(Error::TooLarge("too many keywords on the message".into()));
+    }
+    let mut uids = UidSet::default();
+    uids.insert(uid);
+    let cursor = MessageCursor::new(edit.mailbox, &uids, u32::MAX);
+    let (mut messages, _) = cursor.read(tx, tx.batch_limit(BATCH_MESSAGES), true).await?;
+    let Some((_, mut message)) = messages.pop().filter(|(_, one)| one.modseq != edit.modseq().0) else {
+        return Ok(false);
+    };
+    let minus = |all: &Flags, less: &Flags| Flags {
+        system: all.system.minus(less.system),
+        keywords: all.keywords.difference(&less.keywords).cloned().collect(),
+    };
+    let mut flags = message.flags.clone();
+    for change in [FlagChange::Remove(minus(before, after)), FlagChange::Add(minus(after, before))] {
+        flags = StoredFlagChange::new(tx, edit, &change).await?.apply(&flags)?;
+    }
+    if flags != message.flags {
+        edit.set_flags(uid, &mut message, flags);
+        MESSAGES.at(edit.mailbox, uid.get()).set(tx, &message);
+    }
+    Ok(true)
+}
+
 async fn store_batch(
     tx: &mut Transaction,
     edit: &mut MailboxEdit,

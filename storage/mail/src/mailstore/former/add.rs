@@ -100,7 +100,7 @@ impl MailStore {
             .as_ref()
             .is_some_and(|first| first.source.is_some() && Some(first.body) != *former_first_body)
         {
-            tx.set(key, ImportRecord { content: *id }.encode());
+            tx.set(key, ImportRecord::new(*id).encode());
             return Ok(Ok(ImportOutcome::Existed));
         }
         if let Err(error) = message.check() {
@@ -125,7 +125,7 @@ impl MailStore {
             list_quarantined(tx, domain, *id, record).await?;
             QuarantinedMessage::new(*id, domain, record, (edit.mailbox, uid)).add(tx);
         }
-        tx.set(key, ImportRecord { content: *id }.encode());
+        tx.set(key, ImportRecord::new(*id).encode());
         Ok(Ok(ImportOutcome::Stored))
     }
 
@@ -134,7 +134,7 @@ impl MailStore {
         let mark = async |tx: &mut Transaction| {
             read_account(tx, account).await?;
             for id in ids {
-                IMPORTS.at(account, *id).set(tx, &ImportRecord { content: *id });
+                IMPORTS.at(account, *id).set(tx, &ImportRecord::new(*id));
             }
             Ok(())
         };

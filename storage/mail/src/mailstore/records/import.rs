@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::table::presets;
 use sterna_storage_kv::tables;
-use sterna_storage_types::{AccountId, ImportId};
+use sterna_storage_types::{AccountId, Flags, ImportId, MailboxId};
 
 tables! {
     /// What an import or a merge has stored in an account.
@@ -19,10 +19,31 @@ tables! {
 }
 
 /// The account has imported the message or folder with this id.
-#[derive(Debug, Clone, Copy, Serialize, Deserialize)]
+#[derive(Debug, Clone, Serialize, Deserialize)]
 pub(in crate::mailstore) struct ImportRecord {
     /// Hash of the message's text. For a folder, its id.
     pub(in crate::mailstore) content: ImportId,
+    /// Under the id of a source: the id of its copy. Release 1.0 does not record it.
+    #[serde(default)]
+    pub(in crate::mailstore) copy: Option<ImportId>,
+    /// Under the id of a copy: the stored message. Release 1.0 does not record it.
+    #[serde(default)]
+    pub(in crate::mailstore) stored: Option<StoredCopy>,
+}
+
+/// Where an import has stored a message.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(in crate::mailstore) struct StoredCopy {
+    pub(in crate::mailstore) mailbox: MailboxId,
+    pub(in crate::mailstore) uid: u32,
+    /// The flags that the message had at its source during the last import.
+    pub(in crate::mailstore) source_flags: Flags,
+}
+
+impl ImportRecord {
+    pub(in crate::mailstore) fn new(content: ImportId) -> Self {
+        Self { content, copy: None, stored: None }
+    }
 }
 
 impl Record for ImportRecord {

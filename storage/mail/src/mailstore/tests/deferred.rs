@@ -107,7 +107,7 @@ async fn deleted_account_leaves_no_keys() {
     fixture.store.expunge(ACCOUNT, fixture.inbox, Some(&uids(&[1]))).await.expect("expunges");
     let id = ImportId([7; 16]);
     let message = Some(fixture.message("imported", seen()).await);
-    let imported = [ImportedMessage { copy: id, source: id, content: id, message }];
+    let imported = [ImportedMessage { copy: id, source: id, content: id, message, flags: seen() }];
     fixture.store.import(ACCOUNT, fixture.inbox, &imported, Quota::default()).await.expect("imports");
     assert_eq!(fixture.keys_in(b'J').await, 1);
     fixture.store.delete_account(ACCOUNT).await.expect("deletes");

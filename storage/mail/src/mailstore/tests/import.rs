@@ -10,7 +10,13 @@ fn id(text: &str) -> ImportId {
 
 async fn imported(fixture: &Fixture, name: &str, text: &str) -> ImportedMessage {
     let message = Some(fixture.message(text, seen()).await);
-    ImportedMessage { copy: id(&format!("{name} copy")), source: id(name), content: id(text), message }
+    ImportedMessage {
+        copy: id(&format!("{name} copy")),
+        source: id(name),
+        content: id(text),
+        message,
+        flags: seen(),
+    }
 }
 
 #[tokio::test]

@@ -248,12 +248,18 @@ async fn prepare(
     if let Err(error) = check_text(&text, state.message_octets) {
         return Ok((None, Some(error)));
     }
-    let mut imported =
-        ImportedMessage { copy: head.copy.0, source: head.source.0, content: head.content.0, message: None };
+    let (flags, _) = parse_flags(head.flags.iter().map(String::as_str));
+    let mut imported = ImportedMessage {
+        copy: head.copy.0,
+        source: head.source.0,
+        content: head.content.0,
+        message: None,
+        flags,
+    };
     if !text.is_empty() {
         let summary = offload::summarize(text.clone()).await.map_err(ApiError::internal)?;
         let body = state.bodies.write(domain, &text).await?.into();
-        let (flags, _) = parse_flags(head.flags.iter().map(String::as_str));
+        let flags = imported.flags.clone();
         let internal_date = head.internal_date;
         imported.message =
             Some(NewMessage { body, local_header: Bytes::new(), summary, flags, internal_date });
