@@ -187,6 +187,8 @@ fn batch_length(messages: &[ImportedMessage], [most_octets, most_messages]: [usi
     let mut octets = 0;
     let fits = |one: &&ImportedMessage| {
         octets += one.message.as_ref().map_or(0, NewMessage::written_octets);
+        // The import record has the keywords as texts.
+        octets += one.flags.keywords.iter().map(|keyword| keyword.as_str().len() + 1).sum::<usize>();
         octets <= most_octets
     };
     messages.iter().take(most_messages).take_while(fits).count().max(1)
