@@ -263,9 +263,6 @@ impl<'a> Import<'a> {
         };
         while let Some((batch, messages)) = read.take() {
             let uploads = self.uploads(folder, &mut pending, batch, messages).await?;
-            // These messages were imported from another source, or before their source renumbered them.
-            let recognized = uploads.iter().filter(|(_, upload)| upload.text.is_empty());
-            pending.known.extend(recognized.map(|(message, upload)| (*message, upload.head.content.0)));
             let names: Vec<String> = uploads.iter().map(|(message, _)| self.source.name(message)).collect();
             let uploads: Vec<Upload> = uploads.into_iter().map(|(_, upload)| upload).collect();
             if mailbox.is_none() && !uploads.is_empty() {

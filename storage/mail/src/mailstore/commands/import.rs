@@ -109,7 +109,7 @@ impl MailStore {
         let outcome = if let Some(known) = known {
             if let Some(original) = known.copy {
                 copy = original;
-                if let Err(error) = update_flags(tx, edit, copy, &imported.flags).await {
+                if let Err(error) = update_flags(tx, edit, imported, known).await {
                     return if matches!(error, Error::TooLarge(_)) { Ok(Err(error)) } else { Err(error) };
                 }
             }
@@ -124,8 +124,7 @@ impl MailStore {
             }
             headroom.reserve(message.size_octets())?;
             let uid = self.insert_message(tx, edit, message, *now).await?.get();
-            let stored =
-                StoredCopy { mailbox: edit.mailbox.mailbox, uid, source_flags: message.flags.clone() };
+            let stored = StoredCopy { mailbox: edit.mailbox.mailbox, uid };
             let record = ImportRecord { stored: Some(stored), ..ImportRecord::new(imported.content) };
             IMPORTS.at(account, copy).set(tx, &record);
             ImportOutcome::Stored
@@ -133,7 +132,11 @@ impl MailStore {
             return Ok(Ok(ImportOutcome::TextNeeded));
         };
         if imported.source != imported.copy && imported.source != copy {
-            let record = ImportRecord { copy: Some(copy), ..ImportRecord::new(imported.content) };
+            let record = ImportRecord {
+                copy: Some(copy),
+                source_flags: Some(imported.flags.clone()),
+                ..ImportRecord::new(imported.content)
+            };
             IMPORTS.at(account, imported.source).set(tx, &record);
         }
         Ok(Ok(outcome))
@@ -157,26 +160,28 @@ impl MailStore {
 }
 
 /// Applies the changes of flags at the source since the last import, if the copy is still in its mailbox.
+/// `record` is that of the source, which `imported.copy` names.
 async fn update_flags(
     tx: &mut Transaction,
     edit: &mut MailboxEdit,
-    copy: ImportId,
-    flags: &Flags,
+    imported: &ImportedMessage,
+    mut record: ImportRecord,
 ) -> Result<()> {
     let MailboxKey { account, mailbox } = edit.mailbox;
-    let Some(mut record) = IMPORTS.at(account, copy).get(tx).await? else { return Ok(()) };
-    if let Some(stored) = &mut record.stored
+    let flags = &imported.flags;
+    let changed = record.source_flags.replace(flags.clone()).filter(|before| before != flags);
+    let Some((copy, mut before)) = record.copy.zip(changed) else { return Ok(()) };
+    let stored = IMPORTS.at(account, copy).get(tx).await?.and_then(|found| found.stored);
+    if let Some(stored) = stored
         && stored.mailbox == mailbox
-        && stored.source_flags != *flags
         && let Some(uid) = Uid::new(stored.uid)
     {
-        let mut before = std::mem::replace(&mut stored.source_flags, flags.clone());
         // An import deletes nothing, so `\Deleted` never counts as added.
         if flags.contains(SystemFlag::Deleted) {
             before.system = before.system.with(SystemFlag::Deleted);
         }
         if apply_difference(tx, edit, uid, &before, flags).await? {
-            IMPORTS.at(account, copy).set(tx, &record);
+            IMPORTS.at(account, imported.copy).set(tx, &record);
         }
     }
     Ok(())

@@ -29,6 +29,9 @@ pub(in crate::mailstore) struct ImportRecord {
     /// Under the id of a copy: the stored message. Release 1.0 does not record it.
     #[serde(default)]
     pub(in crate::mailstore) stored: Option<StoredCopy>,
+    /// Under the id of a source: its flags during the last import. Several sources can have the same copy.
+    #[serde(default)]
+    pub(in crate::mailstore) source_flags: Option<Flags>,
 }
 
 /// Where an import has stored a message.
@@ -36,13 +39,11 @@ pub(in crate::mailstore) struct ImportRecord {
 pub(in crate::mailstore) struct StoredCopy {
     pub(in crate::mailstore) mailbox: MailboxId,
     pub(in crate::mailstore) uid: u32,
-    /// The flags that the message had at its source during the last import.
-    pub(in crate::mailstore) source_flags: Flags,
 }
 
 impl ImportRecord {
     pub(in crate::mailstore) fn new(content: ImportId) -> Self {
-        Self { content, copy: None, stored: None }
+        Self { content, copy: None, stored: None, source_flags: None }
     }
 }
 
