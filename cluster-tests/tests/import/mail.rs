@@ -299,6 +299,7 @@ fn repeated_import_merges_changed_flags() {
     // Under another name the message has a second source, whose flags are no change.
     std::fs::rename(path("ST"), path("").with_file_name("4000000001.other:2,R")).expect("renamed");
     round(&[], "FLAGS ()");
+    round(&[], "FLAGS ()");
 }
 
 #[test]

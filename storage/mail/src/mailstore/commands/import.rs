@@ -3,7 +3,7 @@
 
 use sterna_storage_kv::Transaction;
 use sterna_storage_types::{
-    AccountId, Error, Flags, ImportId, MailboxId, MailboxKey, Result, SystemFlag, Timestamp, Uid, boxed,
+    AccountId, Error, ImportId, MailboxId, MailboxKey, Result, SystemFlag, Timestamp, Uid, boxed,
 };
 
 use super::store_flags::apply_difference;
