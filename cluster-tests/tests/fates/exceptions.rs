@@ -41,6 +41,8 @@ const UNFILLED: &[(Filled, &str, &[&str])] = &[
     ),
     (Filled::Sometimes, "it exists only while a standby is stopped", &["OUTSTANDING_OBJECTS"]),
     (Filled::Sometimes, "it exists only while a rotation runs", &["UNFINISHED_ROTATION"]),
+    (NEVER, "it takes a damaged file or object", &["DAMAGE_FINDINGS"]),
+    (Filled::Sometimes, "a scrub has to end", &["COMPLETED_SCRUBS"]),
     (Filled::Sometimes, "a move has to fail", &["MOVE_PROBLEM"]),
     (
         Filled::Sometimes,

@@ -2,7 +2,7 @@
 //! line. `sterna.example.toml` in this package documents every setting.
 //!
 //! Reading order: `settings` (the whole file), `sections`, `tls`, `acme`, `proxy_protocol`, `public`,
-//! `outbound_route`, `bucket`, `bodies`, `standby`, `failover`, `backup`, `search`, `sharing`, `push`, `reports`,
+//! `outbound_route`, `bucket`, `bodies`, `standby`, `failover`, `backup`, `scrub`, `search`, `sharing`, `push`, `reports`,
 //! `dkim`, `doctor`, `ldap`, `sql`, `oidc`, `opentelemetry`, `audit` and `trace` (the modules from `sections` to
 //! `trace` define the sections of the file), `toml_text` and `load` (read a file), `environment` (variables
 //! that replace settings), `validate` (ranges, combinations, warnings), `trial` (what a trial copy ignores),
@@ -34,6 +34,7 @@ mod reports;
 mod retention;
 mod right_form;
 mod scim;
+mod scrub;
 mod search;
 mod sections;
 mod settings;
@@ -77,6 +78,7 @@ pub use push::PushSection;
 pub use reports::ReportsSection;
 pub use retention::RetentionSection;
 pub use scim::ScimSection;
+pub use scrub::ScrubSection;
 pub use search::SearchSection;
 pub use sections::{
     ClusterSection, DnsSection, HttpSection, ImapSection, LimitsSection, LogFormat, LogSection, LoginSection,

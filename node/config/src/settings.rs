@@ -12,7 +12,7 @@ use sterna_storage_types::DomainName;
 
 use super::acme::AcmeSection;
 use super::audit::AuditSection;
-use super::backup::BackupSection;
+use super::backup::{BackupSection, BackupStore};
 use super::bodies::BodiesSection;
 use super::dkim::DkimSection;
 use super::doctor::DoctorSection;
@@ -27,6 +27,7 @@ use super::push::PushSection;
 use super::reports::ReportsSection;
 use super::retention::RetentionSection;
 use super::scim::ScimSection;
+use super::scrub::ScrubSection;
 use super::search::SearchSection;
 use super::sections::{
     ClusterSection, DnsSection, HttpSection, ImapSection, LimitsSection, LogSection, LoginSection,
@@ -94,6 +95,8 @@ pub struct Config {
     pub reports: ReportsSection,
     /// Daily checks.
     pub doctor: DoctorSection,
+    /// The search for damage.
+    pub scrub: ScrubSection,
     /// Outbound SMTP.
     pub outbound: OutboundSection,
     /// Retry schedule and lifetime.
@@ -124,6 +127,17 @@ pub struct Config {
 }
 
 impl Config {
+    /// Returns whether this node scrubs the bodies at regular intervals.
+    pub fn scrubs_bodies(&self) -> bool {
+        self.scrub.bodies.unwrap_or_else(|| self.bodies.bucket().is_none())
+    }
+
+    /// Returns whether this node scrubs the backups at regular intervals.
+    pub fn scrubs_backups(&self) -> bool {
+        let store = self.backup.store;
+        store != BackupStore::None && self.scrub.backups.unwrap_or(store == BackupStore::Folder)
+    }
+
     /// Returns the settings for the directory.
     pub fn directory_config(&self) -> DirectoryConfig {
         DirectoryConfig {

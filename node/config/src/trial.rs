@@ -59,6 +59,7 @@ impl Config {
             push,
             reports,
             doctor,
+            scrub,
             filters,
             monitoring,
             login,
@@ -98,6 +99,7 @@ impl Config {
         dns.zone.clear();
         push.enabled = false;
         reports.send = false;
+        scrub.backups = Some(false);
         doctor.daily = false;
         doctor.outbound_domain = None;
         // Filters learn from what they scan, and milters may archive it.

@@ -125,6 +125,8 @@ fn storage_numbers(config: &Config) -> Vec<Number> {
         ("queue.delay_notice_seconds", queue.delay_notice_seconds, 1..=30 * DAY_SECONDS),
         ("queue.lifetime_seconds", queue.lifetime_seconds, 1..=30 * DAY_SECONDS),
         ("queue.held_junk_seconds", queue.held_junk_seconds, 1..=3650 * DAY_SECONDS),
+        ("scrub.interval_seconds", config.scrub.interval_seconds, 1..=3650 * DAY_SECONDS),
+        ("scrub.octets_per_second", config.scrub.octets_per_second, 10_000..=1024 * GIB),
         ("audit.days", config.audit.days, 0..=36500),
         ("trace.days", config.trace.days, 0..=3650),
         ("trace.octets", config.trace.octets, MIB..=1024 * GIB),

@@ -2,13 +2,15 @@
 
 use crate::table::Tables;
 use crate::{
-    bookmark, clock_sync, commit_journal, data_loss, idempotency, key_arrival, merge, moving, shards,
+    bookmark, clock_sync, commit_journal, damage_record, data_loss, idempotency, key_arrival, merge, moving,
+    shards,
 };
 
 /// The tables of this crate.
 pub static TABLES: Tables = Tables::Joined(&[
     &bookmark::TABLES,
     &clock_sync::TABLES,
+    &damage_record::TABLES,
     &data_loss::TABLES,
     &idempotency::TABLES,
     &commit_journal::TABLES,
@@ -41,6 +43,8 @@ mod tests {
             &[
                 (bookmark::BOOKMARK.key(), b"wb"),
                 (clock_sync::CLOCK.key(), b"t"),
+                (damage_record::DAMAGE_FINDINGS.key(3, 1, "ab"), b"kDf\x03\0\0\0\0\0\0\0\x01ab\0"),
+                (damage_record::COMPLETED_SCRUBS.key(3, 1), b"kDs\x03\0\0\0\0\0\0\0\x01"),
                 (data_loss::DATA_LOSSES.key(), b"l"),
                 (data_loss::SKIP_PROGRESS.key(IdAllocator::Cluster), b"ln"),
                 (idempotency::OPERATION_RESULTS.key(OperationId(id)), b"I0123456789abcdef"),

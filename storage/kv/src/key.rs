@@ -74,7 +74,7 @@ pub mod subspace {
     pub const ACCOUNT_INDEX: u8 = b'z';
     /// Access control lists of mailboxes.
     pub const ACL: u8 = b'L';
-    /// Lease of the node that makes backups, and the result of the last backups.
+    /// Lease of the node that makes backups, the result of the last backups, and the record of damage.
     pub const BACKUP: u8 = b'k';
     /// Statistics of the server and of each domain, by hour and by day.
     pub const STATISTICS: u8 = b'V';

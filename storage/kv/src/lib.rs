@@ -18,6 +18,7 @@
 //! 11. [`commit_journal`] lists written keys, [`bookmark`] says since when a backup needs them, and [`moving`]
 //!     changes the engine of a running node.
 //! 12. [`table`] declares what is stored. [`Pager`], [`mark`] and [`reseal`] work on any table.
+//! 13. [`damage_record`] lists the damaged files and objects of the whole installation.
 
 mod all_tables;
 pub mod cache_requests;
@@ -75,6 +76,7 @@ pub mod transaction;
 
 pub mod checked_file;
 pub mod damage;
+pub mod damage_record;
 pub mod durable_fs;
 pub mod simulation;
 pub mod wal;

@@ -1,0 +1,311 @@
+//! The record of damage (invariant I14): the damaged or missing files and objects that readers and scrubs have found,
+//! and the time at which each kind of scrub was last complete. All times are by the store clock.
+
+use serde::{Deserialize, Serialize};
+use sterna_storage_types::{Error, Result, Timestamp, boxed};
+
+use crate::database::Database;
+use crate::range::{KeyRange, PageOptions, RangeOptions};
+use crate::record::Record;
+use crate::table::{Fates, Row, Text, presets};
+use crate::transaction::Transaction;
+use crate::{fates, tables};
+
+/// Maximum number of findings of damage in one place: the bodies, the backups, the standby, or one node.
+///
+/// Past the limit: one more finding, named `*`, says that the list is incomplete. It stays until a whole scrub has
+/// found room for everything.
+/// Test: `full_record_notes_overflow_until_clean_scrub`.
+pub const FINDINGS_PER_PLACE: usize = 1000;
+/// The name of the finding that stands for those beyond [`FINDINGS_PER_PLACE`].
+pub const OVERFLOW_NAME: &str = "*";
+/// Length to which a name and a description are cut, in octets. All findings then fit into one transaction.
+const TEXT_OCTETS: usize = 500;
+
+/// The keys are in the subspace of the backups' own state, which every release leaves out of its backups.
+const OF_COPIES: Fates = fates! {
+    backup: Dropped("a restored installation has other files and objects"),
+    migration: OnlyLive("the new installation has other files and objects"),
+    ..presets::INTERNAL
+};
+
+tables! {
+    /// The findings. `place` and `node` are those of [`Place::parts`].
+    pub(crate) DAMAGE_FINDINGS: StoredFinding {
+        key: [b"kDf", place: u8, node: u64, name: Text],
+        database: Mail, stripe: Subspace, owner: Installation,
+        ..OF_COPIES
+    }
+    /// When the last complete scrub of each place has ended.
+    pub(crate) COMPLETED_SCRUBS: CompletedScrub {
+        key: [b"kDs", place: u8, node: u64],
+        database: Mail, stripe: Subspace, owner: Installation,
+        ..OF_COPIES
+    }
+}
+
+/// Where a damaged copy is.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub enum Place {
+    /// The folder or bucket with the bodies of the primary region.
+    Bodies,
+    /// The backup target.
+    Backup,
+    /// The folder or bucket of a standby.
+    Standby,
+    /// The data folder of the node with this id, which is 0 for a single server.
+    Node(u64),
+}
+
+impl Place {
+    fn parts(self) -> (u8, u64) {
+        match self {
+            Self::Bodies => (0, 0),
+            Self::Backup => (1, 0),
+            Self::Standby => (2, 0),
+            Self::Node(node) => (3, node),
+        }
+    }
+
+    /// Returns `None` for a place of a later release.
+    fn of_parts(place: u8, node: u64) -> Option<Self> {
+        [Self::Bodies, Self::Backup, Self::Standby, Self::Node(node)].get(usize::from(place)).copied()
+    }
+
+    fn row(self, name: &str) -> Row<StoredFinding> {
+        let (place, node) = self.parts();
+        DAMAGE_FINDINGS.at(place, node, cut(name))
+    }
+
+    fn range(self) -> KeyRange {
+        let (place, node) = self.parts();
+        DAMAGE_FINDINGS.of(place).and(node).range()
+    }
+}
+
+/// What a scrub reads.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum ScrubKind {
+    /// The bodies of the primary region.
+    Bodies,
+    /// The backup target.
+    Backups,
+    /// The tables and logs of the node with this id, which is 0 for a single server.
+    Metadata(u64),
+}
+
+impl ScrubKind {
+    fn place(self) -> Place {
+        match self {
+            Self::Bodies => Place::Bodies,
+            Self::Backups => Place::Backup,
+            Self::Metadata(node) => Place::Node(node),
+        }
+    }
+
+    fn row(self) -> Row<CompletedScrub> {
+        let (place, node) = self.place().parts();
+        COMPLETED_SCRUBS.at(place, node)
+    }
+}
+
+/// A damaged or missing file or object.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Finding {
+    /// Where it is.
+    pub place: Place,
+    /// Its path.
+    pub name: String,
+    /// What is wrong with it, as the first report has said.
+    pub what: String,
+    /// When it was first reported, by the store clock.
+    pub found: Timestamp,
+    /// Whether an administrator has accepted the loss.
+    pub is_accepted: bool,
+}
+
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(crate) struct StoredFinding {
+    what: String,
+    found: Timestamp,
+    is_accepted: bool,
+    /// Only for [`OVERFLOW_NAME`]: whether a report has found no room since the last scrub has ended.
+    is_recent: bool,
+}
+
+impl Record for StoredFinding {
+    const VERSION: u8 = 1;
+}
+
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(crate) struct CompletedScrub {
+    ended: Timestamp,
+}
+
+impl Record for CompletedScrub {
+    const VERSION: u8 = 1;
+}
+
+/// The record of damage in the mail database; cheap to clone.
+#[derive(Clone)]
+pub struct DamageRecord {
+    database: Database,
+}
+
+#[boxed]
+impl DamageRecord {
+    /// Uses the record in this mail database.
+    pub fn new(database: Database) -> Self {
+        Self { database }
+    }
+
+    /// Records that the file or object with this path is damaged. Writes nothing if that is known.
+    pub async fn report(&self, place: Place, name: &str, what: &str) -> Result<()> {
+        let report = async |tx: &mut Transaction| {
+            if place.row(name).exists(tx).await? {
+                return Ok(());
+            }
+            let found = tx.now().await?;
+            let new = |what: &str| StoredFinding {
+                what: cut(what).to_owned(),
+                found,
+                is_accepted: false,
+                is_recent: true,
+            };
+            let overflow = place.row(OVERFLOW_NAME).get(tx).await?;
+            let limit = FINDINGS_PER_PLACE + usize::from(overflow.is_some());
+            let known = tx.page(&place.range(), PageOptions::new(limit, usize::MAX).conflicting()).await?;
+            if known.pairs.len() < limit {
+                place.row(name).set(tx, &new(what));
+            } else if !overflow.as_ref().is_some_and(|overflow| overflow.is_recent) {
+                let overflow = overflow.unwrap_or_else(|| new("more is damaged than this list can hold"));
+                place.row(OVERFLOW_NAME).set(tx, &StoredFinding { is_recent: true, ..overflow });
+            }
+            Ok(())
+        };
+        self.database.run_idempotent(report).await
+    }
+
+    /// Removes a finding, because the file or object is repaired or no longer needed. Writes nothing if there is none.
+    pub async fn resolve(&self, place: Place, name: &str) -> Result<()> {
+        let resolve = async |tx: &mut Transaction| {
+            if place.row(name).exists(tx).await? {
+                place.row(name).clear(tx);
+            }
+            Ok(())
+        };
+        self.database.run_idempotent(resolve).await
+    }
+
+    /// Marks a finding as accepted, or takes that back. Fails with `NotFound` if there is no such finding.
+    pub async fn accept(&self, place: Place, name: &str, is_accepted: bool) -> Result<()> {
+        let accept = async |tx: &mut Transaction| {
+            let stored = place.row(name).get(tx).await?.ok_or(Error::NotFound("finding".into()))?;
+            place.row(name).set(tx, &StoredFinding { is_accepted, ..stored });
+            Ok(())
+        };
+        self.database.run_idempotent(accept).await
+    }
+
+    /// Returns up to `limit` findings of one place or of all, by place and name, beginning behind `after`.
+    pub async fn list(
+        &self,
+        place: Option<Place>,
+        after: Option<&Finding>,
+        limit: usize,
+    ) -> Result<Vec<Finding>> {
+        let last = after.map(|after| after.place.row(&after.name).key());
+        let all = place.map_or_else(|| DAMAGE_FINDINGS.all(), Place::range);
+        let Some(range) = DAMAGE_FINDINGS.all().after(last.as_deref()).intersection(&all) else {
+            return Ok(Vec::new());
+        };
+        let options = RangeOptions { limit: Some(limit), ..RangeOptions::SNAPSHOT };
+        let pairs = self.database.run(async |tx| tx.range(range.clone(), options).collect().await).await?;
+        let finding = |((place, node, name), stored): ((u8, u64, String), StoredFinding)| {
+            let StoredFinding { what, found, is_accepted, .. } = stored;
+            Some(Finding { place: Place::of_parts(place, node)?, name, what, found, is_accepted })
+        };
+        Ok(DAMAGE_FINDINGS.entries(&pairs)?.into_iter().filter_map(finding).collect())
+    }
+
+    /// Records that a scrub has just read everything of its kind.
+    pub async fn scrub_completed(&self, kind: ScrubKind) -> Result<()> {
+        // This is not safe to repeat: a second run would take the same scrub for one without an overflow.
+        self.database.run(async |tx| Self::complete_scrub(tx, kind).await).await
+    }
+
+    /// Like [`Self::scrub_completed`], as part of a transaction.
+    pub async fn complete_scrub(tx: &mut Transaction, kind: ScrubKind) -> Result<()> {
+        let ended = tx.now().await?;
+        kind.row().set(tx, &CompletedScrub { ended });
+        let row = kind.place().row(OVERFLOW_NAME);
+        match row.get(tx).await? {
+            Some(overflow) if overflow.is_recent => {
+                row.set(tx, &StoredFinding { is_recent: false, ..overflow })
+            }
+            Some(_) => row.clear(tx),
+            None => {}
+        }
+        Ok(())
+    }
+
+    /// Returns when the last complete scrub of this kind has ended, by the store clock (`Database::now`).
+    pub async fn last_scrub(&self, kind: ScrubKind) -> Result<Option<Timestamp>> {
+        let completed = self.database.run(async |tx| kind.row().get(tx).await).await?;
+        Ok(completed.map(|completed| completed.ended))
+    }
+}
+
+fn cut(text: &str) -> &str {
+    &text[..text.floor_char_boundary(TEXT_OCTETS)]
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::MemoryEngine;
+
+    fn new_record() -> DamageRecord {
+        DamageRecord::new(Database::new(MemoryEngine::new()))
+    }
+
+    async fn names(record: &DamageRecord, place: Option<Place>, after: Option<&Finding>) -> Vec<String> {
+        let findings = record.list(place, after, usize::MAX).await.expect("reads");
+        findings.into_iter().map(|finding| finding.name).collect()
+    }
+
+    #[tokio::test]
+    async fn repeated_report_keeps_time_and_acceptance() {
+        let record = new_record();
+        for (place, name) in [(Place::Node(2), "c"), (Place::Bodies, "b"), (Place::Backup, "a")] {
+            record.report(place, name, &"é".repeat(100_000)).await.expect("commits");
+        }
+        record.accept(Place::Bodies, "b", true).await.expect("commits");
+        let first = record.list(None, None, 1).await.expect("reads");
+        record.report(Place::Bodies, "b", "again").await.expect("commits");
+        assert_eq!(record.list(None, None, 1).await.expect("reads"), first);
+        assert!(first[0].is_accepted && first[0].what.len() == TEXT_OCTETS);
+        assert_eq!(names(&record, None, first.first()).await, ["a", "c"]);
+        assert_eq!(names(&record, Some(Place::Node(2)), first.first()).await, ["c"]);
+        record.resolve(Place::Backup, "a").await.expect("commits");
+        assert_eq!(names(&record, None, None).await, ["b", "c"]);
+        assert!(matches!(record.accept(Place::Backup, "a", true).await, Err(Error::NotFound(_))));
+    }
+
+    #[tokio::test]
+    async fn full_record_notes_overflow_until_clean_scrub() {
+        let record = new_record();
+        for number in 0..FINDINGS_PER_PLACE + 5 {
+            record.report(Place::Bodies, &number.to_string(), "missing").await.expect("commits");
+        }
+        record.report(Place::Backup, "other", "missing").await.expect("commits");
+        assert_eq!(names(&record, None, None).await.len(), FINDINGS_PER_PLACE + 2);
+        record.resolve(Place::Bodies, "0").await.expect("commits");
+        record.report(Place::Bodies, "late", "missing").await.expect("commits");
+        record.scrub_completed(ScrubKind::Bodies).await.expect("commits");
+        let listed = names(&record, Some(Place::Bodies), None).await;
+        assert_eq!([&listed[0], &listed[FINDINGS_PER_PLACE]], [OVERFLOW_NAME, "late"]);
+        record.scrub_completed(ScrubKind::Bodies).await.expect("commits");
+        assert_eq!(names(&record, Some(Place::Bodies), None).await, listed[1..]);
+    }
+}
