@@ -9,6 +9,7 @@
 //! (the client of the object store). `sterna_storage_transfer::migrate` copies bodies to another bucket.
 
 mod all_tables;
+mod authenticate;
 mod background;
 mod cache_allowance;
 mod config;
@@ -41,6 +42,7 @@ pub mod testing;
 mod tests;
 
 pub use all_tables::TABLES;
+pub use authenticate::{ObjectDamage, ObjectHealth};
 pub use config::BODIES_BATCH;
 pub use config::{BodyStoreConfig, DiskCacheConfig};
 pub use gc_state::GcTotals;

@@ -150,6 +150,11 @@ impl BodyStore {
         self.inner.objects.bucket()
     }
 
+    /// Returns the client of that bucket or folder.
+    pub fn objects(&self) -> &Arc<ObjectClient> {
+        &self.inner.objects
+    }
+
     /// Returns whether reads from the object store, or writes to it, currently fail.
     pub fn is_unavailable(&self) -> bool {
         self.inner.objects.is_away() || self.is_denied()

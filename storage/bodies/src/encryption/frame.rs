@@ -138,6 +138,17 @@ pub(crate) fn open(key: &BodyKey, frame: FrameNumber, sealed: &[u8], plain_octet
     })
 }
 
+/// Returns whether these are the octets that the key has sealed as this frame. Decompresses nothing.
+pub(crate) fn is_authentic(key: &BodyKey, frame: FrameNumber, sealed: &[u8]) -> bool {
+    let Some(length) = sealed.len().checked_sub(TAG_OCTETS) else { return false };
+    OPENED.with_borrow_mut(|opened| {
+        if opened.len() < length {
+            opened.resize(length, 0);
+        }
+        key.open(frame, sealed, &mut opened[..length]).is_ok()
+    })
+}
+
 #[cfg(test)]
 mod tests {
     use proptest::prelude::*;

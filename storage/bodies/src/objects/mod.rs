@@ -27,6 +27,7 @@ mod ownership;
 mod probe;
 mod reservation;
 mod service_url;
+mod source;
 #[cfg(test)]
 mod tests;
 mod transfer_rate;
@@ -47,4 +48,6 @@ pub use local_folder::open as local_folder;
 pub use local_folder::open_existing as existing_folder;
 pub(crate) use multipart::{MultipartWrite, Sending};
 pub use probe::PROBE_INTERVAL;
+pub use source::ObjectSource;
+pub(crate) use source::{ObjectWindow, WINDOW_OCTETS};
 pub use transfer_rate::TransferRate;

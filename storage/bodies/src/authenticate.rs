@@ -1,0 +1,172 @@
+//! Checks every octet of an object: the frames by their authentication tags, and the footer by its checksum.
+
+use std::collections::HashSet;
+
+use sterna_storage_types::{BodyId, CompactSort, Error, Result, boxed};
+
+use crate::config::BODIES_BATCH;
+use crate::encryption::frame;
+use crate::encryption::keys::FrameNumber;
+use crate::named_objects::bodies_in;
+use crate::objects::{ObjectClient, ObjectWindow, TransferRate, WINDOW_OCTETS};
+use crate::records::body::{BodyLocation, BodyRecord};
+use crate::records::object_name::ObjectName;
+use crate::records::segment_format::{MAGIC, SINGLE_BODY_OFFSET, SegmentEntry, TRAILER_OCTETS, Trailer};
+use crate::records::tables::BODIES;
+use crate::store::BodyStore;
+
+/// What [`BodyStore::authenticate`] has found.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ObjectHealth {
+    /// Length of the object.
+    pub octets: u64,
+    /// Hash of its content, whether that is sound or not.
+    pub hash: blake3::Hash,
+    /// `None` if the object is sound.
+    pub damage: Option<ObjectDamage>,
+}
+
+/// The damage of an object.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ObjectDamage {
+    /// Description of the first damage that was found.
+    pub what: String,
+    /// The bodies that cannot be read from the object. Empty if the damage is outside of all bodies.
+    pub bodies: Vec<BodyId>,
+}
+
+/// A pass through an object that hashes each octet once.
+struct HashingPass<'a, 'b> {
+    window: &'a mut ObjectWindow<'b>,
+    hasher: blake3::Hasher,
+    /// Offset of the first octet that is not hashed yet.
+    hashed: u64,
+}
+
+impl HashingPass<'_, '_> {
+    async fn hash_until(&mut self, end: u64) -> Result<()> {
+        let end = end.min(self.window.octets);
+        while self.hashed < end {
+            let part = self.hashed..end.min(self.hashed + WINDOW_OCTETS / 64);
+            self.hashed = part.end;
+            self.hasher.update(&self.window.read(part).await?.unwrap_or_default());
+            tokio::task::coop::consume_budget().await;
+        }
+        Ok(())
+    }
+}
+
+#[boxed]
+impl BodyStore {
+    /// Reads a segment or a long body from any bucket, and authenticates it with the keys of this store. The object
+    /// needs no record. Bodies whose domain has no key count as sound. Fails with `NotFound` if the object is missing.
+    pub async fn authenticate(
+        &self,
+        objects: &ObjectClient,
+        name: ObjectName,
+        rate: &TransferRate,
+    ) -> Result<ObjectHealth> {
+        match ObjectWindow::open(objects, name, rate).await? {
+            Some(mut window) => self.authenticate_window(&mut window).await,
+            None => Err(Error::NotFound(format!("object {}", name.path()).into())),
+        }
+    }
+
+    pub(crate) async fn authenticate_window(&self, window: &mut ObjectWindow<'_>) -> Result<ObjectHealth> {
+        let (entries, mut what) = match self.footer_entries(window).await? {
+            Ok(entries) => (entries, None),
+            Err(what) => (self.recorded_entries(window.name).await?, Some(what)),
+        };
+        if window.read(0..SINGLE_BODY_OFFSET).await?.is_none_or(|start| start != MAGIC[..]) {
+            what.get_or_insert("its first bytes are damaged");
+        }
+        let mut pass = HashingPass { window, hasher: blake3::Hasher::new(), hashed: 0 };
+        let mut bodies = Vec::new();
+        for entry in &entries {
+            if !self.is_authentic(entry, &mut pass).await? {
+                bodies.push(entry.id);
+                what.get_or_insert("a body fails its authentication");
+            }
+        }
+        pass.hash_until(u64::MAX).await?;
+        let damage = what.map(|what| ObjectDamage { what: what.to_owned(), bodies });
+        Ok(ObjectHealth { octets: pass.window.octets, hash: pass.hasher.finalize(), damage })
+    }
+
+    /// Returns the entries of the footer, or what is wrong with it.
+    async fn footer_entries(
+        &self,
+        window: &mut ObjectWindow<'_>,
+    ) -> Result<Result<Vec<SegmentEntry>, &'static str>> {
+        let Some((body_end, entries)) = read_footer(window).await? else {
+            return Ok(Err("it is truncated, or its footer is damaged"));
+        };
+        let end = entries.iter().try_fold(SINGLE_BODY_OFFSET, |end, entry| {
+            (entry.offset == end).then(|| end + entry.header.sealed_octets())
+        });
+        if end != Some(body_end) {
+            return Ok(Err("its length does not match its footer"));
+        }
+        // A sound object under a wrong name passes all other checks.
+        let listed: HashSet<_> = entries.iter().map(|entry| entry.id).collect();
+        let recorded = bodies_in(&mut self.inner.db.begin(), window.name).await?;
+        let is_same = recorded.iter().all(|id| listed.contains(id));
+        Ok(if is_same { Ok(entries) } else { Err("it has the content of another object") })
+    }
+
+    /// Returns the bodies that the metadata places in the object, by ascending offset and without their owners.
+    pub(crate) async fn recorded_entries(&self, name: ObjectName) -> Result<Vec<SegmentEntry>> {
+        let mut entries = Vec::new();
+        let bodies = bodies_in(&mut self.inner.db.begin(), name).await?;
+        for ids in bodies.chunks(BODIES_BATCH) {
+            let mut tx = self.inner.db.begin();
+            Self::read_records_ahead(&mut tx, ids.iter().copied());
+            for &id in ids {
+                let Some(BodyRecord { header, place }) = BODIES.at(id).get_snapshot(&mut tx).await? else {
+                    continue;
+                };
+                let offset = match place {
+                    BodyLocation::Segment(segment, offset) if name == ObjectName::Segment(segment) => offset,
+                    BodyLocation::Object if name == ObjectName::Body(id) => SINGLE_BODY_OFFSET,
+                    _ => continue,
+                };
+                entries.push(SegmentEntry { id, offset, header, owners: Vec::new() });
+            }
+        }
+        entries.compact_sort_by_key(|entry| entry.offset);
+        Ok(entries)
+    }
+
+    async fn is_authentic(&self, entry: &SegmentEntry, pass: &mut HashingPass<'_, '_>) -> Result<bool> {
+        let SegmentEntry { id, offset, header, .. } = entry;
+        let key = match self.inner.domains.open_body_key(header.domain, *id, &header.key).await {
+            Ok(key) => key,
+            Err(Error::NotFound(_)) => return Ok(true),
+            Err(Error::Corrupt(_)) => return Ok(false),
+            Err(error) => return Err(error),
+        };
+        let mut start = *offset;
+        for (number, length) in (0..).zip(&header.frames) {
+            let end = start + u64::from(*length);
+            pass.hash_until(start).await?;
+            let sealed = pass.window.read(start..end).await?;
+            pass.hash_until(end).await?;
+            let frame = FrameNumber { number, last: number as usize + 1 == header.frames.len() };
+            if !sealed.is_some_and(|sealed| frame::is_authentic(&key, frame, &sealed)) {
+                return Ok(false);
+            }
+            start = end;
+        }
+        Ok(true)
+    }
+}
+
+/// Returns the offset and the entries of the footer, or `None` if it is damaged.
+async fn read_footer(window: &mut ObjectWindow<'_>) -> Result<Option<(u64, Vec<SegmentEntry>)>> {
+    let Some(end) = window.octets.checked_sub(TRAILER_OCTETS as u64) else { return Ok(None) };
+    let trailer = window.read(end..window.octets).await?.unwrap_or_default();
+    let Ok(trailer) = Trailer::decode(&trailer) else { return Ok(None) };
+    let Some(start) = end.checked_sub(trailer.footer_octets as u64) else { return Ok(None) };
+    let footer = window.read(start..end).await?.unwrap_or_default();
+    Ok(trailer.decode_footer(&footer).ok().map(|entries| (start, entries)))
+}
