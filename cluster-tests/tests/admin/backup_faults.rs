@@ -180,6 +180,32 @@ fn is_readable(server: &TestServer, uid: usize) -> bool {
 }
 
 #[test]
+fn damaged_objects_come_back_from_backup() {
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    let mut server = TestServer::start_with(&["ann"], &options(folder.path()));
+    deliver(&server, 0..1, 20_000);
+    deliver(&server, 1..2, 600_000);
+    mail::wait_for_empty_queue(&server);
+    wait_until_packed(&server);
+    let messages = mail::messages(&server, "ann");
+    back_up(&server);
+    server.stop();
+    let objects =
+        ["segments", "bodies"].map(|kind| files(&server.data().join("bodies").join(kind)).remove(0));
+    let read = || objects.each_ref().map(|file| fs::read(file).ok());
+    let sound = read();
+    flip_bit(&objects[0]);
+    fs::remove_file(&objects[1]).expect("removed");
+    server.shorten_intervals("repair=1");
+    server.run();
+    wait_for("the repair", || ([1, 2].map(|uid| is_readable(&server, uid)) == [true; 2]).then_some(()));
+    assert!(read() == sound && mail::messages(&server, "ann") == messages);
+    wait_for("the end of the findings", || {
+        json(&server, &["damage", "list"])["items"].as_array()?.is_empty().then_some(())
+    });
+}
+
+#[test]
 fn damaged_objects_cost_only_listed_messages() {
     let folder = tempfile::tempdir().expect("a temporary folder");
     let mut server = TestServer::start_with(&["ann"], &options(folder.path()));

@@ -9,6 +9,7 @@ use std::time::Duration;
 use anyhow::Context;
 use sterna_gateway_net::Drain;
 use sterna_node_config::{Config, MetadataEngine, cluster_key};
+use sterna_storage_bodies::objects::ObjectSource;
 use sterna_storage_kv::{CommonFormat, Database, read_replica};
 use sterna_storage_raft::cluster::{NodeAddress, RegionName, Roster, Site};
 use sterna_storage_raft::{Group, GroupRegistry, Lease, NodeId, Role};
@@ -33,6 +34,7 @@ use super::rpc::client::RpcClient;
 use crate::copies::generation::Generation;
 use crate::copies::old_copies::GROUP_RETRY_INTERVAL;
 use crate::copies::standby::{Standby, copy_bucket_owner, has_unused_copy};
+use crate::copies::standby_objects::StandbyObjects;
 use crate::copies::{mirror, old_copies};
 use crate::membership::node_sync::NodeSync;
 use crate::membership::renewal::RENEWAL_CHECK_INTERVAL;
@@ -440,6 +442,11 @@ impl ClusterNode {
     /// Returns this node's standby state, or `None` if the node is not a standby.
     pub fn standby(&self) -> Option<Arc<Standby>> {
         self.standby.clone().filter(|_| self.is_backup())
+    }
+
+    /// Returns the copies of objects that the standby `node` has.
+    pub fn standby_objects(&self, node: NodeId) -> Arc<dyn ObjectSource> {
+        Arc::new(StandbyObjects { node, transport: self.caller.clone() })
     }
 
     /// Returns the standbys for which this node keeps the mail that it has handed over.

@@ -12,6 +12,7 @@ use sterna_storage_transfer::standby::OBJECT_CALL;
 use sterna_storage_types::boxed;
 use tokio::sync::{Semaphore, watch};
 
+use super::copies::standby_objects::COPY_CALL;
 use super::holding_calls::HoldingCalls;
 use super::node_table::NodeList;
 
@@ -131,7 +132,7 @@ impl RpcHandler {
         Self { region_calls, ..self }
     }
 
-    /// Sets the receiver of other standbys' questions about objects.
+    /// Sets the receiver of other nodes' questions about objects.
     pub(crate) fn with_standby(self, standby: Arc<dyn RequestHandler>) -> Self {
         Self { standby: Some(standby), ..self }
     }
@@ -158,10 +159,12 @@ impl RequestHandler for RpcHandler {
                 Some(handler) => handler.handle(from, lane, request).await,
                 None => Bytes::new(),
             },
-            Channel::Changes if request.first() == Some(&OBJECT_CALL) => match &self.standby {
-                Some(standby) => standby.handle(from, lane, request).await,
-                None => Bytes::new(),
-            },
+            Channel::Changes if matches!(request.first(), Some(&(OBJECT_CALL | COPY_CALL))) => {
+                match &self.standby {
+                    Some(standby) => standby.handle(from, lane, request).await,
+                    None => Bytes::new(),
+                }
+            }
             Channel::Changes if request[..] == [STOPPED_GROUPS_CALL] => {
                 serde_json::to_vec(&self.groups.stopped()).unwrap_or_default().into()
             }

@@ -3,6 +3,7 @@
 
 mod mailbox_upkeep;
 mod probes;
+mod repair;
 mod sampling;
 mod spared_accounts;
 
@@ -48,6 +49,7 @@ pub(crate) fn workers(
     workers.extend(probes::workers(config, context, is_backup));
     if !is_backup {
         workers.extend(primary_workers(config, context));
+        workers.push(repair::worker(context, sharing));
         // A backup region has other addresses than those to which the domains' names lead.
         workers.extend(
             context.acme.as_ref().and_then(|acme| acme.name_worker(config, &context.stores.directory)),

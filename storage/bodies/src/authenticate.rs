@@ -6,12 +6,13 @@ use sterna_storage_types::{BodyId, CompactSort, Error, Result, boxed};
 
 use crate::config::BODIES_BATCH;
 use crate::encryption::frame;
-use crate::encryption::keys::FrameNumber;
 use crate::named_objects::bodies_in;
 use crate::objects::{ObjectClient, ObjectWindow, TransferRate, WINDOW_OCTETS};
 use crate::records::body::{BodyLocation, BodyRecord};
 use crate::records::object_name::ObjectName;
-use crate::records::segment_format::{MAGIC, SINGLE_BODY_OFFSET, SegmentEntry, TRAILER_OCTETS, Trailer};
+use crate::records::segment_format::{
+    MAGIC, PlacedFrame, SINGLE_BODY_OFFSET, SegmentEntry, TRAILER_OCTETS, Trailer,
+};
 use crate::records::tables::BODIES;
 use crate::store::BodyStore;
 
@@ -138,24 +139,20 @@ impl BodyStore {
     }
 
     async fn is_authentic(&self, entry: &SegmentEntry, pass: &mut HashingPass<'_, '_>) -> Result<bool> {
-        let SegmentEntry { id, offset, header, .. } = entry;
+        let SegmentEntry { id, header, .. } = entry;
         let key = match self.inner.domains.open_body_key(header.domain, *id, &header.key).await {
             Ok(key) => key,
             Err(Error::NotFound(_)) => return Ok(true),
             Err(Error::Corrupt(_)) => return Ok(false),
             Err(error) => return Err(error),
         };
-        let mut start = *offset;
-        for (number, length) in (0..).zip(&header.frames) {
-            let end = start + u64::from(*length);
-            pass.hash_until(start).await?;
-            let sealed = pass.window.read(start..end).await?;
-            pass.hash_until(end).await?;
-            let frame = FrameNumber { number, last: number as usize + 1 == header.frames.len() };
-            if !sealed.is_some_and(|sealed| frame::is_authentic(&key, frame, &sealed)) {
+        for PlacedFrame { number, range } in entry.frames() {
+            pass.hash_until(range.start).await?;
+            let sealed = pass.window.read(range.clone()).await?;
+            pass.hash_until(range.end).await?;
+            if !sealed.is_some_and(|sealed| frame::is_authentic(&key, number, &sealed)) {
                 return Ok(false);
             }
-            start = end;
         }
         Ok(true)
     }

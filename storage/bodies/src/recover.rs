@@ -11,11 +11,11 @@ use sterna_storage_kv::key_ring::PlainKey;
 use sterna_storage_types::{BodyId, ClusterKey, DomainId, Error, Result};
 
 use super::encryption::frame::{self, plain_octets};
-use super::encryption::keys::{BodyKey, FrameNumber, open_with_any};
+use super::encryption::keys::{BodyKey, open_with_any};
 use super::objects::{Bucket, ObjectClient};
 use super::records::body::Owner;
 use super::records::object_name::ObjectName;
-use super::records::segment_format::{SegmentEntry, TRAILER_OCTETS, Trailer};
+use super::records::segment_format::{PlacedFrame, SegmentEntry, TRAILER_OCTETS, Trailer};
 use super::records::wrapped_keys::{DOMAIN_KEY_COPY_OCTETS, WrappedKeys};
 
 /// An object store that is read without its metadata.
@@ -90,17 +90,13 @@ impl BucketRecovery {
         body: &RecoverableBody,
         mut each: impl FnMut(Bytes) -> Result<()>,
     ) -> Result<()> {
-        let SegmentEntry { id, offset, header, .. } = &body.entry;
+        let SegmentEntry { id, header, .. } = &body.entry;
         let no_key = || Error::NotFound(format!("key of domain {}", header.domain).into());
         let domain = self.domains.get(&header.domain).ok_or_else(no_key)?;
         let key: BodyKey = open_with_any(domain, *id, &header.key)?;
-        let mut at = *offset;
-        for (number, length) in (0..).zip(&header.frames) {
-            let end = at + u64::from(*length);
-            let sealed = self.objects.get(body.name, at..end).await?;
-            let frame = FrameNumber { number, last: number as usize + 1 == header.frames.len() };
-            each(frame::open(&key, frame, &sealed, plain_octets(header.size, number))?)?;
-            at = end;
+        for PlacedFrame { number, range } in body.entry.frames() {
+            let sealed = self.objects.get(body.name, range).await?;
+            each(frame::open(&key, number, &sealed, plain_octets(header.size, number.number))?)?;
         }
         Ok(())
     }

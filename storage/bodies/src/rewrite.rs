@@ -66,7 +66,12 @@ impl BodyStore {
     }
 
     /// Changes the body's record to the new segment, and gives up the body's former location.
-    async fn point_to(&self, tx: &mut Transaction, segment: SegmentId, entry: &SegmentEntry) -> Result<()> {
+    pub(crate) async fn point_to(
+        &self,
+        tx: &mut Transaction,
+        segment: SegmentId,
+        entry: &SegmentEntry,
+    ) -> Result<()> {
         let id = entry.id;
         let name = ObjectName::Segment(segment);
         if !is_uploading(tx, name).await? {

@@ -115,6 +115,26 @@ fn promotion_writes_uncopied_bodies_from_held_mail() {
 }
 
 #[test]
+fn missing_object_comes_back_from_standby() {
+    let mut regions = Regions::start(0);
+    let Regions { primary, south, north, .. } = &mut regions;
+    let text = incompressible(600_000);
+    send_text(primary.port(Service::Mx), &address("ann"), "long", &text).expect("accepted");
+    let messages = mail::wait_for_messages(primary, "ann", 1);
+    let [object] = objects(south.path()).try_into().expect("one object");
+    let sound = fs::read(&object).expect("reads");
+    wait_for("the copy", || (fs::read(objects(north.path()).first()?).ok()? == sound).then_some(()));
+    primary.stop();
+    fs::remove_file(&object).expect("removed");
+    primary.shorten_intervals("repair=1");
+    primary.run();
+    // Unlike a client's read, this one bypasses the cache on the disk.
+    run(&mut primary.command(&["bodies", "verify", "--read"])).failed();
+    wait_for("the repair", || (fs::read(&object).ok()? == sound).then_some(()));
+    assert!(readable_messages(primary) == messages);
+}
+
+#[test]
 fn promotion_writes_all_bodies_of_held_mail() {
     check_bodies_after_promotion("");
 }

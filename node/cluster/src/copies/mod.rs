@@ -4,3 +4,4 @@ pub(crate) mod generation;
 pub(crate) mod mirror;
 pub mod old_copies;
 pub(crate) mod standby;
+pub(crate) mod standby_objects;

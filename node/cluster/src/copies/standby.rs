@@ -12,6 +12,7 @@ use parking_lot::Mutex;
 use sterna_gateway_net::log_rate_limit::LogRateLimit;
 use sterna_node_config::{Config, body_storage};
 use sterna_storage_bodies::Bucket;
+use sterna_storage_bodies::objects::ObjectClient;
 use sterna_storage_kv::{Database, LocalConfig, LocalEngine, LocalReplica, read_replica};
 use sterna_storage_raft::cluster::Regions;
 use sterna_storage_raft::{Channel, Group, NodeId, RequestHandler, Role, Transport};
@@ -22,6 +23,7 @@ use sterna_storage_types::{ClusterKey, Error, Result, boxed};
 use tokio::task::JoinHandle;
 
 use crate::copies::old_copies::WAITING_LOG_INTERVAL;
+use crate::copies::standby_objects::{self, COPY_CALL, COPY_CALL_TIMEOUT};
 use crate::pki::identity::Identity;
 
 /// Fixed part of the estimated time to promote a standby region. It covers the steps that do not depend on
@@ -274,6 +276,10 @@ impl Standby {
 impl RequestHandler for Standby {
     async fn handle(&self, _: NodeId, _: Channel, request: Bytes) -> Bytes {
         let Some(copy) = self.bodies() else { return Bytes::new() };
+        if let Some(own) = self.own.clone().filter(|_| request.first() == Some(&COPY_CALL)) {
+            let objects = ObjectClient::new(own, COPY_CALL_TIMEOUT, None);
+            return standby_objects::answer(&objects, &request).await.unwrap_or_default();
+        }
         copy.answer(&request).await
     }
 

@@ -6,6 +6,7 @@ use std::time::Duration;
 use sterna_gateway_delivery::deliver::journal::is_archive_copy;
 use sterna_node_cluster::stores::Stores;
 use sterna_node_config::{BackupSection, Config};
+use sterna_storage_bodies::objects::ObjectSource;
 use sterna_storage_kv::{DataFormat, data_loss, in_background};
 use sterna_storage_transfer::ALL_TABLES;
 use sterna_storage_transfer::backup::{
@@ -114,6 +115,11 @@ impl BackupService {
     async fn target(&self) -> Result<&BackupTarget> {
         let open = || open_target(&self.0.config, self.0.cluster_key.clone());
         self.0.target.get_or_try_init(open).await
+    }
+
+    /// Returns the objects with bodies in the backup target.
+    pub async fn objects(&self) -> Result<Arc<dyn ObjectSource>> {
+        Ok(self.target().await?.object_source())
     }
 
     fn octets_per_second(&self) -> Option<u64> {

@@ -189,7 +189,7 @@ impl BodyStore {
 
     /// Copies the domain's key to the object store, unless the key was erased. An erased key is not an error,
     /// because the domain's bodies then need not be recoverable.
-    async fn back_up_key(&self, domain: DomainId) -> Result<()> {
+    pub(crate) async fn back_up_key(&self, domain: DomainId) -> Result<()> {
         match self.inner.domains.back_up(&self.inner.objects, domain).await {
             Err(Error::NotFound(_)) => Ok(()),
             result => result,

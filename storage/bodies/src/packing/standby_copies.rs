@@ -33,7 +33,13 @@ const LONGEST_REPACK_WAIT: Duration = Duration::from_secs(30);
 /// A silent standby postpones repacking for this long. Afterwards it is assumed to be gone for good.
 const FORGOTTEN_AFTER: Duration = Duration::from_secs(7 * 24 * 60 * 60);
 
+#[boxed]
 impl BodyStore {
+    /// Returns the standbys that copy the objects, or have done so lately.
+    pub async fn standby_nodes(&self) -> Result<Vec<u64>> {
+        Ok(standbys(&mut self.inner.db.begin()).await?.into_iter().map(|(node, _)| node).collect())
+    }
+
     /// Returns whether a standby would probably not copy a new segment now.
     pub(crate) async fn has_lagging_standby(&self) -> Result<bool> {
         let standbys = standbys(&mut self.inner.db.begin()).await?;

@@ -5,12 +5,14 @@
 //! Objects are immutable. Their bodies can be recovered without the metadata. Besides the bucket, recovery
 //! needs only the cluster key, because the wrapped domain keys are in the bucket too.
 
+use std::ops::Range;
+
 use bytes::{Buf, Bytes};
 use object_store::{PutPayload, PutPayloadMut};
 use sterna_storage_types::{BodyId, Error, Result};
 
 use super::body::{Header, Owner, corrupt, short, take};
-use crate::encryption::keys::WRAPPED_KEY_OCTETS;
+use crate::encryption::keys::{FrameNumber, WRAPPED_KEY_OCTETS};
 
 /// Maximum owners of one body listed in a segment's footer. Recovery from the bucket needs only one owner.
 pub(crate) const BODY_OWNERS_LISTED: usize = 1000;
@@ -45,7 +47,26 @@ pub(crate) struct SegmentEntry {
     pub(crate) owners: Vec<Owner>,
 }
 
+/// A frame of a body in an object.
+pub(crate) struct PlacedFrame {
+    pub(crate) number: FrameNumber,
+    /// Its sealed octets in the object.
+    pub(crate) range: Range<u64>,
+}
+
 impl SegmentEntry {
+    /// Returns the frames of the body, in order.
+    pub(crate) fn frames(&self) -> Vec<PlacedFrame> {
+        let mut end = self.offset;
+        let place = |(number, length): (u32, &u32)| {
+            let start = end;
+            end += u64::from(*length);
+            let last = number as usize + 1 == self.header.frames.len();
+            PlacedFrame { number: FrameNumber { number, last }, range: start..end }
+        };
+        (0..).zip(&self.header.frames).map(place).collect()
+    }
+
     fn encode(&self, out: &mut Vec<u8>) {
         out.extend_from_slice(&self.id.0);
         out.extend_from_slice(&self.offset.to_be_bytes());

@@ -7,5 +7,6 @@ mod model;
 mod packing;
 mod read_write;
 mod recover;
+mod repair;
 mod unavailable;
 mod verify;

@@ -23,7 +23,9 @@ use object_store::path::Path;
 use parking_lot::Mutex;
 use sterna_storage_bodies::ObjectName;
 use sterna_storage_bodies::objects::BucketOwnerId;
-use sterna_storage_bodies::objects::{ObjectClient, TransferRate, existing_folder, local_folder};
+use sterna_storage_bodies::objects::{
+    ObjectClient, ObjectSource, TransferRate, existing_folder, local_folder,
+};
 use sterna_storage_bodies::{Bucket, BucketConfig};
 use sterna_storage_kv::Database;
 use sterna_storage_kv::durable_fs;
@@ -142,6 +144,11 @@ impl BackupTarget {
     /// Returns a handle that gives up sooner, and whose failures do not open the circuit breaker of this one.
     pub(super) fn with_brief_retries(&self) -> Self {
         Self { objects: ObjectClient::new(self.bucket.clone(), BRIEF_RETRIES, None), ..self.clone() }
+    }
+
+    /// Returns the objects with bodies, for the repair of their originals.
+    pub fn object_source(&self) -> Arc<dyn ObjectSource> {
+        self.with_brief_retries().objects
     }
 
     /// Returns a handle for restores, which reads the spare of each unreadable object.

@@ -1,0 +1,134 @@
+//! Repairs the objects that the record of damage lists, from the backups, the standbys and this node's cache.
+
+use std::collections::HashMap;
+use std::time::Duration;
+
+use sterna_storage_bodies::{ObjectName, Repair, RepairSource};
+use sterna_storage_kv::damage_record::{DamageRecord, Place};
+use sterna_storage_kv::shards::{Duty, Outcome, Shard, Shards, WorkSharing, Worker};
+use sterna_storage_raft::NodeId;
+use sterna_storage_types::{Backoff, Result, Timestamp};
+use tokio::time::Instant;
+
+use crate::context::NodeContext;
+
+/// Pause between two reads of the record.
+const REPAIR_INTERVAL: Duration = Duration::from_secs(15);
+/// Longest pause between two attempts at one object. Each attempt reads the object and all its copies.
+const LONGEST_PAUSE: Duration = Duration::from_secs(6 * 60 * 60);
+/// How long other nodes leave an object to the owner of its shard. Each may have a cache or a backup that the owner
+/// lacks.
+const OWNER_LEAD: Duration = Duration::from_secs(60);
+
+/// When this node tries an object next.
+struct Schedule {
+    due: Instant,
+    backoff: Backoff,
+}
+
+struct Repairer {
+    context: NodeContext,
+    shards: Shards,
+    /// Has an entry for each finding, by its name and time, so the record's limit bounds it.
+    schedules: HashMap<(String, Timestamp), Schedule>,
+}
+
+/// Returns the worker.
+pub(crate) fn worker(context: &NodeContext, sharing: &WorkSharing) -> Worker {
+    let shards = sharing.shards(Duty::GarbageCollection);
+    let repairer = Repairer { context: context.clone(), shards, schedules: HashMap::new() };
+    Worker::calling("repair", REPAIR_INTERVAL, repairer, |repairer, _| Box::pin(repairer.round()))
+        .in_background()
+        .waiting_first()
+}
+
+impl Repairer {
+    async fn round(&mut self) -> Result<Outcome> {
+        let record = DamageRecord::new(self.context.stores.mail_db.clone());
+        let findings = record.list(Some(Place::Bodies), None, usize::MAX).await?;
+        let mut former = std::mem::take(&mut self.schedules);
+        let mut due = Vec::new();
+        for finding in findings {
+            let Some(name) = ObjectName::from_path(&finding.name.as_str().into()) else { continue };
+            if matches!(name, ObjectName::DomainKey(_)) {
+                continue;
+            }
+            let is_owner = self.shards.owned().contains(Shard::of_id(&name.key()));
+            let key = (finding.name, finding.found);
+            let mut schedule = former.remove(&key).unwrap_or_else(|| Schedule::new(is_owner));
+            if schedule.due <= Instant::now() {
+                schedule.due = Instant::now() + schedule.backoff.next_delay();
+                due.push(name);
+            }
+            self.schedules.insert(key, schedule);
+        }
+        if due.is_empty() {
+            return Ok(Outcome::CAUGHT_UP);
+        }
+        let sources = self.sources().await?;
+        for name in due {
+            if is_sound_after(name, self.context.stores.bodies.repair(name, &sources).await) {
+                record.resolve(Place::Bodies, name.path().as_ref()).await?;
+            }
+        }
+        Ok(Outcome::CAUGHT_UP)
+    }
+
+    /// Returns the backup target, which is usually nearer, and then the standbys.
+    async fn sources(&self) -> Result<Vec<RepairSource>> {
+        let NodeContext { backups, cluster, stores, .. } = &self.context;
+        let mut sources = Vec::new();
+        if let Some(backups) = backups.as_ref().filter(|backups| backups.is_configured()) {
+            match backups.objects().await {
+                Ok(objects) => sources.push(RepairSource { name: "backup".to_owned(), objects }),
+                // Meaning: damaged objects are not repaired from the backups for now.
+                // Remedy: see `error`.
+                Err(error) => tracing::warn!(%error, "cannot open the backups for a repair"),
+            }
+        }
+        if let Some(cluster) = cluster {
+            for node in stores.bodies.standby_nodes().await? {
+                let objects = cluster.standby_objects(NodeId(node));
+                sources.push(RepairSource { name: format!("standby {node}"), objects });
+            }
+        }
+        Ok(sources)
+    }
+}
+
+impl Schedule {
+    fn new(is_owner: bool) -> Self {
+        let (lead, pause) =
+            if is_owner { (Duration::ZERO, REPAIR_INTERVAL) } else { (OWNER_LEAD, LONGEST_PAUSE) };
+        Self { due: Instant::now() + lead, backoff: Backoff::new(pause, LONGEST_PAUSE) }
+    }
+}
+
+/// Logs the result of a repair. Returns whether the finding has ended.
+fn is_sound_after(name: ObjectName, repair: Result<Repair>) -> bool {
+    let object = name.path();
+    match &repair {
+        Ok(Repair::Unneeded | Repair::TooEarly) => {}
+        Ok(Repair::Replaced(source)) => {
+            // Meaning: the object was damaged or missing, and a copy has replaced it.
+            // Remedy: check the disk or the service of the bodies.
+            tracing::warn!(%object, source, "damaged object repaired");
+        }
+        Ok(Repair::Moved) => {
+            // Meaning: the object was damaged or missing, and all its messages can be read again.
+            // Remedy: check the disk or the service of the bodies.
+            tracing::warn!(%object, "bodies of a damaged object moved to a new one");
+        }
+        Ok(Repair::Lost(bodies)) => {
+            // Meaning: this node has found no intact copy of some messages. It tries again later.
+            // Remedy: run `sterna damage list`; see [damage](docs/operate/damage.md).
+            tracing::error!(%object, bodies, "no intact copy of a damaged object");
+        }
+        Err(error) => {
+            // Meaning: the repair is repeated later.
+            // Remedy: see `error`.
+            tracing::warn!(%object, %error, "cannot repair a damaged object");
+        }
+    }
+    matches!(repair, Ok(Repair::Unneeded | Repair::Replaced(_) | Repair::Moved))
+}
