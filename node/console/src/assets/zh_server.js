@@ -585,6 +585,7 @@ export const chineseTemplates = {
   "{} networks, at most {LOGIN_NETWORKS}": "有 {0} 个网络，最多 {1} 个",
   "{} octets, but smtp.message_octets allows {message_octets}": "{0} 字节，而 smtp.message_octets 只允许 {1}",
   "{} rules, at most {}": "有 {0} 条规则，最多 {1} 条",
+  "{}, flags": "{0}，标记",
   "{}, octet {}": "{0}，第 {1} 字节",
   "{}, UID {}": "{0}，UID {1}",
   "{}: trying again in {} s": "{*0}：{1} 秒后重试",
