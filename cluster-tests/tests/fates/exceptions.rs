@@ -28,6 +28,11 @@ const UNFILLED: &[(Filled, &str, &[&str])] = &[
     (NEVER, "it takes 255 data losses to use up the UIDs of a mailbox", &["RENUMBER_TASKS"]),
     (NEVER, "it takes a mailbox with more than 260,000 UIDs", &["CHECKPOINT_WRITERS"]),
     (NEVER, "only the journal of FoundationDB's engine expires, under another key", &["MOVE_JOURNAL_START"]),
+    (
+        NEVER,
+        "it takes held mail with a changed header above 96 kB",
+        &["LONG_DERIVATIONS", "DERIVATION_PARTS"],
+    ),
     (NEVER, "it takes a witness", &["NAMED_STANDBYS"]),
     (
         NEVER,
@@ -85,15 +90,7 @@ const UNFILLED: &[(Filled, &str, &[&str])] = &[
     (
         ON_RAFT,
         "only a second region hands mail over",
-        &[
-            "CONFIRMATION_REQUESTS",
-            "BODY_ORIGINS",
-            "DERIVATIONS",
-            "LONG_DERIVATIONS",
-            "DERIVATION_PARTS",
-            "HELD_COPIES",
-            "KEPT_MESSAGES",
-        ],
+        &["CONFIRMATION_REQUESTS", "BODY_ORIGINS", "DERIVATIONS", "HELD_COPIES", "KEPT_MESSAGES"],
     ),
     (
         ON_RAFT,
