@@ -175,8 +175,10 @@ impl ObjectClient {
             return coalesce_ranges(ranges, get, REMOTE_GAP_OCTETS).await;
         }
         let path = self.at(&name.path());
-        let read =
-            self.retried(0, || self.store().get_ranges(&path, ranges)).await.map_err(into_storage_error)?;
+        let read = match self.retried(0, || self.store().get_ranges(&path, ranges)).await {
+            Err(error) if is_range_refused(&error) => return Err(cut_short(name)),
+            read => read.map_err(into_storage_error)?,
+        };
         let whole = |(octets, range): (&Bytes, &Range<u64>)| octets.len() as u64 == range.end - range.start;
         if read.len() == ranges.len() && read.iter().zip(ranges).all(whole) {
             Ok(read)

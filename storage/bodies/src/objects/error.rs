@@ -85,7 +85,11 @@ pub(super) fn is_denied(error: &E) -> bool {
 
 /// Returns whether the object ends before the requested range.
 pub(super) fn is_range_refused(error: &E) -> bool {
-    causes(error).any(|cause| cause.is::<RangeNotSatisfiable>())
+    /// The errors of a folder. `object_store` does not export their type.
+    const IN_FOLDER: [&str; 2] = ["Requested range was invalid", "Out of range of file"];
+    let is_short_file = matches!(error, E::Generic { store: "LocalFileSystem", source }
+        if IN_FOLDER.iter().any(|text| source.to_string().starts_with(text)));
+    is_short_file || causes(error).any(|cause| cause.is::<RangeNotSatisfiable>())
 }
 
 fn is_disk_full(error: &E) -> bool {
