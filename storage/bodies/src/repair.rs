@@ -4,28 +4,36 @@
 //! each other. Without such a copy, the bodies whose frames can be collected move to new segments, as in repacking.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use bytes::Bytes;
 use sterna_storage_types::{Error, Result, boxed};
 
 use crate::encryption::frame;
 use crate::encryption::keys::BodyKey;
-use crate::named_objects::{naming_key, object_named_by};
 use crate::objects::{ObjectSource, ObjectWindow, TransferRate, WINDOW_OCTETS};
 use crate::packing::pack::{PackableBody, PackedFrom, SegmentDraft, owners};
 use crate::records::body::{BodyLocation, BodyRecord};
 use crate::records::object_name::ObjectName;
 use crate::records::segment_format::{PlacedFrame, SINGLE_BODY_OFFSET, SegmentEntry};
-use crate::records::tables::is_uploading;
+use crate::records::tables::{DOMAIN_KEYS, is_uploading};
+use crate::records::wrapped_keys::WrappedKeys;
 use crate::store::BodyStore;
 use crate::write::object_upload::ObjectUpload;
 
 /// A place that may have copies of the objects.
 pub struct RepairSource {
-    /// Its name in the log, such as `backup`.
-    pub name: String,
-    /// Reads its objects.
-    pub objects: Arc<dyn ObjectSource>,
+    name: String,
+    objects: Arc<dyn ObjectSource>,
+    /// Whether a lookup has failed. Later repairs then do not wait for this source again.
+    is_unavailable: AtomicBool,
+}
+
+impl RepairSource {
+    /// Creates a source for a series of repairs. `name` appears in the log.
+    pub fn new(name: String, objects: Arc<dyn ObjectSource>) -> Self {
+        Self { name, objects, is_unavailable: AtomicBool::new(false) }
+    }
 }
 
 /// The result of [`BodyStore::repair`].
@@ -66,10 +74,11 @@ impl BodyStore {
     /// authenticated before it is written. A source that fails is left out. Needs `WINDOW_OCTETS` of memory for the
     /// object and for each source.
     pub async fn repair(&self, name: ObjectName, sources: &[RepairSource]) -> Result<Repair> {
-        let entries = self.recorded_entries(name).await?;
+        // No body enters an object after its upload has ended, so the list that is read afterwards is complete.
         if is_uploading(&mut self.inner.db.begin(), name).await? {
             return Ok(Repair::TooEarly);
         }
+        let entries = self.recorded_entries(name).await?;
         if entries.is_empty() {
             return Ok(Repair::Unneeded);
         }
@@ -81,8 +90,8 @@ impl BodyStore {
         if matches!(own, Ok(true)) {
             return Ok(Repair::Unneeded);
         }
-        for source in sources {
-            match copies.add(source, &rate).await {
+        for source in sources.iter().filter(|source| !source.is_unavailable.load(Ordering::Relaxed)) {
+            match copies.add(source, &entries, &rate).await {
                 // The object may give read errors, as on a bad sector. The same content can always replace it.
                 Ok(Some(whole)) => {
                     self.inner.objects.put(name, whole.into()).await?;
@@ -94,11 +103,46 @@ impl BodyStore {
                 Err(error) => leave_out(&source.name, name, &error),
             }
         }
-        if let Err(error) = own {
-            leave_out("bodies", name, &error);
+        if own.is_err() {
             copies.own = None;
         }
-        copies.move_bodies(entries).await
+        match copies.move_bodies(entries).await? {
+            0 => Ok(Repair::Moved),
+            lost => own.map(|_| Repair::Lost(lost)),
+        }
+    }
+
+    /// Returns whether a copy is sound, and has each body where its record places it.
+    async fn is_whole(&self, copy: &mut ObjectWindow<'_>, entries: &[SegmentEntry]) -> Result<bool> {
+        if self.authenticate_window(copy).await?.damage.is_some() {
+            return Ok(false);
+        }
+        for entry in entries {
+            let key = match self.key_of(entry).await {
+                Err(Error::Corrupt(_)) => return Ok(false),
+                key => key?,
+            };
+            let Some(key) = key else { continue };
+            for PlacedFrame { number, range } in entry.frames() {
+                tokio::task::coop::consume_budget().await;
+                if !copy.read(range).await?.is_some_and(|sealed| frame::is_authentic(&key, number, &sealed)) {
+                    return Ok(false);
+                }
+            }
+        }
+        Ok(true)
+    }
+
+    /// Returns `None` if the domain's key was erased. Fails with `Corrupt` if it is only missing, and may come back.
+    async fn key_of(&self, entry: &SegmentEntry) -> Result<Option<BodyKey>> {
+        let SegmentEntry { id, header, .. } = entry;
+        match self.inner.domains.open_body_key(header.domain, *id, &header.key).await {
+            Err(Error::NotFound(what)) => {
+                let stored = self.inner.db.begin().get_snapshot(&DOMAIN_KEYS.key(header.domain)).await?;
+                if stored == Some(WrappedKeys::erased()) { Ok(None) } else { Err(Error::Corrupt(what)) }
+            }
+            key => key.map(Some),
+        }
     }
 }
 
@@ -109,50 +153,32 @@ fn leave_out(source: &str, name: ObjectName, error: &Error) {
 }
 
 impl<'a> Copies<'a> {
-    /// Reads the object itself. Returns whether it is sound, and has each body where its record places it.
+    /// Reads the object itself. Returns whether it needs no repair.
     async fn open_own(&mut self, entries: &[SegmentEntry], rate: &'a TransferRate) -> Result<bool> {
         self.own = ObjectWindow::open(&*self.bodies.inner.objects, self.name, rate).await?;
         let Some(own) = &mut self.own else { return Ok(false) };
-        if self.bodies.authenticate_window(own).await?.damage.is_some() {
-            return Ok(false);
-        }
-        for entry in entries {
-            if self.locate(entry).await? != Intact::InObject {
-                return Ok(false);
-            }
-        }
-        Ok(true)
+        self.bodies.is_whole(own, entries).await
     }
 
     /// Returns the source's copy if it is sound and short enough for one request. Keeps any other for its frames.
-    async fn add(&mut self, source: &'a RepairSource, rate: &'a TransferRate) -> Result<Option<Bytes>> {
-        let Some(mut copy) = ObjectWindow::open(&*source.objects, self.name, rate).await? else {
-            return Ok(None);
-        };
-        let key = naming_key(self.name);
-        let record = self.bodies.inner.db.begin().get_snapshot(&key).await?;
-        let named = record.map(|value| object_named_by(&key, &value)).transpose()?.flatten();
-        if copy.octets <= WINDOW_OCTETS
-            && named.is_some_and(|(_, octets)| octets.is_none_or(|octets| octets == copy.octets))
-            && self.bodies.authenticate_window(&mut copy).await?.damage.is_none()
-        {
+    async fn add(
+        &mut self,
+        source: &'a RepairSource,
+        entries: &[SegmentEntry],
+        rate: &'a TransferRate,
+    ) -> Result<Option<Bytes>> {
+        let copy = ObjectWindow::open(&*source.objects, self.name, rate).await;
+        source.is_unavailable.store(copy.is_err(), Ordering::Relaxed);
+        let Some(mut copy) = copy? else { return Ok(None) };
+        if copy.octets <= WINDOW_OCTETS && self.bodies.is_whole(&mut copy, entries).await? {
             return copy.read(0..copy.octets).await;
         }
         self.others.push((&source.name, copy));
         Ok(None)
     }
 
-    /// Returns `None` if the domain's key was erased.
-    async fn key_of(&self, entry: &SegmentEntry) -> Result<Option<BodyKey>> {
-        let SegmentEntry { id, header, .. } = entry;
-        match self.bodies.inner.domains.open_body_key(header.domain, *id, &header.key).await {
-            Err(Error::NotFound(_)) => Ok(None),
-            key => key.map(Some),
-        }
-    }
-
     async fn locate(&mut self, entry: &SegmentEntry) -> Result<Intact> {
-        let key = match self.key_of(entry).await {
+        let key = match self.bodies.key_of(entry).await {
             Err(Error::Corrupt(_)) => return Ok(Intact::Nowhere),
             key => key?,
         };
@@ -166,8 +192,8 @@ impl<'a> Copies<'a> {
         Ok(worst)
     }
 
-    /// Returns the sealed octets of a frame from the first copy that has them intact. A frame without a key can never
-    /// be read again, so zeros stand for it.
+    /// Returns the sealed octets of a frame from the first copy that has them intact. A frame whose key was erased
+    /// can never be read again, so zeros stand for it.
     async fn frame(
         &mut self,
         entry: &SegmentEntry,
@@ -204,32 +230,43 @@ impl<'a> Copies<'a> {
         Ok((Intact::Nowhere, Bytes::new()))
     }
 
-    /// Moves the bodies that need another copy. If no body is lost, the sound ones move too, which frees the object.
-    async fn move_bodies(&mut self, entries: Vec<SegmentEntry>) -> Result<Repair> {
-        let mut located = Vec::with_capacity(entries.len());
+    /// Moves the bodies that need another copy, and returns how many have none. If that is zero, the sound bodies
+    /// move too, which frees the object.
+    async fn move_bodies(&mut self, entries: Vec<SegmentEntry>) -> Result<usize> {
+        let mut sound = Vec::new();
+        let mut unreadable = Vec::new();
+        let mut lost = 0;
         for entry in entries {
-            located.push((self.locate(&entry).await?, entry));
-        }
-        let lost = located.iter().filter(|(intact, _)| *intact == Intact::Nowhere).count();
-        let mut draft = SegmentDraft::new();
-        for (intact, entry) in located {
-            if intact == Intact::Nowhere || (intact == Intact::InObject && lost > 0) {
-                continue;
+            match self.locate(&entry).await? {
+                Intact::InObject => sound.push(entry),
+                Intact::Elsewhere => unreadable.push(entry),
+                Intact::Nowhere => lost += 1,
             }
+        }
+        self.move_all(unreadable, true).await?;
+        if lost == 0 {
+            self.move_all(sound, false).await?;
+        }
+        Ok(lost)
+    }
+
+    /// Urgent bodies wait for the standbys only as long as new mail does.
+    async fn move_all(&mut self, entries: Vec<SegmentEntry>, is_urgent: bool) -> Result<()> {
+        let mut draft = SegmentDraft::new();
+        for entry in entries {
             match self.name {
                 ObjectName::Segment(segment) if entry.header.sealed_octets() <= WINDOW_OCTETS => {
-                    let from = PackedFrom::Packed(segment, entry.offset);
+                    let from = if is_urgent { PackedFrom::Damaged } else { PackedFrom::Packed };
                     let place = BodyLocation::Segment(segment, entry.offset);
-                    draft.push(from, self.collect(entry, place).await?);
+                    draft.push(from(segment, entry.offset), self.collect(entry, place).await?);
                 }
-                _ => self.move_alone(entry).await?,
+                _ => self.move_alone(entry, is_urgent).await?,
             }
             if self.bodies.is_full(&draft) {
                 self.bodies.write_segment(std::mem::replace(&mut draft, SegmentDraft::new())).await?;
             }
         }
-        self.bodies.write_segment(draft).await?;
-        Ok(if lost == 0 { Repair::Moved } else { Repair::Lost(lost) })
+        self.bodies.write_segment(draft).await.map(drop)
     }
 
     /// Like [`Self::frame`], for a frame that [`Self::locate`] has found before.
@@ -246,7 +283,7 @@ impl<'a> Copies<'a> {
     }
 
     async fn collect(&mut self, entry: SegmentEntry, place: BodyLocation) -> Result<PackableBody> {
-        let key = self.key_of(&entry).await?;
+        let key = self.bodies.key_of(&entry).await?;
         let mut parts = Vec::new();
         for frame in entry.frames() {
             parts.push(self.located_frame(&entry, key.as_ref(), &frame).await?);
@@ -256,9 +293,9 @@ impl<'a> Copies<'a> {
     }
 
     /// Streams a long body into a segment of its own.
-    async fn move_alone(&mut self, entry: SegmentEntry) -> Result<()> {
+    async fn move_alone(&mut self, entry: SegmentEntry, is_urgent: bool) -> Result<()> {
         let bodies = self.bodies;
-        let key = self.key_of(&entry).await?;
+        let key = self.bodies.key_of(&entry).await?;
         let owners = owners(&mut bodies.inner.db.begin(), entry.id).await?;
         let moved = SegmentEntry { offset: SINGLE_BODY_OFFSET, owners, ..entry.clone() };
         bodies.back_up_key(entry.header.domain).await?;
@@ -271,6 +308,13 @@ impl<'a> Copies<'a> {
                 upload.push(&mut sealed).await?;
             }
             upload.finish(&mut sealed, &moved).await?;
+            // The upload's memory is for new mail too.
+            drop(upload);
+            if is_urgent {
+                bodies.wait_for_standbys(segment).await;
+            } else {
+                bodies.require_standbys(segment).await?;
+            }
             bodies.inner.db.run(async |tx| bodies.point_to(tx, segment, &moved).await).await
         };
         let written = Box::pin(upload).await;

@@ -14,29 +14,33 @@ use crate::context::NodeContext;
 
 /// Pause between two reads of the record.
 const REPAIR_INTERVAL: Duration = Duration::from_secs(15);
-/// Longest pause between two attempts at one object. Each attempt reads the object and all its copies.
-const LONGEST_PAUSE: Duration = Duration::from_secs(6 * 60 * 60);
+/// Pauses after the failed attempts at one object. Each attempt reads the object and all its copies.
+const BACKOFF: Backoff = Backoff::new(REPAIR_INTERVAL, Duration::from_secs(24 * 60 * 60));
 /// How long other nodes leave an object to the owner of its shard. Each may have a cache or a backup that the owner
 /// lacks.
 const OWNER_LEAD: Duration = Duration::from_secs(60);
+/// Pause between the attempts of those other nodes, and between all attempts at an accepted loss.
+const RARE_INTERVAL: Duration = Duration::from_secs(7 * 24 * 60 * 60);
 
-/// When this node tries an object next.
-struct Schedule {
-    due: Instant,
-    backoff: Backoff,
+/// This node's attempts at an object.
+#[derive(Clone, Copy)]
+struct Attempts {
+    count: u32,
+    /// When the last one has ended, or when the finding was first read.
+    since: Instant,
 }
 
 struct Repairer {
     context: NodeContext,
     shards: Shards,
-    /// Has an entry for each finding, by its name and time, so the record's limit bounds it.
-    schedules: HashMap<(String, Timestamp), Schedule>,
+    /// Has an entry for each finding, by its object and time, so the record's limit bounds it.
+    attempts: HashMap<(ObjectName, Timestamp), Attempts>,
 }
 
 /// Returns the worker.
 pub(crate) fn worker(context: &NodeContext, sharing: &WorkSharing) -> Worker {
     let shards = sharing.shards(Duty::GarbageCollection);
-    let repairer = Repairer { context: context.clone(), shards, schedules: HashMap::new() };
+    let repairer = Repairer { context: context.clone(), shards, attempts: HashMap::new() };
     Worker::calling("repair", REPAIR_INTERVAL, repairer, |repairer, _| Box::pin(repairer.round()))
         .in_background()
         .waiting_first()
@@ -46,30 +50,30 @@ impl Repairer {
     async fn round(&mut self) -> Result<Outcome> {
         let record = DamageRecord::new(self.context.stores.mail_db.clone());
         let findings = record.list(Some(Place::Bodies), None, usize::MAX).await?;
-        let mut former = std::mem::take(&mut self.schedules);
+        let mut former = std::mem::take(&mut self.attempts);
         let mut due = Vec::new();
         for finding in findings {
             let Some(name) = ObjectName::from_path(&finding.name.as_str().into()) else { continue };
             if matches!(name, ObjectName::DomainKey(_)) {
                 continue;
             }
-            let is_owner = self.shards.owned().contains(Shard::of_id(&name.key()));
-            let key = (finding.name, finding.found);
-            let mut schedule = former.remove(&key).unwrap_or_else(|| Schedule::new(is_owner));
-            if schedule.due <= Instant::now() {
-                schedule.due = Instant::now() + schedule.backoff.next_delay();
-                due.push(name);
+            let key = (name, finding.found);
+            let attempts = former.remove(&key).unwrap_or(Attempts { count: 0, since: Instant::now() });
+            let is_eager = !finding.is_accepted && self.shards.owned().contains(Shard::of_id(&name.key()));
+            if attempts.since.elapsed() >= attempts.pause(is_eager) {
+                due.push((key, attempts.count));
             }
-            self.schedules.insert(key, schedule);
+            self.attempts.insert(key, attempts);
         }
         if due.is_empty() {
             return Ok(Outcome::CAUGHT_UP);
         }
         let sources = self.sources().await?;
-        for name in due {
+        for (key @ (name, _), count) in due {
             if is_sound_after(name, self.context.stores.bodies.repair(name, &sources).await) {
                 record.resolve(Place::Bodies, name.path().as_ref()).await?;
             }
+            self.attempts.insert(key, Attempts { count: count.saturating_add(1), since: Instant::now() });
         }
         Ok(Outcome::CAUGHT_UP)
     }
@@ -80,7 +84,7 @@ impl Repairer {
         let mut sources = Vec::new();
         if let Some(backups) = backups.as_ref().filter(|backups| backups.is_configured()) {
             match backups.objects().await {
-                Ok(objects) => sources.push(RepairSource { name: "backup".to_owned(), objects }),
+                Ok(objects) => sources.push(RepairSource::new("backup".to_owned(), objects)),
                 // Meaning: damaged objects are not repaired from the backups for now.
                 // Remedy: see `error`.
                 Err(error) => tracing::warn!(%error, "cannot open the backups for a repair"),
@@ -89,18 +93,21 @@ impl Repairer {
         if let Some(cluster) = cluster {
             for node in stores.bodies.standby_nodes().await? {
                 let objects = cluster.standby_objects(NodeId(node));
-                sources.push(RepairSource { name: format!("standby {node}"), objects });
+                sources.push(RepairSource::new(format!("standby {node}"), objects));
             }
         }
         Ok(sources)
     }
 }
 
-impl Schedule {
-    fn new(is_owner: bool) -> Self {
-        let (lead, pause) =
-            if is_owner { (Duration::ZERO, REPAIR_INTERVAL) } else { (OWNER_LEAD, LONGEST_PAUSE) };
-        Self { due: Instant::now() + lead, backoff: Backoff::new(pause, LONGEST_PAUSE) }
+impl Attempts {
+    fn pause(self, is_eager: bool) -> Duration {
+        match (self.count, is_eager) {
+            (0, true) => Duration::ZERO,
+            (0, false) => OWNER_LEAD,
+            (count, true) => BACKOFF.after(count - 1).longest_delay(),
+            (_, false) => RARE_INTERVAL,
+        }
     }
 }
 

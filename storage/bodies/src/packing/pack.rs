@@ -62,13 +62,17 @@ pub(crate) enum PackedFrom {
     Staged,
     /// In another segment, at this offset.
     Packed(SegmentId, u64),
+    /// Like `Packed`, but the body cannot be read there, so a silent standby does not postpone its move.
+    Damaged(SegmentId, u64),
 }
 
 impl PackedFrom {
     fn is(self, place: &BodyLocation) -> bool {
         match self {
             Self::Staged => place.is_staged(),
-            Self::Packed(segment, offset) => *place == BodyLocation::Segment(segment, offset),
+            Self::Packed(segment, offset) | Self::Damaged(segment, offset) => {
+                *place == BodyLocation::Segment(segment, offset)
+            }
         }
     }
 }
@@ -259,7 +263,7 @@ impl BodyStore {
         entries: &[SegmentEntry],
         sources: &[PackedFrom],
     ) -> Result<PackTotals> {
-        if sources.iter().all(|source| *source == PackedFrom::Staged) {
+        if !sources.iter().any(|source| matches!(source, PackedFrom::Packed(..))) {
             self.wait_for_standbys(segment).await;
         } else if let Err(error) = self.require_standbys(segment).await {
             self.abandon(ObjectName::Segment(segment)).await?;

@@ -7,6 +7,7 @@ use std::time::Duration;
 use sterna_storage_types::{BodyId, Error};
 
 use crate::objects::{ObjectClient, TransferRate, WINDOW_OCTETS};
+use crate::records::tables::DOMAIN_KEYS;
 use crate::testing::{DOMAIN, Fixture, config, noise, owner, read};
 use crate::{BodyStore, BodyStoreConfig, DiskCacheConfig, ObjectHealth, ObjectName, Repair, RepairSource};
 
@@ -45,7 +46,7 @@ impl Stored {
         let folder = self.fixture.folder.path().join(name);
         let store = BodyStore::local_folder(&folder).await.expect("a folder");
         self.write(&folder.join(self.name.path().as_ref()), flipped);
-        RepairSource { name: name.to_owned(), objects: ObjectClient::new(store.into(), Duration::ZERO, None) }
+        RepairSource::new(name.to_owned(), ObjectClient::new(store.into(), Duration::ZERO, None))
     }
 
     async fn health(&self) -> sterna_storage_types::Result<ObjectHealth> {
@@ -159,6 +160,35 @@ async fn erased_domain_leaves_no_lost_body() {
     assert_eq!(stored.repair(&[]).await, Repair::Moved);
     stored.fixture.settle().await;
     assert_eq!(stored.fixture.verify().await, []);
+}
+
+#[tokio::test]
+async fn missing_key_destroys_no_body() {
+    let stored = Stored::new(&[3000, 3000]).await;
+    stored.write(&stored.file, &[stored.sound.len() - 30]);
+    let lose = stored.fixture.db.run(async |tx| {
+        tx.clear(DOMAIN_KEYS.key(DOMAIN));
+        Ok(())
+    });
+    lose.await.expect("committed");
+    let restarted = stored.fixture.reopened().await;
+    assert_eq!(restarted.repair(stored.name, &[]).await.expect("no error"), Repair::Lost(2));
+    assert_eq!(stored.fixture.files(), std::slice::from_ref(&stored.file));
+}
+
+#[tokio::test]
+async fn concurrent_repairs_skip_failing_source() {
+    let stored = Stored::new(&[70_000, 70_000]).await;
+    stored.write(&stored.file, &[100]);
+    let sources = [stored.copy("failing", &[]).await, stored.copy("other", &[68_000]).await];
+    let failing = stored.fixture.folder.path().join("failing").join(stored.name.path().as_ref());
+    fs::remove_file(&failing).expect("removed");
+    std::os::unix::fs::symlink(&failing, &failing).expect("a loop");
+    let whole = [stored.copy("sound", &[]).await];
+    let (moved, replaced) = tokio::join!(stored.repair(&sources), stored.repair(&whole));
+    assert!(!matches!(moved, Repair::Lost(_)) && !matches!(replaced, Repair::Lost(_)));
+    stored.fixture.settle().await;
+    assert_eq!((stored.unreadable().await, stored.fixture.verify().await), (0, Vec::new()));
 }
 
 #[tokio::test]
