@@ -3,7 +3,7 @@
 
 use sterna_storage_kv::Transaction;
 use sterna_storage_types::{
-    AccountId, Error, ImportId, MailboxId, MailboxKey, Result, SystemFlag, Timestamp, Uid, boxed,
+    AccountId, Error, Flags, ImportId, MailboxId, MailboxKey, Result, SystemFlag, Timestamp, Uid, boxed,
 };
 
 use super::store_flags::apply_difference;
@@ -11,7 +11,7 @@ use crate::mailstore::quota::QuotaHeadroom;
 use crate::mailstore::records::import::{IMPORTS, ImportRecord, StoredCopy};
 use crate::mailstore::records::mailbox::read_account;
 use crate::mailstore::write::mailbox_edit::MailboxEdit;
-use crate::mailstore::{ImportOutcome, ImportedMessage, MailStore, NewMessage, Quota};
+use crate::mailstore::{ImportOutcome, ImportedMessage, KEYWORDS_PER_MESSAGE, MailStore, NewMessage, Quota};
 
 /// Maximum ids of imported messages that one call looks up.
 ///
@@ -134,7 +134,7 @@ impl MailStore {
         if imported.source != imported.copy && imported.source != copy {
             let record = ImportRecord {
                 copy: Some(copy),
-                source_flags: Some(imported.flags.clone()),
+                source_flags: recordable_flags(imported).cloned(),
                 ..ImportRecord::new(imported.content)
             };
             IMPORTS.at(account, imported.source).set(tx, &record);
@@ -159,6 +159,11 @@ impl MailStore {
     }
 }
 
+/// Returns the flags at the source, unless they are more than a message can have, and might not fit into a record.
+fn recordable_flags(imported: &ImportedMessage) -> Option<&Flags> {
+    Some(&imported.flags).filter(|flags| flags.keywords.len() <= KEYWORDS_PER_MESSAGE)
+}
+
 /// Applies the changes of flags at the source since the last import, if the copy is still in its mailbox.
 /// `record` is that of the source, which `imported.copy` names.
 async fn update_flags(
@@ -168,7 +173,8 @@ async fn update_flags(
     mut record: ImportRecord,
 ) -> Result<()> {
     let MailboxKey { account, mailbox } = edit.mailbox;
-    let flags = &imported.flags;
+    let too_many = || Error::TooLarge(format!("more than {KEYWORDS_PER_MESSAGE} keywords").into());
+    let flags = recordable_flags(imported).ok_or_else(too_many)?;
     let changed = record.source_flags.replace(flags.clone()).filter(|before| before != flags);
     let Some((copy, mut before)) = record.copy.zip(changed) else { return Ok(()) };
     let stored = IMPORTS.at(account, copy).get(tx).await?.and_then(|found| found.stored);

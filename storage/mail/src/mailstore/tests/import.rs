@@ -49,6 +49,27 @@ async fn repeated_import_stores_each_message_once() {
 }
 
 #[tokio::test]
+async fn too_many_keywords_spare_other_imported_messages() {
+    let fixture = Fixture::new().await;
+    let first = imported(&fixture, "a", "one").await;
+    let keywords = (0..1200).map(|number| format!("k{number:099}").parse().expect("an atom")).collect();
+    let flags = Flags { keywords, ..Flags::default() };
+    let elsewhere = ImportedMessage { source: id("elsewhere"), flags, ..first.clone() };
+    let changed = ImportedMessage { copy: first.source, source: first.source, ..elsewhere.clone() };
+    let messages = [first, elsewhere, changed, imported(&fixture, "b", "two").await];
+    let outcomes = fixture.store.import(ACCOUNT, fixture.inbox, &messages, Quota::default()).await;
+    assert!(matches!(
+        outcomes.expect("imports")[..],
+        [
+            Ok(ImportOutcome::Stored),
+            Ok(ImportOutcome::Existed),
+            Err(Error::TooLarge(_)),
+            Ok(ImportOutcome::Stored)
+        ]
+    ));
+}
+
+#[tokio::test]
 async fn import_respects_quota_and_can_be_continued() {
     let fixture = Fixture::new().await;
     let messages = [imported(&fixture, "a", "0123456789").await, imported(&fixture, "b", "0123456789").await];
