@@ -149,6 +149,8 @@ tests:
       - {series: 'sterna_backup_last_success_timestamp_seconds{job="mail"}', values: -85000x205}
       - {series: 'sterna_backup_enabled{job="mail"}', values: 1x205}
       - {series: 'sterna_backup_points_stopped{job="mail"}', values: 0x5 1x200}
+      - {series: 'sterna_damage_findings{job="mail", place="bodies", state="open"}', values: 0x5 1x200}
+      - {series: 'sterna_damage_findings{job="mail", place="backup", state="accepted"}', values: 1x205}
       - {series: 'sterna_doctor_alerts{job="mail"}', values: 0x5 1x200}
       - {series: 'sterna_spam_suspensions_total{job="mail"}', values: 0x150 1x55}
       - {series: 'sterna_background_oldest_task_age_seconds{job="mail"}', values: 60x5 8000x200}
@@ -188,6 +190,7 @@ tests:
           - {labels: '{alertname="SternaMergeUnfinished"}', value: 1}
           - {labels: '{alertname="SternaBackupOld"}', value: 1}
           - {labels: '{alertname="SternaRestorePointsStopped"}', value: 1}
+          - {labels: '{alertname="SternaDamage"}', value: 1}
           - {labels: '{alertname="SternaDoctorFindings"}', value: 1}
           - {labels: '{alertname="SternaAccountSendsSpam"}', value: 1}
           - {labels: '{alertname="SternaBackgroundWorkBehind"}', value: 1}

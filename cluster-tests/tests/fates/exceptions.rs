@@ -41,7 +41,8 @@ const UNFILLED: &[(Filled, &str, &[&str])] = &[
     ),
     (Filled::Sometimes, "it exists only while a standby is stopped", &["OUTSTANDING_OBJECTS"]),
     (Filled::Sometimes, "it exists only while a rotation runs", &["UNFINISHED_ROTATION"]),
-    (NEVER, "it takes a damaged file or object", &["DAMAGE_FINDINGS"]),
+    (NEVER, "it takes a damaged file or object", &["DAMAGE_FINDINGS", "DAMAGE_EXTENTS"]),
+    (Filled::Sometimes, "a server has to run for a minute", &["BODY_SCRUB"]),
     (Filled::Sometimes, "a scrub has to end", &["COMPLETED_SCRUBS"]),
     (Filled::Sometimes, "a move has to fail", &["MOVE_PROBLEM"]),
     (

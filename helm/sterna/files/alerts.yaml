@@ -183,6 +183,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Restore points have stopped for an hour: the log says why"
+      - alert: SternaDamage
+        expr: max by (job, place) (sterna_damage_findings{state="open"}) > 0
+        for: 15m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $value }} files or objects are damaged or missing ({{ $labels.place }}): see `sterna damage list`"
       - alert: SternaDoctorFindings
         expr: max by (job) (sterna_doctor_alerts) > 0
         labels: {severity: warning}

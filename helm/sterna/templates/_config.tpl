@@ -208,18 +208,34 @@ route:
 {{- end }}
 {{- end -}}
 
+{{/* Keeps `sterna.installed` in .Release.Installed, because finding it takes several requests. */}}
+{{- define "sterna.findInstalled" -}}
+{{- if not (hasKey .Release "Installed") -}}
+{{- $_ := set .Release "Installed" (include "sterna.installed" . | fromJson) -}}
+{{- end -}}
+{{- end -}}
+
+{{/* A new installation scrubs its buckets. An upgrade keeps what is installed, because reading may cost money. */}}
+{{- define "sterna.scrubConfig" -}}
+{{- include "sterna.findInstalled" . -}}
+{{- $installed := .Release.Installed -}}
+{{- range list "bodies" "backups" }}
+{{- if or $installed.isNew (contains (printf "\n%s = true\n" .) ($installed.toml | default "")) }}
+{{ . }}: true
+{{- end }}
+{{- end }}
+{{- end -}}
+
 {{/*
 "true" if a service that only a new installation turns on by itself is on. Takes the root, `dav` or `webmail`, and the
-setting that names another server for it. The default is kept in .Release, because finding it takes several requests.
+setting that names another server for it.
 */}}
 {{- define "sterna.isPublished" -}}
 {{- $root := index . 0 -}}
 {{- $service := index . 1 -}}
 {{- $isOn := get (index $root.Values $service | default dict) "public" -}}
 {{- if not (kindIs "bool" $isOn) -}}
-{{- if not (hasKey $root.Release "Installed") -}}
-{{- $_ := set $root.Release "Installed" (include "sterna.installed" $root | fromJson) -}}
-{{- end -}}
+{{- include "sterna.findInstalled" $root -}}
 {{- $installed := $root.Release.Installed -}}
 {{- $wasOn := contains (printf "\n%s = true\n" $service) ($installed.toml | default "") -}}
 {{- $hasOther := get ($root.Values.config.public | default dict) (index . 2) -}}
@@ -280,6 +296,7 @@ setting that names another server for it. The default is kept in .Release, becau
 {{- with .Values.tls.acme.contact }}{{ $_ := set $acme "contact" . }}{{ end -}}
 {{- $_ := set $config "acme" $acme -}}
 {{- end -}}
+{{- with include "sterna.scrubConfig" . | fromYaml }}{{ $_ := set $config "scrub" . }}{{ end -}}
 {{- with include "sterna.filtersConfig" . | fromYaml }}{{ $_ := set $config "filters" . }}{{ end -}}
 {{- $_ := set $config "outbound" (include "sterna.outboundConfig" . | fromYaml) -}}
 {{- mergeOverwrite $config (deepCopy .Values.config) | toYaml -}}

@@ -51,7 +51,7 @@ pub struct VerifyView {
     pub objects: u64,
     /// Number of problems found.
     pub problem_count: u64,
-    /// The first 1,000 problems that were found.
+    /// The first 1,000 problems that were found. A damaged body is followed by its first ten messages.
     pub problems: Vec<String>,
 }
 

@@ -16,6 +16,7 @@ mod checks;
 pub mod client;
 mod cluster;
 mod collection;
+mod damage;
 mod deleted;
 mod device;
 mod dkim;
@@ -96,6 +97,7 @@ pub use collection::{
     ComponentView, DeletedObjectView, NewCollectionView, ObjectImportQuery, ObjectImportView,
     RestoredObjectView, ShareLevel, WiderShare,
 };
+pub use damage::{DamageAcceptance, DamageView, ScrubView, ScrubsView};
 pub use deleted::{
     AccountRestoreQuery, DeletedAccountQuery, DeletedMailView, DeletedMessageView, HoldView, NewHoldView,
     UndeleteRequest, UndeletedView,

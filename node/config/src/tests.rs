@@ -35,6 +35,14 @@ fn example_configuration_matches_defaults() {
 }
 
 #[test]
+fn scrub_reads_no_bucket_unless_set() {
+    let bucket = "[bodies]\nstore = \"s3\"\nbucket = \"mail\"\n";
+    let scrubs = |text: &str| Config::parse(text).expect("valid").scrubs_bodies();
+    assert!(scrubs("") && !scrubs(bucket) && scrubs(&format!("{bucket}[scrub]\nbodies = true\n")));
+    assert_eq!(wrong("[scrub]\noctets_per_second = 0\n")[0].1, "scrub.octets_per_second");
+}
+
+#[test]
 fn commented_example_settings_are_valid() {
     let filled: Vec<&str> = EXAMPLE
         .lines()

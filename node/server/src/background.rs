@@ -28,6 +28,7 @@ use sterna_storage_auxiliary::counters::SharedCounters;
 use sterna_storage_auxiliary::sync_status::SyncStore;
 use sterna_storage_auxiliary::trace::TraceStore;
 use sterna_storage_auxiliary::webhooks::WebhookStore;
+use sterna_storage_bodies::ScrubConfig;
 use sterna_storage_kv::Lease;
 use sterna_storage_kv::shards::{Conversion, Duty, Shards, WorkSharing, Worker};
 
@@ -48,6 +49,7 @@ pub(crate) fn workers(
     workers.extend(probes::workers(config, context, is_backup));
     if !is_backup {
         workers.extend(primary_workers(config, context));
+        workers.extend(damage_workers(config, context));
         // A backup region has other addresses than those to which the domains' names lead.
         workers.extend(
             context.acme.as_ref().and_then(|acme| acme.name_worker(config, &context.stores.directory)),
@@ -130,6 +132,8 @@ fn operation_workers(config: &Config, context: &NodeContext) -> Vec<Worker> {
     workers.extend(context.backups.clone().into_iter().flat_map(backups::workers));
     if !config.monitoring.listen.is_empty() {
         workers.push(metrics::watch_queue(stores.queue.clone()));
+        let node = context.cluster.as_ref().map_or(0, |cluster| cluster.identity().node.0);
+        workers.push(metrics::watch_damage(stores.mail_db.clone(), node));
     }
     workers
 }
@@ -148,6 +152,25 @@ fn primary_workers(config: &Config, context: &NodeContext) -> Vec<Worker> {
         digests(config, context).worker(),
         KeyRotation::new(config, context.stores.clone(), context.cluster.clone()).worker(),
     ]
+}
+
+/// Returns the workers that find and record damage in the bodies of the primary region.
+fn damage_workers(config: &Config, context: &NodeContext) -> Vec<Worker> {
+    let bodies = &context.stores.bodies;
+    let mut workers = bodies.damage_workers();
+    if scrubs(context) {
+        workers.push(bodies.scrub_worker(ScrubConfig {
+            interval: config.scrubs_bodies().then(|| config.scrub.interval()),
+            octets_per_second: config.scrub.octets_per_second,
+            region: config.cluster.region.as_ref().map(ToString::to_string),
+        }));
+    }
+    workers
+}
+
+/// Returns whether this node takes part in the scrub. A frontend in another region is far from the bucket.
+fn scrubs(context: &NodeContext) -> bool {
+    context.cluster.as_ref().is_none_or(|cluster| cluster.is_in_primary_region())
 }
 
 /// Returns the sender of the quarantine's digests.
@@ -191,6 +214,7 @@ pub(crate) fn share(config: &Config, context: &NodeContext, is_backup: bool) -> 
         _ if is_backup => false,
         Duty::Indexing => config.search.index,
         Duty::SpamLearning => config.policy.learns(),
+        Duty::Scrub => scrubs(context),
         Duty::Push => context.push.is_some(),
         Duty::DirectorySync => config.login.ldap.iter().any(|table| table.source().is_some()),
         Duty::Backup => {

@@ -7,12 +7,14 @@
 //! without metadata; finding the objects that the metadata refers to (`named_objects`). All of these build on
 //! `encryption` (domain keys and frames), `records` (stored records and their tables) and `objects`
 //! (the client of the object store). `sterna_storage_transfer::migrate` copies bodies to another bucket.
+//! Readers note what they cannot read in `suspects`, `damage` records it, and `scrub` finds what nothing reads.
 
 mod all_tables;
 mod authenticate;
 mod background;
 mod cache_allowance;
 mod config;
+mod damage;
 mod disk_cache;
 mod domain_keys;
 mod encryption;
@@ -30,7 +32,9 @@ mod records;
 mod recover;
 mod references;
 mod rewrite;
+mod scrub;
 mod store;
+mod suspects;
 mod verify;
 mod write;
 
@@ -84,6 +88,7 @@ pub use records::body::Owner;
 pub use records::object_name::ObjectName;
 pub use records::tables::BUCKET_MARKED;
 pub use recover::{BucketRecovery, RecoverableBody};
+pub use scrub::ScrubConfig;
 pub use store::BodyStore;
 pub use verify::{Problem, VerifyOptions, VerifyReport};
 pub use write::staged::StagedBody;

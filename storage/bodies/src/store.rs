@@ -21,6 +21,7 @@ use super::gc_state::GcState;
 use super::objects::capabilities::ABANDONED_OBJECT_CLEANUP;
 use super::objects::{self, Bucket, BucketReport, ExpectedOwner, ObjectClient};
 use super::pack_trigger::PackTrigger;
+use super::suspects::Suspects;
 
 /// Domains of which a rotation copies the keys to the object store in parallel.
 const KEY_COPIES_CONCURRENCY: usize = 16;
@@ -46,6 +47,7 @@ pub(super) struct Inner {
     pub(super) is_checked: AtomicBool,
     pub(super) pack_hint: PackTrigger,
     pub(super) gathered: GatheredBodies,
+    pub(super) suspects: Suspects,
     /// Whether the last wait for the standbys timed out. Of several consecutive timeouts, only the first is
     /// logged.
     pub(super) is_standby_slow: AtomicBool,
@@ -97,6 +99,7 @@ impl BodyStore {
             upload_memory: Arc::new(Semaphore::new(config.upload_octets)),
             is_checked: AtomicBool::new(false),
             gathered: GatheredBodies::default(),
+            suspects: Suspects::default(),
             pack_hint: PackTrigger::new(config.segment_octets as u64),
             is_standby_slow: AtomicBool::new(false),
             packing: tokio::sync::Mutex::default(),

@@ -3,14 +3,17 @@
 //! damaged is checked again before it is reported.
 
 use std::collections::{BTreeMap, HashMap};
+use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt, stream};
 use parking_lot::Mutex;
+use sterna_storage_kv::damage_record::FINDINGS_PER_PLACE;
 use sterna_storage_kv::{Pager, RangeOptions};
 use sterna_storage_types::{BodyId, Error, Result, boxed};
 
 use super::named_objects::is_pending;
+use super::objects::TransferRate;
 use super::pages::PAGE;
 use super::read::reader::BODY_READ_AHEAD_OCTETS;
 use super::records::body::{BodyLocation, BodyRecord, Owner, SegmentId, SegmentRecord, piece_count};
@@ -129,7 +132,7 @@ impl BodyStore {
     ) -> Result<VerifyReport> {
         let report = VerifyReport::default();
         let sizes = Mutex::default();
-        let mut walk = VerifyRun { bodies: self, options, progress, report, sizes };
+        let mut walk = VerifyRun { bodies: self, options, progress, report, sizes, rechecks: 0 };
         walk.walk_bodies().await?;
         walk.walk_references().await?;
         for folder in ObjectName::FOLDERS {
@@ -162,6 +165,11 @@ impl BodyStore {
         for (key, value) in sample {
             report.count(check.body(key, value).await?);
         }
+        for problem in &report.problems {
+            if let Problem::Damaged { body, .. } = problem {
+                self.inner.suspects.add(*body);
+            }
+        }
         Ok(report)
     }
 }
@@ -173,6 +181,8 @@ struct VerifyRun<'a> {
     progress: &'a (dyn Fn(&VerifyReport) + Send + Sync),
     report: VerifyReport,
     sizes: Mutex<Sizes>,
+    /// Number of problems that were read again for the record of damage.
+    rechecks: usize,
 }
 
 impl VerifyRun<'_> {
@@ -183,10 +193,17 @@ impl VerifyRun<'_> {
             let look = BodyCheck { bodies: self.bodies, options: self.options, sizes: &self.sizes };
             let looks = page.into_iter().map(|(key, value)| look.body(key, value));
             let mut looks = stream::iter(looks).buffered(VERIFIED_CONCURRENCY);
+            let mut damaged = Vec::new();
             while let Some(seen) = looks.try_next().await? {
+                if let BodyCheckResult::Wrong(problem) = &seen {
+                    damaged.push(problem.clone());
+                }
                 self.report.count(seen);
             }
             drop(looks);
+            for problem in &damaged {
+                self.record(problem).await;
+            }
             (self.progress)(&self.report);
         }
         Ok(())
@@ -231,12 +248,33 @@ impl VerifyRun<'_> {
                 },
                 None => Some(Problem::Orphan { object: path.to_string() }),
             };
-            problem.into_iter().for_each(|problem| self.report.add(problem));
+            if let Some(problem) = problem {
+                self.record(&problem).await;
+                self.report.add(problem);
+            }
             if self.report.objects.is_multiple_of(256) {
                 (self.progress)(&self.report);
             }
         }
         Ok(())
+    }
+
+    /// Enters a problem into the record of damage, until that is full. The report has it even if this fails.
+    async fn record(&mut self, problem: &Problem) {
+        if self.rechecks > FINDINGS_PER_PLACE
+            || !self.bodies.inner.suspects.is_recorded.load(Ordering::Relaxed)
+        {
+            return;
+        }
+        let is_read = match problem {
+            Problem::Damaged { body, .. } => self.bodies.check_suspect(*body).await,
+            Problem::Footer { object, .. } => match ObjectName::from_path(&object.as_str().into()) {
+                Some(name) => self.bodies.check_object(name, &TransferRate::default()).await.map(|_| true),
+                None => Ok(false),
+            },
+            _ => Ok(false),
+        };
+        self.rechecks += usize::from(is_read.unwrap_or(true));
     }
 
     /// Reads the footer of an object, if the options ask for it.
@@ -344,7 +382,7 @@ impl BodyCheck<'_> {
         let octets = record.header.size;
         let is_staged = record.place.is_staged();
         self.check_location(id, &record).await?;
-        let is_read = self.options.read_bodies && self.check_frames(id, record).await?;
+        let is_read = self.options.read_bodies && self.bodies.check_frames(id, record).await?;
         Ok(BodyCheckResult::Whole { octets, is_staged, is_read })
     }
 
@@ -423,10 +461,12 @@ impl BodyCheck<'_> {
             }
         }
     }
+}
 
+impl BodyStore {
     /// Decrypts all frames, without the cache. Returns false if the body has no key.
-    async fn check_frames(&self, id: BodyId, record: BodyRecord) -> Result<bool> {
-        let stored = match self.bodies.stored(id, record).await {
+    pub(crate) async fn check_frames(&self, id: BodyId, record: BodyRecord) -> Result<bool> {
+        let stored = match self.stored(id, record).await {
             // The domain's key was erased on purpose, so an unreadable body is not damage.
             Err(Error::NotFound(_)) => return Ok(false),
             stored => stored?,
@@ -441,7 +481,7 @@ impl BodyCheck<'_> {
                 until += 1;
             }
             let range = stored.sealed_range(first..until);
-            let sealed = self.bodies.sealed(id, &stored.place, range.clone()).await?;
+            let sealed = self.sealed(id, &stored.place, range.clone()).await?;
             for number in first..until {
                 let frame = stored.sealed_range(number..number + 1);
                 stored.open_frame(

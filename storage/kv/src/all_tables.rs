@@ -44,6 +44,7 @@ mod tests {
                 (bookmark::BOOKMARK.key(), b"wb"),
                 (clock_sync::CLOCK.key(), b"t"),
                 (damage_record::DAMAGE_FINDINGS.key(3, 1, "ab"), b"kDf\x03\0\0\0\0\0\0\0\x01ab\0"),
+                (damage_record::DAMAGE_EXTENTS.key(0, 0, "ab"), b"kDb\0\0\0\0\0\0\0\0\0ab\0"),
                 (damage_record::COMPLETED_SCRUBS.key(3, 1), b"kDs\x03\0\0\0\0\0\0\0\x01"),
                 (data_loss::DATA_LOSSES.key(), b"l"),
                 (data_loss::SKIP_PROGRESS.key(IdAllocator::Cluster), b"ln"),

@@ -2,7 +2,7 @@
 //! and the time at which each kind of scrub was last complete. All times are by the store clock.
 
 use serde::{Deserialize, Serialize};
-use sterna_storage_types::{Error, Result, Timestamp, boxed};
+use sterna_storage_types::{BodyId, Error, OperationId, Result, Timestamp, boxed};
 
 use crate::database::Database;
 use crate::range::{KeyRange, PageOptions, RangeOptions};
@@ -19,8 +19,12 @@ use crate::{fates, tables};
 pub const FINDINGS_PER_PLACE: usize = 1000;
 /// The name of the finding that stands for those beyond [`FINDINGS_PER_PLACE`].
 pub const OVERFLOW_NAME: &str = "*";
-/// Length to which a name and a description are cut, in octets. All findings then fit into one transaction.
+/// Length to which a name and a description are cut, in octets.
 const TEXT_OCTETS: usize = 500;
+/// Bodies that are stored with a finding. The others are only counted.
+const EXTENT_BODIES: usize = 50;
+/// Findings that [`DamageRecord::all`] returns: those of 50 full places.
+const ALL_FINDINGS: usize = 50 * FINDINGS_PER_PLACE;
 
 /// The keys are in the subspace of the backups' own state, which every release leaves out of its backups.
 const OF_COPIES: Fates = fates! {
@@ -33,6 +37,12 @@ tables! {
     /// The findings. `place` and `node` are those of [`Place::parts`].
     pub(crate) DAMAGE_FINDINGS: StoredFinding {
         key: [b"kDf", place: u8, node: u64, name: Text],
+        database: Mail, stripe: Subspace, owner: Installation,
+        ..OF_COPIES
+    }
+    /// The bodies that a finding has made unreadable, if they are known.
+    pub(crate) DAMAGE_EXTENTS: Extent {
+        key: [b"kDb", place: u8, node: u64, name: Text],
         database: Mail, stripe: Subspace, owner: Installation,
         ..OF_COPIES
     }
@@ -58,6 +68,16 @@ pub enum Place {
 }
 
 impl Place {
+    /// Returns the name of the variant, as the admin API and the metrics have it.
+    pub fn kind(self) -> &'static str {
+        match self {
+            Self::Bodies => "bodies",
+            Self::Backup => "backup",
+            Self::Standby => "standby",
+            Self::Node(_) => "node",
+        }
+    }
+
     fn parts(self) -> (u8, u64) {
         match self {
             Self::Bodies => (0, 0),
@@ -75,6 +95,11 @@ impl Place {
     fn row(self, name: &str) -> Row<StoredFinding> {
         let (place, node) = self.parts();
         DAMAGE_FINDINGS.at(place, node, cut(name))
+    }
+
+    fn extent_row(self, name: &str) -> Row<Extent> {
+        let (place, node) = self.parts();
+        DAMAGE_EXTENTS.at(place, node, cut(name))
     }
 
     fn range(self) -> KeyRange {
@@ -95,6 +120,15 @@ pub enum ScrubKind {
 }
 
 impl ScrubKind {
+    /// Returns the name of the variant, as the admin API and the metrics have it.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Bodies => "bodies",
+            Self::Backups => "backups",
+            Self::Metadata(_) => "metadata",
+        }
+    }
+
     fn place(self) -> Place {
         match self {
             Self::Bodies => Place::Bodies,
@@ -116,12 +150,39 @@ pub struct Finding {
     pub place: Place,
     /// Its path.
     pub name: String,
-    /// What is wrong with it, as the first report has said.
+    /// What is wrong with it, as the first report of this damage has said.
     pub what: String,
     /// When it was first reported, by the store clock.
     pub found: Timestamp,
     /// Whether an administrator has accepted the loss.
     pub is_accepted: bool,
+}
+
+impl Finding {
+    /// Returns twelve hexadecimal digits that follow from place and name.
+    pub fn id(&self) -> String {
+        OperationId::derived(&[&self.place.row(&self.name).key()]).to_string()[..12].to_owned()
+    }
+}
+
+/// The bodies that cannot be read from a damaged object.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Extent {
+    /// The first ones.
+    pub bodies: Vec<BodyId>,
+    /// The number of all.
+    pub count: u64,
+}
+
+impl Record for Extent {
+    const VERSION: u8 = 1;
+}
+
+impl Extent {
+    /// Returns whether the body is among the first ones, or may be among the others.
+    pub fn may_have(&self, body: BodyId) -> bool {
+        self.count > self.bodies.len() as u64 || self.bodies.contains(&body)
+    }
 }
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -161,29 +222,42 @@ impl DamageRecord {
 
     /// Records that the file or object with this path is damaged. Writes nothing if that is known.
     pub async fn report(&self, place: Place, name: &str, what: &str) -> Result<()> {
+        if self.database.run_idempotent(async |tx| add(tx, place, name, what).await).await? {
+            log_finding(place, name, what);
+        }
+        Ok(())
+    }
+
+    /// Like [`Self::report`], with all bodies that cannot be read. If the damage has reached further bodies since the
+    /// last such report, the finding counts as new, and so is no longer accepted.
+    pub async fn report_bodies(&self, place: Place, name: &str, what: &str, bodies: &[BodyId]) -> Result<()> {
+        let first = bodies.iter().take(EXTENT_BODIES).copied().collect();
+        let extent = Extent { bodies: first, count: bodies.len() as u64 };
         let report = async |tx: &mut Transaction| {
+            let known = place.extent_row(name).get(tx).await?;
+            if known.as_ref() == Some(&extent) {
+                return Ok(false);
+            }
+            if known.is_some_and(|known| {
+                extent.count > known.count || !bodies.iter().all(|id| known.may_have(*id))
+            }) {
+                place.row(name).clear(tx);
+            }
+            let is_new = add(tx, place, name, what).await?;
             if place.row(name).exists(tx).await? {
-                return Ok(());
+                place.extent_row(name).set(tx, &extent);
             }
-            let found = tx.now().await?;
-            let new = |what: &str| StoredFinding {
-                what: cut(what).to_owned(),
-                found,
-                is_accepted: false,
-                is_recent: true,
-            };
-            let overflow = place.row(OVERFLOW_NAME).get(tx).await?;
-            let limit = FINDINGS_PER_PLACE + usize::from(overflow.is_some());
-            let known = tx.page(&place.range(), PageOptions::new(limit, usize::MAX).conflicting()).await?;
-            if known.pairs.len() < limit {
-                place.row(name).set(tx, &new(what));
-            } else if !overflow.as_ref().is_some_and(|overflow| overflow.is_recent) {
-                let overflow = overflow.unwrap_or_else(|| new("more is damaged than this list can hold"));
-                place.row(OVERFLOW_NAME).set(tx, &StoredFinding { is_recent: true, ..overflow });
-            }
-            Ok(())
+            Ok(is_new)
         };
-        self.database.run_idempotent(report).await
+        if self.database.run_idempotent(report).await? {
+            log_finding(place, name, what);
+        }
+        Ok(())
+    }
+
+    /// Returns what [`Self::report_bodies`] has stored.
+    pub async fn extent(&self, place: Place, name: &str) -> Result<Option<Extent>> {
+        self.database.run(async |tx| place.extent_row(name).get(tx).await).await
     }
 
     /// Removes a finding, because the file or object is repaired or no longer needed. Writes nothing if there is none.
@@ -191,6 +265,7 @@ impl DamageRecord {
         let resolve = async |tx: &mut Transaction| {
             if place.row(name).exists(tx).await? {
                 place.row(name).clear(tx);
+                place.extent_row(name).clear(tx);
             }
             Ok(())
         };
@@ -228,6 +303,11 @@ impl DamageRecord {
         Ok(DAMAGE_FINDINGS.entries(&pairs)?.into_iter().filter_map(finding).collect())
     }
 
+    /// Returns the findings of all places.
+    pub async fn all(&self) -> Result<Vec<Finding>> {
+        self.list(None, None, ALL_FINDINGS).await
+    }
+
     /// Records that a scrub has just read everything of its kind.
     pub async fn scrub_completed(&self, kind: ScrubKind) -> Result<()> {
         // This is not safe to repeat: a second run would take the same scrub for one without an overflow.
@@ -249,11 +329,50 @@ impl DamageRecord {
         Ok(())
     }
 
+    /// Removes the time of the last scrub, because it was that of another copy.
+    pub fn forget_scrub(tx: &mut Transaction, kind: ScrubKind) {
+        kind.row().clear(tx);
+    }
+
+    /// Returns the nodes that have completed a scrub of their metadata.
+    pub async fn scrubbed_nodes(&self) -> Result<Vec<u64>> {
+        let range = COMPLETED_SCRUBS.of(Place::Node(0).parts().0).range();
+        let page = self.database.run(async |tx| tx.page(&range, PageOptions::pairs(1000)).await).await?;
+        Ok(COMPLETED_SCRUBS.keys(&page.pairs)?.into_iter().map(|(_, node)| node).collect())
+    }
+
     /// Returns when the last complete scrub of this kind has ended, by the store clock (`Database::now`).
     pub async fn last_scrub(&self, kind: ScrubKind) -> Result<Option<Timestamp>> {
         let completed = self.database.run(async |tx| kind.row().get(tx).await).await?;
         Ok(completed.map(|completed| completed.ended))
     }
+}
+
+/// Stores a finding, unless it exists or its place is full. Returns whether it was stored.
+async fn add(tx: &mut Transaction, place: Place, name: &str, what: &str) -> Result<bool> {
+    if place.row(name).exists(tx).await? {
+        return Ok(false);
+    }
+    let found = tx.now().await?;
+    let new =
+        |what: &str| StoredFinding { what: cut(what).to_owned(), found, is_accepted: false, is_recent: true };
+    let overflow = place.row(OVERFLOW_NAME).get(tx).await?;
+    let limit = FINDINGS_PER_PLACE + usize::from(overflow.is_some());
+    let known = tx.page(&place.range(), PageOptions::new(limit, usize::MAX).conflicting()).await?;
+    let has_room = known.pairs.len() < limit;
+    if has_room {
+        place.row(name).set(tx, &new(what));
+    } else if !overflow.as_ref().is_some_and(|overflow| overflow.is_recent) {
+        let overflow = overflow.unwrap_or_else(|| new("more is damaged than this list can hold"));
+        place.row(OVERFLOW_NAME).set(tx, &StoredFinding { is_recent: true, ..overflow });
+    }
+    Ok(has_room)
+}
+
+fn log_finding(place: Place, name: &str, what: &str) {
+    // Meaning: a file or object is damaged or missing.
+    // Remedy: run `sterna damage list`, and [repair it](docs/operate/damage.md).
+    tracing::error!(place = place.kind(), name, what, "damage found");
 }
 
 fn cut(text: &str) -> &str {
@@ -290,6 +409,20 @@ mod tests {
         record.resolve(Place::Backup, "a").await.expect("commits");
         assert_eq!(names(&record, None, None).await, ["b", "c"]);
         assert!(matches!(record.accept(Place::Backup, "a", true).await, Err(Error::NotFound(_))));
+    }
+
+    #[tokio::test]
+    async fn only_further_damage_reopens_accepted_finding() {
+        let record = new_record();
+        let [one, two, three] = [1, 2, 3].map(|number| BodyId([number; 16]));
+        record.report_bodies(Place::Bodies, "a", "damaged", &[one, two]).await.expect("commits");
+        record.accept(Place::Bodies, "a", true).await.expect("commits");
+        for (bodies, is_accepted) in [(&[one, two][..], true), (&[two], true), (&[three], false)] {
+            record.report_bodies(Place::Bodies, "a", "damaged", bodies).await.expect("commits");
+            assert_eq!(record.all().await.expect("reads")[0].is_accepted, is_accepted, "{bodies:?}");
+        }
+        record.resolve(Place::Bodies, "a").await.expect("commits");
+        assert_eq!(record.extent(Place::Bodies, "a").await.expect("reads"), None);
     }
 
     #[tokio::test]

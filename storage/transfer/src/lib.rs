@@ -5,8 +5,10 @@ pub mod backup;
 #[cfg(any(test, fuzzing, feature = "testing"))]
 pub mod fuzzing;
 pub mod migrate;
+mod owner_names;
 pub mod standby;
 mod store_tables;
 mod upload_records;
 
 pub use all_tables::ALL_TABLES;
+pub use owner_names::OwnerNames;

@@ -81,6 +81,7 @@ pub fn describe() {
     describe_gauge!("sterna_mx_open", "1 unless port 25 is closed because mail cannot be stored");
     process::describe();
     queue::describe();
+    super::damage::describe();
     stores::describe();
     cluster::describe();
     backup::describe();

@@ -2,10 +2,11 @@
 //! happen, through the `metrics` crate. Current state is read when the page is requested.
 //!
 //! Reading order: `exporter` (the recorder of the process, and the page), `process`, `stores` and `cluster`
-//! (current state), `queue` and `backup` (measured in the background).
+//! (current state), `queue`, `damage` and `backup` (measured in the background).
 
 mod backup;
 mod cluster;
+mod damage;
 mod exporter;
 mod process;
 mod queue;
@@ -13,6 +14,7 @@ mod stores;
 
 pub use backup::watch as watch_backup;
 pub use cluster::watch_merges;
+pub use damage::watch as watch_damage;
 pub use exporter::{MetricsExporter, describe};
 pub use queue::watch as watch_queue;
 pub use stores::MeasuredNode;

@@ -362,6 +362,11 @@ routes! {
     bodies() -> BodiesView = GET "/bodies";
     verify_bodies() query(VerifyBodiesQuery { read: bool }) -> ProgressLine<VerifyView>
         = POST "/bodies/verify";
+    damage() query(PageQuery) -> Page<DamageView> = GET "/damage";
+    accept_damage() body(DamageAcceptance) -> Empty = POST "/damage/accepted";
+    scrubs() -> ScrubsView = GET "/scrubs";
+    start_scrub() -> Empty = POST "/scrubs/bodies";
+    stop_scrub() -> Empty = DELETE "/scrubs/bodies";
 
     region() -> RegionView = GET "/region";
     switch_region() body(SwitchRequest) -> SwitchRequest = POST "/region/switch";

@@ -13,6 +13,7 @@ use super::backup::BackupCommand;
 use super::bodies::BodiesCommand;
 use super::calendar::CalendarCommand;
 use super::cluster::ClusterCommand;
+use super::damage::DamageCommand;
 use super::doctor::DoctorArgs;
 use super::domain::DomainCommand;
 use super::group::GroupCommand;
@@ -155,6 +156,9 @@ pub enum Command {
     /// Check the storage of message bodies
     #[command(subcommand)]
     Bodies(BodiesCommand),
+    /// List and accept damaged files and objects, and start a scrub
+    #[command(subcommand)]
+    Damage(DamageCommand),
     /// Make accounts and groups follow LDAP or Active Directory, and approve large changes
     #[command(subcommand)]
     Sync(SyncCommand),

@@ -13,6 +13,7 @@ mod bodies;
 mod calendar;
 mod cluster;
 mod command_line;
+mod damage;
 mod doctor;
 mod domain;
 mod flags;
@@ -48,6 +49,7 @@ pub use bodies::BodiesCommand;
 pub use calendar::{CalendarCommand, CalendarUndeleteArgs};
 pub use cluster::{ClusterCommand, KeyCommand, TokenSource};
 pub use command_line::{CheckArgs, Cli, Command, GlobalOptions};
+pub use damage::DamageCommand;
 pub use doctor::DoctorArgs;
 pub use domain::{
     DomainChanges, DomainCommand, FailureChoice, JunkScore, ListedChoice, PublishArgs, StsChoice,

@@ -10,6 +10,7 @@ pub(in crate::cli) mod bodies;
 mod calendar;
 pub(in crate::cli) mod check;
 pub(in crate::cli) mod cluster;
+pub(in crate::cli) mod damage;
 mod deleted;
 mod deleted_accounts;
 mod devices;

@@ -172,7 +172,11 @@ impl BodyStore {
         let span =
             begin..living.iter().map(|(offset, body)| end_of(*offset, &body.record)).fold(begin, u64::max);
         // The garbage between the bodies is read too, because a bucket charges for each request.
-        let octets = self.inner.objects.get(ObjectName::Segment(segment), span).await?;
+        let octets = self.inner.objects.get(ObjectName::Segment(segment), span).await;
+        if let (Err(Error::Corrupt(_) | Error::NotFound(_)), Some((_, last))) = (&octets, living.last()) {
+            self.inner.suspects.add(last.id);
+        }
+        let octets = octets?;
         for (offset, mut body) in living {
             tokio::task::coop::consume_budget().await;
             let sealed =
@@ -224,6 +228,7 @@ impl BodyStore {
             Err(error) => return Err(error),
         };
         if let Err(error) = &checked {
+            self.inner.suspects.note(id, error);
             // Meaning: stored data is damaged.
             // Remedy: run `sterna bodies verify --read`, check the disk, [restore](docs/operate/backup.md)
             // what is lost.

@@ -72,7 +72,7 @@ impl ObjectClient {
 
     /// Checks the marker after an object was not found. Fails with `Unavailable` if the marker is not found
     /// either: then the whole bucket is missing, or a proxy is answering in place of the service.
-    pub(super) async fn ensure_marked(&self) -> Result<()> {
+    pub(crate) async fn ensure_marked(&self) -> Result<()> {
         if self.guard.seen.lock().is_some_and(|seen| seen.elapsed() < SEEN_FOR) {
             return self.ensure_mounted().await;
         }

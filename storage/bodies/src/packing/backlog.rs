@@ -150,6 +150,10 @@ impl BodyStore {
             }
             BodyLocation::Segment(..) | BodyLocation::Object => return Ok(None),
         };
+        let octets: u64 = parts.iter().map(|part| part.len() as u64).sum();
+        if octets != record.header.sealed_octets() && !parts.is_empty() {
+            self.inner.suspects.add(id);
+        }
         Ok(Some(PackableBody { id, record, owners, parts }))
     }
 }

@@ -240,7 +240,10 @@ impl BodyStore {
         while at < total {
             let end = total.min(at + step);
             match self.sealed(entry.id, &BodyLocation::Pieces, at..end).await {
-                Err(Error::NotFound(_)) => return Ok(false),
+                Err(Error::NotFound(_)) => {
+                    self.inner.suspects.add(entry.id);
+                    return Ok(false);
+                }
                 octets => sealed.extend_from_slice(&octets?),
             }
             upload.push(&mut sealed).await?;

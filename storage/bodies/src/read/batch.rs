@@ -322,7 +322,9 @@ impl BodyStore {
 
     /// Decrypts and decompresses a whole body, and returns a reader that holds it in memory.
     fn decode_sealed(&self, body: &Opened, sealed: &[u8]) -> Result<BodyReader> {
-        Ok(BodyReader::loaded_with(self.clone(), body.id, body.stored.open_whole(sealed)?))
+        let plain =
+            body.stored.open_whole(sealed).inspect_err(|error| self.inner.suspects.note(body.id, error))?;
+        Ok(BodyReader::loaded_with(self.clone(), body.id, plain))
     }
 
     /// Offers a body that was just decoded to the cache, if it has a single frame.

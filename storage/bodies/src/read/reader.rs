@@ -70,12 +70,15 @@ impl BodyStore {
 
     /// Reads the body's record in this transaction, without a conflict range.
     pub(crate) async fn record(&self, tx: &mut Transaction, id: BodyId) -> Result<BodyRecord> {
-        BODIES.at(id).get_snapshot(tx).await?.ok_or_else(|| Error::NotFound(format!("body {id}").into()))
+        let record =
+            BODIES.at(id).get_snapshot(tx).await.inspect_err(|error| self.inner.suspects.note(id, error));
+        record?.ok_or_else(|| Error::NotFound(format!("body {id}").into()))
     }
 
     /// Unwraps the body's key and computes the offsets of its frames.
     pub(crate) async fn stored(&self, id: BodyId, record: BodyRecord) -> Result<BodyDecoder> {
-        let key = self.inner.domains.open_body_key(record.header.domain, id, &record.header.key).await?;
+        let key = self.inner.domains.open_body_key(record.header.domain, id, &record.header.key).await;
+        let key = key.inspect_err(|error| self.inner.suspects.note(id, error))?;
         let mut starts = Vec::with_capacity(record.header.frames.len() + 1);
         starts.push(0);
         starts.extend(record.header.frames.iter().scan(0, |end, length| {
@@ -311,7 +314,7 @@ impl RangeRead {
             if self.frames.is_empty() {
                 return Ok(None);
             }
-            self.fill().await?;
+            self.fill().await.inspect_err(|error| self.bodies.inner.suspects.note(self.id, error))?;
         }
     }
 

@@ -9,6 +9,7 @@ use sterna_storage_types::{BodyId, DomainId, Result, Timestamp};
 use super::body::{BodyRecord, Owner, SegmentId, SegmentRecord};
 use super::object_name::ObjectName;
 use super::pending_object::PendingObject;
+use super::scrub_state::ScrubState;
 use super::staged_record::StagedRecord;
 
 tables! {
@@ -121,6 +122,14 @@ tables! {
     pub BUCKET_MARKED: () {
         key: [b"bo"],
         database: Mail, stripe: Kind, owner: Installation,
+        ..presets::INTERNAL
+    }
+    /// The state of the scrub. Its key is beside those of the record of damage.
+    pub(crate) BODY_SCRUB: ScrubState {
+        key: [b"kDc"],
+        database: Mail, stripe: Subspace, owner: Installation,
+        backup: Dropped("a restored installation has other objects"),
+        migration: OnlyLive("the new installation has other objects"),
         ..presets::INTERNAL
     }
     /// The lease under which earlier releases pack and collect garbage.

@@ -54,6 +54,7 @@ fn keys_are_those_of_released_versions() {
         (KEY_CHECK_VALUE.key(), b"bk"),
         (BUCKET_OWNER.key(), b"bi"),
         (BUCKET_MARKED.key(), b"bo"),
+        (BODY_SCRUB.key(), b"kDc"),
         (PACKING_LEASE.key(), b"bh"),
         (COPYING_STANDBYS.key(1), b"by\0\0\0\0\0\0\0\x01"),
         (SEGMENT_COPIES.key(SEGMENT, 1), b"basegment_________\0\0\0\0\0\0\0\x01"),

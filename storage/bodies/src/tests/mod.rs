@@ -1,5 +1,6 @@
 //! Tests of the whole body store, on real engines and a real folder.
 
+mod damage;
 mod disk_cache;
 mod gc;
 mod keys;

@@ -9,7 +9,7 @@ use crate::records::tables::{BODIES, REFERENCES, SEGMENTS};
 use crate::testing::{DOMAIN, Fixture, noise, owner, read};
 use crate::{Problem, VerifyOptions, VerifyReport};
 
-fn flip(file: &std::path::Path, at: u64) {
+pub(super) fn flip(file: &std::path::Path, at: u64) {
     let file = std::fs::File::options().read(true).write(true).open(file).expect("a file");
     let mut octet = [0];
     file.read_exact_at(&mut octet, at).expect("reads");

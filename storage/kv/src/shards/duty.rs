@@ -46,11 +46,13 @@ pub enum Duty {
     DirectorySync = 12,
     /// Keeps the index of accounts current.
     AccountIndex = 13,
+    /// Scrubs the bodies.
+    Scrub = 14,
 }
 
 impl Duty {
     /// All kinds, in the order of their numbers.
-    pub const ALL: [Self; 14] = [
+    pub const ALL: [Self; 15] = [
         Self::Packing,
         Self::GarbageCollection,
         Self::Indexing,
@@ -65,6 +67,7 @@ impl Duty {
         Self::Webhooks,
         Self::DirectorySync,
         Self::AccountIndex,
+        Self::Scrub,
     ];
 
     pub(super) fn bit(self) -> u32 {
@@ -87,6 +90,7 @@ impl Duty {
             Self::Webhooks => "webhooks",
             Self::DirectorySync => "directory_sync",
             Self::AccountIndex => "account_index",
+            Self::Scrub => "scrub",
         }
     }
 

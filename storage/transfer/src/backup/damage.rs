@@ -17,6 +17,7 @@ use super::gaps::Gap;
 use super::moment::{Moment, choose};
 use super::sealing::BlobId;
 use super::target::BackupTarget;
+use crate::owner_names::OwnerNames;
 
 #[boxed]
 impl BackupContents {
@@ -96,24 +97,10 @@ impl BackupContents {
         }
     }
 
-    /// Returns `None` for a search index, which the server builds again.
     async fn describe(&self, owner: Owner) -> Result<Option<String>> {
-        let (key, uid, note) = match owner {
-            Owner::Message { mailbox, uid } => (mailbox, uid, ""),
-            Owner::Expunged { mailbox, uid } => (mailbox, uid, " (deleted)"),
-            Owner::Queue(id) => return Ok(Some(format!("queue entry {id}"))),
-            Owner::SearchIndex { .. } => return Ok(None),
-        };
-        let Some(account) = self.directory.account(key.account).await? else {
-            return Ok(Some(format!("deleted account {}, UID {uid}{note}", key.account.0)));
-        };
-        let mailboxes = match self.mail.mailboxes(key.account).await {
-            Err(error) if is_damage(&error) => Vec::new(),
-            mailboxes => mailboxes?,
-        };
-        let mailbox = mailboxes.iter().find(|mailbox| mailbox.id == key.mailbox);
-        let name = mailbox.map_or("deleted mailbox", |mailbox| mailbox.name.as_str());
-        Ok(Some(format!("{}, {name}, UID {uid}{note}", account.address)))
+        OwnerNames { directory: &self.directory, mail: &self.mail, hides_folders: false }
+            .describe(owner)
+            .await
     }
 }
 

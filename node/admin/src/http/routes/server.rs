@@ -6,7 +6,7 @@ use super::route::{Section, row};
 use crate::http::access::Access::{Everyone, Server};
 use crate::http::api::domains::settings;
 use crate::http::api::flow::audit;
-use crate::http::api::installation::{backups, bodies, check_results, checks};
+use crate::http::api::installation::{backups, bodies, check_results, checks, damage};
 use crate::http::mail_access::MailAccess::{Always, Free};
 
 pub(super) fn settings() -> Section {
@@ -84,4 +84,18 @@ pub(super) fn bodies() -> Section {
             .records_query(&["read"]),
     ];
     Section { title: "Bodies", introduction: "", routes }
+}
+
+pub(super) fn damage() -> Section {
+    let routes = vec![
+        row(api::damage(), Server, Free, "Lists damaged files and objects", damage::list)
+            .details("A page has at most 20. Without `mail_access`, messages have the ids of their folders."),
+        row(api::accept_damage(), Server, Free, "Accepts or reopens findings of damage", damage::accept)
+            .errors("404 if one of them does not exist."),
+        row(api::scrubs(), Server, Free, "Shows when each scrub was last complete", damage::scrubs),
+        row(api::start_scrub(), Server, Free, "Starts a scrub of the bodies", damage::start_scrub)
+            .details("It runs in the background. A scrub that has begun goes on."),
+        row(api::stop_scrub(), Server, Free, "Ends the running scrub of the bodies", damage::stop_scrub),
+    ];
+    Section { title: "Damage", introduction: "", routes }
 }

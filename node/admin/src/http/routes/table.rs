@@ -109,6 +109,7 @@ pub(in crate::http) fn sections() -> Vec<Section> {
         server::checks(),
         server::backups(),
         server::bodies(),
+        server::damage(),
         nodes::regions(),
         nodes::cluster(),
     ]

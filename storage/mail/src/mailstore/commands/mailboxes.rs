@@ -154,6 +154,12 @@ impl MailStore {
         Ok(record.listed(key.mailbox, subscribed))
     }
 
+    /// Returns the name of a mailbox, or `None` if it was deleted.
+    pub async fn mailbox_name(&self, mailbox: MailboxKey) -> Result<Option<MailboxName>> {
+        let record = MAILBOXES.at(mailbox).get_snapshot(&mut self.inner.db.begin()).await?;
+        Ok(record.filter(|record| record.deleted.is_none()).map(|record| record.name))
+    }
+
     /// Like [`Self::mailbox`], but returns only the id, which takes one read instead of three.
     pub async fn mailbox_id(&self, account: AccountId, name: &MailboxName) -> Result<MailboxId> {
         find_id(&mut self.inner.db.begin(), account, name).await?.ok_or_else(not_found)

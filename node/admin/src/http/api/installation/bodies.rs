@@ -2,14 +2,20 @@
 
 use axum::Json;
 use sterna_node_api::{BodiesView, RequestsView, VerifyBodiesQuery, VerifyView};
-use sterna_storage_bodies::{RequestKind, VerifyOptions, VerifyReport};
+use sterna_storage_bodies::{Problem, RequestKind, VerifyOptions, VerifyReport};
+use sterna_storage_transfer::OwnerNames;
 use tokio::sync::watch;
 
+use super::damage::owner_names;
+use crate::http::caller::Caller;
 use crate::http::error::ApiResult;
 use crate::http::extract::ApiQuery;
 use crate::http::progress::progress_response;
 use crate::http::reply::Lines;
 use crate::http::state::Context;
+
+/// Messages that a verification names for each damaged body.
+const NAMED_MESSAGES: usize = 10;
 
 /// Returns where bodies are stored, how many bodies are waiting to be packed, and statistics of this node's
 /// requests to the object store.
@@ -40,9 +46,11 @@ pub(in crate::http) async fn status(state: Context) -> ApiResult<Json<BodiesView
 /// number of bodies checked so far.
 pub(in crate::http) async fn verify(
     state: Context,
+    caller: Caller,
     query: ApiQuery<VerifyBodiesQuery>,
 ) -> ApiResult<Lines<VerifyView>> {
     let bodies = state.bodies.clone();
+    let has_mail_access = caller.has_mail_access();
     let options = VerifyOptions { read_bodies: query.0.read };
     Ok(progress_response(async move |progress| {
         let (reached, mut looked_at) = watch::channel(0);
@@ -57,7 +65,7 @@ pub(in crate::http) async fn verify(
         loop {
             tokio::select! {
                 biased;
-                report = &mut work => return Ok(view(&report?)),
+                report = &mut work => return Ok(view(&report?, owner_names(&state, has_mail_access)).await),
                 Ok(()) = looked_at.changed() => {
                     let bodies = *looked_at.borrow_and_update();
                     progress.done(bodies).await;
@@ -67,7 +75,28 @@ pub(in crate::http) async fn verify(
     }))
 }
 
-fn view(report: &VerifyReport) -> VerifyView {
+/// Describes a problem, with the messages that it touches if their records can be read.
+async fn describe(problem: &Problem, names: OwnerNames<'_>) -> String {
+    let (messages, has_more) = match problem {
+        Problem::Damaged { body, .. } => {
+            names.describe_bodies(&[*body], NAMED_MESSAGES).await.unwrap_or_default()
+        }
+        Problem::Dangling { owner, .. } => {
+            (Vec::from_iter(names.describe(*owner).await.ok().flatten()), false)
+        }
+        _ => (Vec::new(), false),
+    };
+    match messages.is_empty() {
+        true => format!("{problem:?}"),
+        false => format!("{problem:?}: {}{}", messages.join("; "), if has_more { "; and more" } else { "" }),
+    }
+}
+
+async fn view(report: &VerifyReport, names: OwnerNames<'_>) -> VerifyView {
+    let mut problems = Vec::new();
+    for problem in &report.problems {
+        problems.push(describe(problem, names).await);
+    }
     VerifyView {
         bodies: report.bodies,
         octets: report.octets,
@@ -75,6 +104,6 @@ fn view(report: &VerifyReport) -> VerifyView {
         references: report.references,
         objects: report.objects,
         problem_count: report.problem_count,
-        problems: report.problems.iter().map(|problem| format!("{problem:?}")).collect(),
+        problems,
     }
 }

@@ -7,9 +7,9 @@ use axum::extract::State as Shared;
 use sterna_node_api::{ChecksQuery, DomainChecksQuery, RelayTarget, Text, text};
 use sterna_node_cluster::readiness::STORES_ANSWER_TIMEOUT;
 use sterna_node_operations::doctor::{
-    Checker, Finding, Installation, State, check_backups, check_bodies, check_key_task, check_leavers,
-    check_open_groups, check_server, check_sync, check_tokens, check_versions, shows_pending_key,
-    without_phishing_checks,
+    Checker, Finding, Installation, State, check_backups, check_bodies, check_damage, check_key_task,
+    check_leavers, check_open_groups, check_server, check_sync, check_tokens, check_versions,
+    shows_pending_key, without_phishing_checks,
 };
 use sterna_storage_directory::Domain;
 use sterna_storage_types::{DomainName, Error, boxed};
@@ -68,6 +68,9 @@ async fn server_findings(
     };
     let mut findings = check_server(&counts, cluster.as_ref());
     findings.insert(1, Box::pin(check_bodies(&state.bodies)).await);
+    // Without a quorum the record cannot be read, and another finding says so.
+    let record = state.bodies.damage_record();
+    findings.extend(tokio::time::timeout(STORES_ANSWER_TIMEOUT, check_damage(&record)).await);
     if let Some(cluster) = &state.cluster
         && let Ok(Ok(nodes)) =
             tokio::time::timeout(STORES_ANSWER_TIMEOUT, cluster.registrar().roster().nodes()).await

@@ -1,0 +1,110 @@
+//! Handlers for the record of damage and the scrubs.
+
+use std::collections::BTreeMap;
+
+use axum::Json;
+use sterna_node_api::{DamageAcceptance, DamageView, Empty, Page, PageQuery, ScrubView, ScrubsView};
+use sterna_storage_kv::damage_record::{Finding, Place, ScrubKind};
+use sterna_storage_transfer::OwnerNames;
+use sterna_storage_types::Timestamp;
+
+use crate::http::caller::Caller;
+use crate::http::error::{ApiError, ApiResult};
+use crate::http::extract::{ApiJson, ApiQuery};
+use crate::http::state::{ApiState, Context};
+
+/// Findings in one page. Each needs up to three reads for each of its messages.
+const DAMAGE_PAGE_FINDINGS: usize = 20;
+/// Maximum number of messages that a finding of damage names.
+///
+/// Past the limit: `sterna damage list` says that there are more. `sterna bodies verify --read` names those of 1,000
+/// bodies.
+/// Test: `damage_that_client_meets_is_shown_until_accepted`.
+const DAMAGE_MESSAGES: usize = 50;
+
+/// Returns what names messages for this caller. The names of folders are part of users' mail.
+pub(super) fn owner_names(state: &ApiState, has_mail_access: bool) -> OwnerNames<'_> {
+    OwnerNames { directory: &state.directory, mail: &state.mail, hides_folders: !has_mail_access }
+}
+
+async fn findings_by_id(state: &ApiState) -> ApiResult<BTreeMap<String, Finding>> {
+    let findings = state.bodies.damage_record().all().await?;
+    Ok(findings.into_iter().map(|finding| (finding.id(), finding)).collect())
+}
+
+/// Returns a function that converts times of the store clock for display.
+async fn wall_time(state: &ApiState) -> ApiResult<impl Fn(Timestamp) -> Timestamp + use<>> {
+    let in_store = state.mail.database().now().await?;
+    let now = Timestamp::now();
+    Ok(move |time: Timestamp| time.convert_clock(in_store, now))
+}
+
+pub(in crate::http) async fn list(
+    state: Context,
+    caller: Caller,
+    query: ApiQuery<PageQuery>,
+) -> ApiResult<Json<Page<DamageView>>> {
+    let PageQuery { after, limit } = query.0;
+    let limit = limit.unwrap_or(DAMAGE_PAGE_FINDINGS).clamp(1, DAMAGE_PAGE_FINDINGS);
+    let mut findings = findings_by_id(&state).await?;
+    findings.retain(|id, _| Some(id) > after.as_ref());
+    let next = findings.keys().nth(limit - 1).filter(|_| findings.len() > limit).cloned();
+    let names = owner_names(&state, caller.has_mail_access());
+    let shown = wall_time(&state).await?;
+    let mut items = Vec::new();
+    for (id, finding) in findings.into_iter().take(limit) {
+        let (bodies, count) = state.bodies.touched_bodies(&finding).await?;
+        let (messages, has_more) = names.describe_bodies(&bodies, DAMAGE_MESSAGES).await?;
+        items.push(DamageView {
+            id,
+            place: finding.place.kind().to_owned(),
+            node: if let Place::Node(node) = finding.place { Some(node) } else { None },
+            name: finding.name,
+            what: finding.what,
+            at: shown(finding.found),
+            accepted: finding.is_accepted,
+            messages,
+            more_messages: has_more || count > bodies.len() as u64,
+        });
+    }
+    Ok(Json(Page { items, next }))
+}
+
+/// Changes nothing if one of the ids is unknown.
+pub(in crate::http) async fn accept(
+    state: Context,
+    given: ApiJson<DamageAcceptance>,
+) -> ApiResult<Json<Empty>> {
+    let DamageAcceptance { ids, accepted } = given.0;
+    let findings = findings_by_id(&state).await?;
+    let chosen: Option<BTreeMap<_, _>> = ids.iter().map(|id| findings.get_key_value(id)).collect();
+    let chosen = chosen.ok_or_else(|| ApiError::not_found("finding").in_field("ids"))?;
+    for finding in chosen.into_values() {
+        state.bodies.damage_record().accept(finding.place, &finding.name, accepted).await?;
+    }
+    Ok(Json(Empty {}))
+}
+
+pub(in crate::http) async fn scrubs(state: Context) -> ApiResult<Json<ScrubsView>> {
+    let record = state.bodies.damage_record();
+    let shown = wall_time(&state).await?;
+    let mut kinds = vec![ScrubKind::Bodies, ScrubKind::Backups];
+    kinds.extend(record.scrubbed_nodes().await?.into_iter().map(ScrubKind::Metadata));
+    let mut completed = Vec::new();
+    for kind in kinds {
+        let node = if let ScrubKind::Metadata(node) = kind { Some(node) } else { None };
+        let at = record.last_scrub(kind).await?.map(&shown);
+        completed.push(ScrubView { kind: kind.name().to_owned(), node, at });
+    }
+    Ok(Json(ScrubsView { bodies_running: state.bodies.is_scrubbing().await?, completed }))
+}
+
+pub(in crate::http) async fn start_scrub(state: Context) -> ApiResult<Json<Empty>> {
+    state.bodies.start_scrub().await?;
+    Ok(Json(Empty {}))
+}
+
+pub(in crate::http) async fn stop_scrub(state: Context) -> ApiResult<Json<Empty>> {
+    state.bodies.stop_scrub().await?;
+    Ok(Json(Empty {}))
+}

@@ -1,0 +1,227 @@
+//! Records damaged bodies and objects. A failed read is only a suspicion: the original is read again, and a finding
+//! needs an object store that answers and metadata that still refers to what was read.
+
+use std::collections::HashSet;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use sterna_storage_kv::damage_record::{DamageRecord, FINDINGS_PER_PLACE, Finding, Place};
+use sterna_storage_kv::shards::{Duty, Outcome, Shard, Shards, Work, Worker};
+use sterna_storage_types::{BodyId, Error, Result, boxed};
+
+use crate::named_objects::{bodies_in, naming_key, object_named_by};
+use crate::objects::TransferRate;
+use crate::records::body::{BodyLocation, BodyRecord};
+use crate::records::object_name::ObjectName;
+use crate::records::tables::BODIES;
+use crate::store::BodyStore;
+
+/// Interval at which findings are reviewed, and at which a failed check of a suspected body is retried.
+const REVIEW_INTERVAL: Duration = Duration::from_secs(60);
+/// Time for which suspected bodies are collected, so that repeated reads of one cause one check.
+const COLLECTING_TIME: Duration = Duration::from_secs(1);
+/// Start of the name of a finding about a body's record or its staged octets. The body's id follows.
+const IN_METADATA: &str = "metadata/";
+
+/// Checks the bodies that readers have suspected.
+struct Reporter(BodyStore);
+
+#[boxed]
+impl Work for Reporter {
+    async fn round(&mut self, _: &Shards) -> Result<Outcome> {
+        let suspects = &self.0.inner.suspects;
+        let mut outcome = Ok(Outcome::CAUGHT_UP);
+        for id in suspects.take() {
+            if let Err(error) = self.0.check_suspect(id).await {
+                if error.is_temporary() {
+                    suspects.add(id);
+                }
+                outcome = Err(error);
+            }
+        }
+        if outcome.is_err() {
+            // The bodies that were put back would wake the worker at once.
+            tokio::time::sleep(10 * COLLECTING_TIME).await;
+        }
+        outcome
+    }
+
+    async fn woken(&mut self) {
+        self.0.inner.suspects.added.notified().await;
+    }
+}
+
+#[boxed]
+impl BodyStore {
+    /// Returns the record of damage in this store's database.
+    pub fn damage_record(&self) -> DamageRecord {
+        DamageRecord::new(self.inner.db.clone())
+    }
+
+    /// Returns the workers that record what readers find. Only the primary region may run them.
+    pub fn damage_workers(&self) -> Vec<Worker> {
+        self.inner.suspects.is_recorded.store(true, Ordering::Relaxed);
+        vec![
+            Worker::new("damage_reports", REVIEW_INTERVAL, Box::new(Reporter(self.clone())))
+                .with_wake_delay(COLLECTING_TIME),
+            Worker::calling("damage_review", REVIEW_INTERVAL, self.clone(), |store, shards| {
+                Box::pin(store.review_findings(shards))
+            })
+            .on_duty(Duty::Scrub)
+            .in_background()
+            .waiting_first(),
+        ]
+    }
+
+    /// Returns the first bodies that a finding touches, and the number of all. If it is not known which bodies of an
+    /// object are damaged, all of them count.
+    pub async fn touched_bodies(&self, finding: &Finding) -> Result<(Vec<BodyId>, u64)> {
+        if let Some(extent) = self.damage_record().extent(finding.place, &finding.name).await? {
+            return Ok((extent.bodies, extent.count));
+        }
+        let Some(name) = object_of(finding) else { return Ok((Vec::new(), 0)) };
+        let bodies = bodies_in(&mut self.inner.db.begin(), name).await?;
+        let count = bodies.len() as u64;
+        Ok((bodies, count))
+    }
+
+    /// Checks a body that a reader could not read, unless a finding has it. Returns whether it has read anything.
+    pub(crate) async fn check_suspect(&self, id: BodyId) -> Result<bool> {
+        let record = self.damage_record();
+        let Some(value) = self.inner.db.begin().get_snapshot(&BODIES.key(id)).await? else {
+            return Ok(false);
+        };
+        if record.extent(Place::Bodies, &in_metadata(id)).await?.is_some() {
+            return Ok(false);
+        }
+        let object = match BodyRecord::decode(&value).map(|record| record.place) {
+            Ok(BodyLocation::Segment(segment, _)) => Some(ObjectName::Segment(segment)),
+            Ok(BodyLocation::Object) => Some(ObjectName::Body(id)),
+            _ => None,
+        };
+        if let Some(name) = object {
+            let known = record.extent(Place::Bodies, name.path().as_ref()).await?;
+            if known.is_some_and(|known| known.may_have(id)) {
+                return Ok(false);
+            }
+            if self.check_object(name, &TransferRate::default()).await?.contains(&id) {
+                return Ok(true);
+            }
+        }
+        self.check_in_metadata(id).await.map(|()| true)
+    }
+
+    /// Authenticates an object, and records or resolves its finding. Returns the bodies that have lost their octets.
+    pub(crate) async fn check_object(&self, name: ObjectName, rate: &TransferRate) -> Result<Vec<BodyId>> {
+        match self.authenticate(&self.inner.objects, name, rate).await.map(|health| health.damage) {
+            Ok(None) => {
+                self.damage_record().resolve(Place::Bodies, name.path().as_ref()).await.map(|()| Vec::new())
+            }
+            Ok(Some(damage)) => self.report_object(name, &damage.what, Some(damage.bodies)).await,
+            Err(Error::NotFound(_)) => {
+                // A missing bucket and an unmounted folder give the same answer.
+                self.inner.objects.ensure_marked().await?;
+                self.report_object(name, "it is missing", None).await
+            }
+            Err(error) => Err(error),
+        }
+    }
+
+    /// Records an object as damaged, if bodies are still in it. `damaged` is `None` if none of them can be read.
+    /// Returns the damaged ones.
+    pub(crate) async fn report_object(
+        &self,
+        name: ObjectName,
+        what: &str,
+        damaged: Option<Vec<BodyId>>,
+    ) -> Result<Vec<BodyId>> {
+        let mut tx = self.inner.db.begin();
+        let key = naming_key(name);
+        let is_named = match tx.get_snapshot(&key).await? {
+            Some(value) => object_named_by(&key, &value)?.is_some(),
+            None => false,
+        };
+        let mut bodies = if is_named { bodies_in(&mut tx, name).await? } else { Vec::new() };
+        drop(tx);
+        if bodies.is_empty() {
+            self.damage_record().resolve(Place::Bodies, name.path().as_ref()).await?;
+            return Ok(bodies);
+        }
+        if let Some(damaged) = damaged.map(HashSet::<BodyId>::from_iter) {
+            bodies.retain(|id| damaged.contains(id));
+        }
+        self.damage_record().report_bodies(Place::Bodies, name.path().as_ref(), what, &bodies).await?;
+        Ok(bodies)
+    }
+
+    /// Reads a body that is staged, or whose object is sound, and records or resolves the finding about its metadata.
+    pub(crate) async fn check_in_metadata(&self, id: BodyId) -> Result<()> {
+        let key = BODIES.key(id);
+        let name = in_metadata(id);
+        let Some(value) = self.inner.db.begin().get_snapshot(&key).await? else {
+            return self.damage_record().resolve(Place::Bodies, &name).await;
+        };
+        let read = match BodyRecord::decode(&value) {
+            Ok(record) => self.check_frames(id, record).await,
+            Err(error) => Err(error),
+        };
+        match read {
+            Ok(_) => self.damage_record().resolve(Place::Bodies, &name).await,
+            // A body that was packed or deleted meanwhile only seems damaged.
+            Err(Error::Corrupt(_) | Error::NotFound(_))
+                if self.inner.db.begin().get_snapshot(&key).await?.as_ref() != Some(&value) =>
+            {
+                Ok(())
+            }
+            Err(error @ (Error::Corrupt(_) | Error::NotFound(_))) => {
+                self.damage_record().report_bodies(Place::Bodies, &name, &error.to_string(), &[id]).await
+            }
+            Err(error) => Err(error),
+        }
+    }
+
+    /// Follows the findings about metadata, whose bodies may have been packed or deleted since. Also finds out which
+    /// bodies are damaged in the objects that a backup or a standby has reported.
+    pub(crate) async fn review_findings(&self, shards: &Shards) -> Result<Outcome> {
+        if !shards.owned().contains(Shard::of_job("damage_review")) {
+            return Ok(Outcome::CAUGHT_UP);
+        }
+        let record = self.damage_record();
+        let mut outcome = Ok(Outcome::CAUGHT_UP);
+        for finding in record.list(Some(Place::Bodies), None, FINDINGS_PER_PLACE + 1).await? {
+            outcome = self.review(&finding).await.and(outcome);
+        }
+        outcome
+    }
+
+    async fn review(&self, finding: &Finding) -> Result<()> {
+        let record = self.damage_record();
+        if let Some(name) = object_of(finding) {
+            if record.extent(Place::Bodies, &finding.name).await?.is_none() {
+                self.check_object(name, &TransferRate::default()).await?;
+            }
+            return Ok(());
+        }
+        let id = finding.name.strip_prefix(IN_METADATA).and_then(|id| u128::from_str_radix(id, 16).ok());
+        let Some(id) = id.map(|id| BodyId(id.to_be_bytes())) else { return Ok(()) };
+        // Packing moves staged octets as they are, and the damage is then that of their segment.
+        if let Ok(body) = self.record(&mut self.inner.db.begin(), id).await
+            && let BodyLocation::Segment(segment, _) = body.place
+            && self.stored(id, body).await.is_ok()
+            && self.check_object(ObjectName::Segment(segment), &TransferRate::default()).await?.contains(&id)
+        {
+            return record.resolve(Place::Bodies, &finding.name).await;
+        }
+        self.check_in_metadata(id).await
+    }
+}
+
+fn in_metadata(id: BodyId) -> String {
+    format!("{IN_METADATA}{id}")
+}
+
+/// Returns the segment or long body that a finding names.
+pub(crate) fn object_of(finding: &Finding) -> Option<ObjectName> {
+    let name = ObjectName::from_path(&finding.name.as_str().into());
+    name.filter(|name| !matches!(name, ObjectName::DomainKey(_)))
+}
