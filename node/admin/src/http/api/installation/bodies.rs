@@ -88,7 +88,7 @@ async fn describe(problem: &Problem, names: OwnerNames<'_>) -> String {
     };
     match messages.is_empty() {
         true => format!("{problem:?}"),
-        false => format!("{problem:?}: {}{}", messages.join("; "), if has_more { "; and more" } else { "" }),
+        false => format!("{problem:?}: {}{}", messages.join("; "), if has_more { "; …" } else { "" }),
     }
 }
 
