@@ -43,6 +43,8 @@ const UNFILLED: &[(Filled, &str, &[&str])] = &[
     (Filled::Sometimes, "it exists only while a rotation runs", &["UNFINISHED_ROTATION"]),
     (NEVER, "it takes a damaged file or object", &["DAMAGE_FINDINGS"]),
     (Filled::Sometimes, "a scrub has to end", &["COMPLETED_SCRUBS"]),
+    (Filled::Sometimes, "a scrub of copies has to be planned", &["BACKUP_SCRUB", "STANDBY_SCRUB"]),
+    (Filled::Sometimes, "a scrub of backups has to begin", &["BACKUP_SCRUB_LEASE"]),
     (Filled::Sometimes, "a move has to fail", &["MOVE_PROBLEM"]),
     (
         Filled::Sometimes,

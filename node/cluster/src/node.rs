@@ -180,7 +180,8 @@ impl ClusterNode {
         let standby = self.standby.clone().filter(|_| self.is_backup() || has_unused_copy(config, &regions));
         match standby.zip(copy_bucket_owner(config, self.identity, &regions)) {
             Some((standby, owner)) if !self.placement.is_frozen() => {
-                standby.start_copy(config, owner, self.caller.clone()).await
+                let cluster_key = self.registrar.cluster_key().clone();
+                standby.start_copy(config, owner, cluster_key, self.caller.clone()).await
             }
             _ => Ok(()),
         }

@@ -130,11 +130,12 @@ impl Standby {
         &self,
         config: &Config,
         owner: [u8; 16],
+        cluster_key: ClusterKey,
         transport: Arc<dyn Transport>,
     ) -> anyhow::Result<()> {
         let Some(target) = self.own.clone().filter(|_| self.bodies.get().is_none()) else { return Ok(()) };
         let buckets = CopyBuckets { source: self.home.clone(), target, owner };
-        let running = RunningCopy::start(config, buckets, self, transport).await?;
+        let running = RunningCopy::start(config, buckets, self, cluster_key, transport).await?;
         self.bodies.get_or_init(|| running);
         Ok(())
     }
@@ -294,11 +295,13 @@ impl RunningCopy {
         config: &Config,
         buckets: CopyBuckets,
         standby: &Standby,
+        cluster_key: ClusterKey,
         transport: Arc<dyn Transport>,
     ) -> anyhow::Result<Self> {
         let CopyBuckets { source, target, owner } = buckets;
         let records = open_records(config).await.context("opening the records of copied bodies")?;
         let octets_per_second = Some(config.standby.octets_per_second).filter(|octets| *octets > 0);
+        let is_folder = config.standby.bodies.as_ref().is_some_and(|bodies| bodies.bucket().is_none());
         let settings = BodyCopyConfig {
             node: standby.node.0,
             source,
@@ -306,6 +309,9 @@ impl RunningCopy {
             owner,
             records: records.clone(),
             octets_per_second,
+            cluster_key,
+            scrub_interval: config.scrub.bodies.unwrap_or(is_folder).then(|| config.scrub.interval()),
+            scrub_octets_per_second: config.scrub.octets_per_second,
             transport,
         };
         let copy = Arc::new(BodyCopy::open(standby.mail.clone(), standby.database.clone(), settings).await?);

@@ -2,7 +2,7 @@
 //! installation from a backup.
 //!
 //! Reading order: `target` (where backups are stored), `service` (makes, lists and verifies backups, and
-//! restores accounts), `schedule` (automatic backups, and their metrics).
+//! restores accounts), `schedule` (automatic backups and scrubs, and their metrics).
 
 mod schedule;
 mod service;

@@ -1,5 +1,5 @@
-//! Makes backups and restore points when they are due, and exports the time of the last successful backup as a
-//! metric.
+//! Makes backups and restore points when they are due, scrubs them, and exports the time of the last successful
+//! backup as a metric.
 
 use std::time::Duration;
 
@@ -15,6 +15,8 @@ use super::service::{BackupService, PointOutcome, is_interval_over};
 const BACKUP_CHECK_INTERVAL: Duration = Duration::from_secs(30);
 /// How often a voter checks whether a frontend has asked for a backup.
 const REQUEST_CHECK_INTERVAL: Duration = Duration::from_secs(1);
+/// How often each node checks whether a scrub of the backups is due.
+const SCRUB_CHECK_INTERVAL: Duration = Duration::from_secs(60);
 /// How long a node waits after a failed backup before it makes another one.
 const BACKUP_RETRY_INTERVAL: Duration = Duration::from_secs(10 * 60);
 
@@ -61,6 +63,21 @@ pub fn workers(backups: BackupService) -> Vec<Worker> {
             },
         )
         .on_failure(FailureLog::Debug("cannot note a data loss in the backup target, will be retried")),
+        Worker::calling(
+            "backup_scrub",
+            SCRUB_CHECK_INTERVAL,
+            (backups.clone(), None),
+            |(backups, scrub), _| {
+                Box::pin(async move {
+                    Ok(if backups.scrub(scrub).await? { Outcome::MORE } else { Outcome::CAUGHT_UP })
+                })
+            },
+        )
+        .in_background()
+        .waiting_first()
+        // Meaning: damage in the backups is found late.
+        // Remedy: see `error`, and run `sterna backup verify`.
+        .on_failure(FailureLog::WarnUnlessTemporary("the scrub of backups failed, will be retried")),
         Worker::calling("backup_requests", REQUEST_CHECK_INTERVAL, backups, |backups, shards| {
             Box::pin(serve_request(backups, shards))
         })

@@ -1,16 +1,19 @@
 //! Makes backups of a running installation, lists and verifies them, and restores accounts from them.
 
+use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use sterna_gateway_delivery::deliver::journal::is_archive_copy;
 use sterna_node_cluster::stores::Stores;
-use sterna_node_config::{BackupSection, Config};
+use sterna_node_config::{BackupSection, Config, ScrubSection};
+use sterna_storage_kv::damage_record::{DamageRecord, FINDINGS_PER_PLACE, Place};
 use sterna_storage_kv::{DataFormat, data_loss, in_background};
 use sterna_storage_transfer::ALL_TABLES;
 use sterna_storage_transfer::backup::{
-    AccountRestore, BackupLease, BackupProgress, BackupRequest, BackupRun, BackupSource, BackupState,
-    BackupSummary, BackupTarget, BackupVerification, RestoreSelection, RestoreTotals,
+    AccountRestore, BackupLease, BackupProgress, BackupRequest, BackupRun, BackupScrub, BackupScrubConfig,
+    BackupSource, BackupState, BackupSummary, BackupTarget, BackupVerification, RestoreSelection,
+    RestoreTotals,
 };
 use sterna_storage_transfer::migrate::InstallationDatabases;
 use sterna_storage_types::{ClusterKey, Error, Result, Timestamp, boxed};
@@ -45,6 +48,8 @@ pub(super) enum PointOutcome {
 
 struct Inner {
     config: BackupSection,
+    /// `None` if this node does not scrub the backups.
+    scrub: Option<ScrubSection>,
     stores: Stores,
     cluster_key: ClusterKey,
     /// Number of this node in its cluster.
@@ -71,6 +76,7 @@ impl BackupService {
     ) -> Self {
         Self(Arc::new(Inner {
             config: config.backup.clone(),
+            scrub: config.scrubs_backups().then(|| config.scrub.clone()),
             stores,
             cluster_key,
             node_id,
@@ -214,7 +220,7 @@ impl BackupService {
     fn source(&self) -> BackupSource {
         let Stores { mail_db, directory_db, bodies, .. } = &self.0.stores;
         let databases = InstallationDatabases { mail: mail_db.clone(), config: directory_db.clone() };
-        BackupSource { databases, bodies: bodies.bucket().clone() }
+        BackupSource { databases, bodies: bodies.clone() }
     }
 
     fn scheduled_run<'a>(&self, source: &'a BackupSource, target: &'a BackupTarget) -> BackupRun<'a> {
@@ -260,11 +266,49 @@ impl BackupService {
         is_quick: bool,
         progress: &(dyn Fn(u64) + Send + Sync),
     ) -> Result<BackupVerification> {
-        let report = self.target().await?.verify(is_quick, self.octets_per_second(), progress).await?;
-        match report.backups {
-            0 => Err(Error::Invalid("there is no backup to verify: run `sterna backup run`".into())),
-            _ => Ok(report),
+        self.target().await?.verify(&self.source(), is_quick, self.octets_per_second(), progress).await
+    }
+
+    /// Returns the record of damage.
+    pub(crate) fn damage_record(&self) -> DamageRecord {
+        DamageRecord::new(self.0.stores.mail_db.clone())
+    }
+
+    /// Counts the findings of damage in the target that no administrator has accepted.
+    pub async fn open_findings(&self) -> Result<usize> {
+        let findings = self.damage_record().list(Some(Place::Backup), None, FINDINGS_PER_PLACE + 1).await?;
+        Ok(findings.iter().filter(|finding| !finding.is_accepted).count())
+    }
+
+    /// See [`BackupTarget::known_damage`].
+    pub async fn known_damage(&self) -> Result<HashMap<Timestamp, u64>> {
+        self.target().await?.known_damage(&self.0.stores.mail_db).await
+    }
+
+    /// Does the next step of the scrub, which is kept in `scrub`. Returns whether another one should follow at once.
+    /// Only repairs exclude backups. While a backup runs, they wait, and the scrub with them.
+    pub(super) async fn scrub(&self, scrub: &mut Option<BackupScrub>) -> Result<bool> {
+        let Inner { scrub: Some(settings), stores, node_id, single_node, writing, .. } = &*self.0 else {
+            return Ok(false);
+        };
+        let scrub = match scrub {
+            Some(scrub) => scrub,
+            None => {
+                let config = BackupScrubConfig {
+                    interval: settings.interval(),
+                    octets_per_second: settings.octets_per_second,
+                    node_id: *node_id,
+                    single_node: *single_node,
+                };
+                scrub.insert(BackupScrub::new(self.source(), self.target().await?.clone(), config))
+            }
+        };
+        if !scrub.has_damage() {
+            return Ok(scrub.step().await? || scrub.has_damage());
         }
+        let Ok(_writing) = writing.try_lock() else { return Ok(false) };
+        let lease = BackupLease::acquire(&stores.mail_db, *node_id, *single_node).await?;
+        lease.hold(scrub.repair(self.octets_per_second())).await.map(|()| true)
     }
 
     /// Restores an account's missing data from the last backup or restore point at or before `at`.

@@ -53,15 +53,25 @@ impl ObjectCopier {
         octets: u64,
         record_upload: impl Fn(Bytes) -> F,
     ) -> CopyResult<blake3::Hash> {
-        let hash = match octets <= self.whole_octets {
-            true => self.copy_whole(name, octets).await?,
-            false => self.copy_parts(name, octets, record_upload).await?,
-        };
+        let hash = self.write(name, octets, record_upload).await?;
         if self.hash(CopySide::Target, name, octets).await? != hash {
             let text = format!("the copy of {} differs from the source when read back", name.path());
             return Err((CopySide::Target, Error::Corrupt(text.into())));
         }
         Ok(hash)
+    }
+
+    /// Like [`Self::copy`], for a caller that reads the copy back by itself.
+    pub async fn write<F: Future<Output = Result<()>>>(
+        &self,
+        name: ObjectName,
+        octets: u64,
+        record_upload: impl Fn(Bytes) -> F,
+    ) -> CopyResult<blake3::Hash> {
+        match octets <= self.whole_octets {
+            true => self.copy_whole(name, octets).await,
+            false => self.copy_parts(name, octets, record_upload).await,
+        }
     }
 
     /// Copies the first `stored` octets of a truncated object, and fills it up to `octets` with zeros. The copy has

@@ -1,22 +1,24 @@
 //! Tracks which body objects a backup target already contains, and copies the missing ones.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
-use std::sync::Arc;
 
 use futures::{StreamExt, TryStreamExt, stream};
-use sterna_storage_bodies::ObjectName;
 use sterna_storage_bodies::objects::ObjectClient;
+use sterna_storage_bodies::{BodyStore, ObjectName};
+use sterna_storage_kv::damage_record::Place;
 use sterna_storage_kv::{Database, Engine, Version};
 use sterna_storage_types::{Error, Result};
 
 use super::engine::BackupEngine;
+use super::findings::Findings;
 use super::foreign_message::is_damage;
 use super::patch::Patch;
-use super::recorded_copier::{BACKUP_TARGET, RecordedCopier};
+use super::recorded_copier::{BACKUP_TARGET, CopyOutcome, RecordedCopier};
 use super::records::{CopiedObject, Manifest};
 use super::sealing::BlobId;
 use super::table::{Chunker, Pair, decode_pairs};
 use super::target::{BACKUP_CONCURRENCY, BackupTarget, TableWriter, WrittenBlobs};
+use crate::migrate::retry::MIGRATION_TIMEOUT;
 
 /// A running backup saves its progress each time it has copied this many objects.
 const BACKUP_PROGRESS_OBJECTS: usize = if cfg!(test) { 2 } else { 64 };
@@ -28,26 +30,37 @@ type Wanted = BTreeMap<ObjectName, Option<u64>>;
 pub(super) struct CopiedObjects {
     copier: RecordedCopier,
     known: HashMap<ObjectName, CopiedObject>,
-    /// Octets copied by this run.
-    pub(super) octets: u64,
+    bodies: BodyStore,
+    db: Database,
 }
 
 impl CopiedObjects {
     /// Aborts the multipart uploads of an unfinished backup. No object is known yet.
     pub(super) async fn open(
-        source: Arc<ObjectClient>,
+        bodies: &BodyStore,
         target: &BackupTarget,
         db: Database,
         written: &WrittenBlobs,
     ) -> Result<Self> {
         let rate = written.rate.clone();
-        let copier = RecordedCopier::new(source, target.objects.clone(), rate, db, BACKUP_TARGET);
+        let source = ObjectClient::new(bodies.bucket().clone(), MIGRATION_TIMEOUT, None);
+        let copier = RecordedCopier::new(source, target.objects.clone(), rate, db.clone(), BACKUP_TARGET);
         copier.abort_uploads().await?;
-        Ok(Self { copier, known: HashMap::new(), octets: 0 })
+        Ok(Self { copier, known: HashMap::new(), bodies: bodies.clone(), db })
+    }
+
+    /// Returns the octets that this run has copied.
+    pub(super) fn octets(&self) -> u64 {
+        self.copier.written_octets()
+    }
+
+    /// Returns how many of the wanted objects were copied from a damaged source.
+    pub(super) fn count_damaged(&self, wanted: &Wanted) -> u64 {
+        wanted.keys().filter(|name| self.known.get(name).is_some_and(CopiedObject::is_damaged)).count() as u64
     }
 
     /// Reads which objects were copied by the last backup and, if there is one, by an unfinished backup. Only those
-    /// that the target still has become known.
+    /// that the target still has, and whose source was sound, become known.
     pub(super) async fn list(&mut self, target: &BackupTarget, written: &WrittenBlobs) -> Result<()> {
         let recorded = read_lists(target, written).await?;
         let mut known = HashMap::new();
@@ -55,7 +68,8 @@ impl CopiedObjects {
             let mut listed = target.objects.list(folder);
             while let Some((path, octets)) = listed.try_next().await? {
                 let Some(name) = ObjectName::from_path(&path) else { continue };
-                if let Some(copied) = recorded.get(&name).filter(|copied| copied.octets == octets) {
+                let is_usable = |copied: &&CopiedObject| copied.octets == octets && !copied.is_damaged();
+                if let Some(copied) = recorded.get(&name).filter(is_usable) {
                     known.insert(name, *copied);
                 }
             }
@@ -92,18 +106,26 @@ impl CopiedObjects {
         Ok(true)
     }
 
-    /// Copies the body objects again that a verification has marked as damaged. Removes pieces of metadata
+    /// Copies the body objects again that are marked or reported as damaged. Removes pieces of metadata
     /// without a sound copy from `written`, so that the backup writes them again if it needs them. A marker stays
     /// for as long as a backup could reuse the damaged object.
     pub(super) async fn repair(&mut self, target: &BackupTarget, written: &WrittenBlobs) -> Result<()> {
-        for path in target.damaged().await? {
+        let findings = Findings::new(&self.db, Place::Backup);
+        let mut paths = findings.paths().await?;
+        paths.retain(|path| ObjectName::from_path(path).is_some());
+        paths.extend(target.damaged().await?);
+        for path in paths {
             if let Some(name) = ObjectName::from_path(&path) {
-                // An object that is not known is copied anyway if the backup needs it.
-                if let Some(copied) = self.known.get(&name).copied() {
-                    if !self.copier.repair(name, copied).await? {
-                        continue;
-                    }
-                    self.octets += copied.octets;
+                let listed = self.known.get(&name).copied();
+                let repaired = self.copier.repair(name, listed, &self.bodies).await?;
+                if repaired.is_some() {
+                    findings.resolve(&path).await;
+                } else if listed.is_some() {
+                    continue;
+                }
+                // Sterna 1.0 has listed the checksum of a damaged source. This makes the backup write a new list.
+                if repaired != listed {
+                    self.known.remove(&name);
                 }
             } else if let Some(id) = path.filename().and_then(BlobId::parse) {
                 target.repair_copies(&path).await?;
@@ -121,6 +143,21 @@ impl CopiedObjects {
             target.unmark_damaged(&path).await?;
         }
         Ok(())
+    }
+
+    /// Copies an object, and reports a damaged source. Returns `None` if the source no longer has it.
+    async fn copy(&self, name: ObjectName, octets: Option<u64>) -> Result<Option<CopiedObject>> {
+        match self.copier.copy(name, octets, &self.bodies).await? {
+            CopyOutcome::Sound(copied) => Ok(Some(copied)),
+            CopyOutcome::Missing => Ok(None),
+            CopyOutcome::Damaged { octets, what, .. } => {
+                // Meaning: the backup has the readable bodies of `object`, and is `incomplete`.
+                // Remedy: see [a damaged original](docs/operate/backup-faults.md#a-damaged-original).
+                tracing::error!(object = %name.path(), %what, "damaged object found during a backup");
+                Findings::new(&self.db, Place::Bodies).report(&name.path(), &what).await;
+                Ok(Some(CopiedObject::damaged(octets)))
+            }
+        }
     }
 
     /// Copies the objects that the target lacks. Returns the objects that could not be copied because the
@@ -141,7 +178,7 @@ impl CopiedObjects {
         let mut added = BTreeMap::new();
         let this = &*self;
         let copies = missing.into_iter().map(|(name, octets)| async move {
-            let copied = this.copier.copy(name, octets).await?;
+            let copied = Box::pin(this.copy(name, octets)).await?;
             Ok::<_, Error>((name, copied))
         });
         let mut copies = stream::iter(copies).buffer_unordered(BACKUP_CONCURRENCY);
@@ -170,7 +207,6 @@ impl CopiedObjects {
             save_progress(target, &added).await?;
             all.extend(added);
         }
-        self.octets += all.iter().map(|(_, copied)| copied.octets).sum::<u64>();
         self.known.extend(all);
         outcome.map(|()| gone)
     }
@@ -212,7 +248,14 @@ pub(super) async fn patch_list(
     summary.objects = (summary.objects + patch.pairs.len() as u64).saturating_sub(former.len() as u64);
     summary.object_octets =
         (summary.object_octets + octets_of(patch.pairs)?).saturating_sub(octets_of(&former)?);
+    summary.missing_objects =
+        (summary.missing_objects + count_damaged(patch.pairs)).saturating_sub(count_damaged(&former));
     Ok(())
+}
+
+fn count_damaged(entries: &[Pair]) -> u64 {
+    let is_damaged = |(_, entry): &&Pair| CopiedObject::decode(entry).is_ok_and(|copied| copied.is_damaged());
+    entries.iter().filter(is_damaged).count() as u64
 }
 
 fn octets_of(entries: &[Pair]) -> Result<u64> {

@@ -3,6 +3,7 @@
 use std::collections::{HashMap, HashSet};
 
 use futures::{StreamExt, TryStreamExt, stream};
+use object_store::path::Path;
 use sterna_storage_bodies::ObjectName;
 use sterna_storage_types::{Error, Result, Timestamp};
 
@@ -14,9 +15,10 @@ use super::sealing::BlobId;
 use super::table::decode_pairs;
 use super::target::{BACKUP_CONCURRENCY, BackupTarget, blob_path};
 
-/// The pieces of metadata and the body objects that the remaining backups need.
+/// The manifests, pieces of metadata and body objects that the remaining backups need.
 #[derive(Default)]
-struct Needed {
+pub(super) struct Needed {
+    manifests: HashSet<Path>,
     blobs: HashSet<BlobId>,
     objects: HashSet<ObjectName>,
 }
@@ -122,7 +124,8 @@ async fn delete_manifests(
 
 /// Deletes the objects that no backup needs, except the body objects that an unfinished backup has recorded. Must
 /// not run while a backup is being made. If a remaining backup cannot be read, nothing is deleted.
-pub(super) async fn delete_unneeded(target: &BackupTarget) -> Result<()> {
+/// Returns what is left.
+pub(super) async fn delete_unneeded(target: &BackupTarget) -> Result<Needed> {
     let mut needed = Needed::default();
     for moment in target.restorable_moments().await? {
         needed.add_moment(target, moment).await?;
@@ -149,12 +152,19 @@ pub(super) async fn delete_unneeded(target: &BackupTarget) -> Result<()> {
             target.objects.delete(name).await?;
         }
     }
-    Ok(())
+    Ok(needed)
 }
 
 impl Needed {
+    pub(super) fn contains(&self, path: &Path) -> bool {
+        self.manifests.contains(path)
+            || ObjectName::from_path(path).is_some_and(|name| self.objects.contains(&name))
+            || path.filename().and_then(BlobId::parse).is_some_and(|id| self.blobs.contains(&id))
+    }
+
     async fn add_moment(&mut self, target: &BackupTarget, moment: Moment) -> Result<()> {
         let manifest = target.manifest_of(moment).await?;
+        self.manifests.insert(moment.path());
         for id in manifest.tables() {
             self.add_table(target, id, id == manifest.objects).await?;
         }

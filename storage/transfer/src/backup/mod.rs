@@ -8,17 +8,20 @@
 //! Reading order: `sealing` (encryption and names), `table` (pieces of sorted pairs), `records`, `moment`, `target`
 //! (layout of the bucket or folder), `layers` and `patch` (changes of tables), `metadata_reader` and `inventory`
 //! (the source), `run` (one backup) with `snapshot`, `metadata_copier`, `recorded_copier`, `copied_objects`,
-//! `keep_rule` and `expiry`, `verify`; `engine` and `contents` (open a backup like a database),
+//! `keep_rule` and `expiry`; `findings`, `plan`, `verify`, `scrub` and `affected` (find damage);
+//! `engine` and `contents` (open a backup like a database),
 //! `foreign_message`, `missing`, `copied_tables`, `preferences` and `restore` (accounts),
 //! `restore_objects`, `gaps`, `damage` and `losses` (a whole installation);
 //! `state`, `lease` and `request` (shared by the nodes).
 
+mod affected;
 mod contents;
 mod copied_objects;
 mod copied_tables;
 mod damage;
 mod engine;
 mod expiry;
+mod findings;
 pub(crate) mod foreign_message;
 #[cfg(any(test, fuzzing, feature = "testing"))]
 pub(crate) mod fuzzing;
@@ -35,6 +38,7 @@ mod missing;
 mod model_tests;
 mod moment;
 mod patch;
+mod plan;
 mod preferences;
 mod recorded_copier;
 mod records;
@@ -42,6 +46,7 @@ pub(crate) mod request;
 mod restore;
 mod restore_objects;
 mod run;
+mod scrub;
 mod sealing;
 mod snapshot;
 pub(crate) mod state;
@@ -53,15 +58,17 @@ mod verify;
 
 pub use contents::BackupContents;
 pub use damage::MetadataHealth;
+pub(crate) use findings::Findings;
 pub use keep_rule::KeepRule;
 pub use lease::BackupLease;
-pub(crate) use recorded_copier::RecordedCopier;
+pub(crate) use recorded_copier::{CopyOutcome, RecordedCopier};
 pub(crate) use records::CopiedObject;
 pub use records::{BackupProgress, BackupSummary};
 pub use request::BackupRequest;
 pub use restore::{AccountRestore, HeaderFilter, RestoreSelection, RestoreTotals, RestoredFolder};
 pub use restore_objects::{ObjectRestore, SuspectObject};
 pub use run::{BackupRun, BackupSource};
+pub use scrub::{BackupScrub, BackupScrubConfig};
 pub use state::{BackupState, FailedBackup};
 pub use target::BackupTarget;
 pub use verify::{BackupProblem, BackupVerification};

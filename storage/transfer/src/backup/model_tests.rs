@@ -79,8 +79,8 @@ impl Model {
             Bucket::from(BodyStore::local_folder(folder.path().join("bodies")).await.expect("a folder"));
         // This gives the installation its id.
         let settings = BodyStoreConfig { single_node: true, ..BodyStoreConfig::default() };
-        let store = BodyStore::open(databases.mail.clone(), bodies.clone(), Secret::new(KEY), settings).await;
-        drop(store.expect("opens"));
+        let store = BodyStore::open(databases.mail.clone(), bodies, Secret::new(KEY), settings).await;
+        let bodies = store.expect("opens");
         let mut tx = databases.mail.begin();
         (0..KEYS).for_each(|number| tx.set(key(MAIL, 2 * number), "the first value"));
         tx.commit().await.expect("commits");
@@ -206,7 +206,10 @@ async fn every_moment_restores_its_state() {
         let layers = model.target.manifest_of(moment).await.expect("reads").layers;
         assert!(layers.len() <= 4 * (BACKUP_LAYERS_MERGED - 1), "{layers:?}");
     }
-    assert_eq!(model.target.verify(false, None, &|_| {}).await.expect("verified").problem_count, 0);
+    assert_eq!(
+        model.target.verify(&model.source, false, None, &|_| {}).await.expect("verified").problem_count,
+        0
+    );
 }
 
 #[tokio::test]

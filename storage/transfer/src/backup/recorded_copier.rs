@@ -1,19 +1,21 @@
-//! Copies body objects for backups and standbys. Multipart uploads in progress are recorded, so that the next
-//! run can abort them if this run is interrupted.
+//! Copies body objects for backups and standbys, and authenticates each copy. Multipart uploads in progress are
+//! recorded, so that the next run can abort them if this run is interrupted.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 
-use sterna_storage_bodies::ObjectName;
 use sterna_storage_bodies::objects::{CopySide, ObjectClient, ObjectCopier, TransferRate};
+use sterna_storage_bodies::{BodyStore, ObjectHealth, ObjectName};
 use sterna_storage_kv::Database;
 use sterna_storage_types::{Error, Result};
 
+use super::foreign_message::is_damage;
 use super::records::CopiedObject;
 use super::state::BACKUP_UPLOADS;
 use crate::upload_records::UploadRecords;
 
 /// Longest object that a backup copies with one request, in octets: longer than a segment.
-pub(super) const BACKUP_WHOLE_OCTETS: u64 = 16 << 20;
+const BACKUP_WHOLE_OCTETS: u64 = 16 << 20;
 
 /// Placeholder hash of an object that was found in the target, and not read by this node.
 const ADOPTED: [u8; 32] = [1; 32];
@@ -21,12 +23,30 @@ const ADOPTED: [u8; 32] = [1; 32];
 /// The name that error messages use for the target of a backup.
 pub(super) const BACKUP_TARGET: &str = "the backup target";
 
+/// What the target has after a copy.
+pub(crate) enum CopyOutcome {
+    /// A copy that was authenticated.
+    Sound(CopiedObject),
+    /// What is left of a damaged source.
+    Damaged {
+        /// Length of the source.
+        source_octets: u64,
+        /// Length of the copy.
+        octets: u64,
+        /// What is wrong with the source.
+        what: String,
+    },
+    /// No sound copy, and the source lacks the object.
+    Missing,
+}
+
 /// Copies objects to one target. Only one copier may exist for each target and database.
 pub(crate) struct RecordedCopier {
     copier: ObjectCopier,
     uploads: UploadRecords,
     /// Name of the target in error messages.
     target_name: &'static str,
+    written_octets: AtomicU64,
 }
 
 impl RecordedCopier {
@@ -39,30 +59,106 @@ impl RecordedCopier {
         target_name: &'static str,
     ) -> Self {
         let copier = ObjectCopier { source, target, whole_octets: BACKUP_WHOLE_OCTETS, rate };
-        Self { copier, uploads: UploadRecords { db, table: &BACKUP_UPLOADS }, target_name }
+        let uploads = UploadRecords { db, table: &BACKUP_UPLOADS };
+        Self { copier, uploads, target_name, written_octets: AtomicU64::new(0) }
     }
 
-    /// Copies an object and reads the copy back. `octets` is the object's length, if known. Returns `None` if
-    /// the source does not have the object.
-    pub(crate) async fn copy(&self, name: ObjectName, octets: Option<u64>) -> Result<Option<CopiedObject>> {
-        let octets = match octets {
-            Some(octets) => octets,
-            None => match self.copier.source.size(name).await? {
-                Some(octets) => octets,
-                None => return Ok(None),
-            },
+    /// Returns the length of all objects that this copier has written.
+    pub(super) fn written_octets(&self) -> u64 {
+        self.written_octets.load(Ordering::Relaxed)
+    }
+
+    /// Copies an object unless the target has it intact, and authenticates the copy with the keys of `keys`. `octets`
+    /// is the object's length, if known. A damaged source replaces only a shorter copy that is damaged too.
+    pub(crate) async fn copy(
+        &self,
+        name: ObjectName,
+        octets: Option<u64>,
+        keys: &BodyStore,
+    ) -> Result<CopyOutcome> {
+        let mut copy = match self.health(CopySide::Target, name, keys).await {
+            Ok(copy) => copy,
+            // A copy that cannot be read may be the last sound one, so only a sound source replaces it.
+            Err(error) => {
+                let source = self.health(CopySide::Source, name, keys).await?;
+                let source = source.filter(|source| source.damage.is_none()).ok_or(error)?;
+                return self.replace(name, &source, keys).await.map(CopyOutcome::Sound);
+            }
         };
+        if copy.is_none() {
+            let octets = if octets.is_some() { octets } else { self.copier.source.size(name).await? };
+            let Some(octets) = octets else { return Ok(CopyOutcome::Missing) };
+            // Nothing can be overwritten, so it suffices to authenticate the source through its copy.
+            copy = self.write(name, octets, keys).await?;
+        }
+        if let Some(copied) = copy.as_ref().and_then(entry_if_sound) {
+            return Ok(CopyOutcome::Sound(copied));
+        }
+        let Some(source) = self.health(CopySide::Source, name, keys).await? else {
+            return Ok(CopyOutcome::Missing);
+        };
+        let Some(damage) = &source.damage else {
+            return self.replace(name, &source, keys).await.map(CopyOutcome::Sound);
+        };
+        let mut octets = copy.map(|copy| copy.octets);
+        if octets < Some(source.octets) {
+            octets = Some(self.replace(name, &source, keys).await?.octets);
+        }
+        let what = damage.what.clone();
+        Ok(CopyOutcome::Damaged { source_octets: source.octets, octets: octets.unwrap_or(0), what })
+    }
+
+    /// Authenticates an object. Returns `None` if it is missing.
+    pub(crate) async fn health(
+        &self,
+        side: CopySide,
+        name: ObjectName,
+        keys: &BodyStore,
+    ) -> Result<Option<ObjectHealth>> {
+        let ObjectCopier { source, target, rate, .. } = &self.copier;
+        let objects = if side == CopySide::Source { source } else { target };
+        match keys.authenticate(objects, name, rate).await {
+            Err(Error::NotFound(_)) => Ok(None),
+            Err(error) if side == CopySide::Target => Err(self.at_target(error)),
+            health => health.map(Some),
+        }
+    }
+
+    /// Writes a copy and reads it back. Returns `None` if the source does not have so many octets.
+    async fn write(&self, name: ObjectName, octets: u64, keys: &BodyStore) -> Result<Option<ObjectHealth>> {
         let record = |id| self.uploads.record(name, id);
-        let hash = match self.copier.copy(name, octets, record).await {
-            Ok(hash) => *hash.as_bytes(),
-            Err((CopySide::Source, Error::NotFound(_))) => return Ok(None),
+        let hash = match self.copier.write(name, octets, record).await {
+            Ok(hash) => hash,
+            Err((CopySide::Source, error)) if is_damage(&error) => return Ok(None),
             Err((CopySide::Source, error)) => return Err(error),
             Err((CopySide::Target, error)) => return Err(self.at_target(error)),
         };
+        self.written_octets.fetch_add(octets, Ordering::Relaxed);
         if octets > BACKUP_WHOLE_OCTETS {
             self.uploads.forget(name).await?;
         }
-        Ok(Some(CopiedObject { octets, hash }))
+        match self.health(CopySide::Target, name, keys).await? {
+            Some(copy) if copy.hash == hash => Ok(Some(copy)),
+            _ => {
+                let text = format!("the copy of {} differs from the source when read back", name.path());
+                Err(self.at_target(Error::Corrupt(text.into())))
+            }
+        }
+    }
+
+    /// Copies an object whose source was authenticated before.
+    async fn replace(
+        &self,
+        name: ObjectName,
+        source: &ObjectHealth,
+        keys: &BodyStore,
+    ) -> Result<CopiedObject> {
+        match self.write(name, source.octets, keys).await? {
+            Some(copy) if copy.hash == source.hash => Ok(entry(&copy)),
+            _ => {
+                Err(Error::Unavailable(format!("object {} changed while it was copied", name.path()).into()))
+            }
+        }
     }
 
     /// Returns the length of an object in the target, or `None` if there is none.
@@ -82,29 +178,34 @@ impl RecordedCopier {
         Ok((expected == Some(present)).then_some(CopiedObject { octets: present, hash: ADOPTED }))
     }
 
-    /// Compares an object of `present` octets in the target with the source. Returns `None` if it must be written
-    /// again.
-    pub(crate) async fn verify(&self, name: ObjectName, present: u64) -> Result<Option<CopiedObject>> {
-        if self.copier.source.size(name).await? != Some(present) {
+    /// Replaces a damaged copy if the source is sound. `listed` is the object's entry in a backup, if known. Returns
+    /// the right entry if the copy is sound afterwards. Otherwise it stays, since most of its mail may be readable.
+    pub(super) async fn repair(
+        &self,
+        name: ObjectName,
+        listed: Option<CopiedObject>,
+        keys: &BodyStore,
+    ) -> Result<Option<CopiedObject>> {
+        let sound = |health: Result<Option<ObjectHealth>>| health.ok()?.filter(|it| it.damage.is_none());
+        let source = sound(self.health(CopySide::Source, name, keys).await);
+        if source.is_none() && listed.is_none() {
             return Ok(None);
         }
-        let hash = self.copier.hash(CopySide::Source, name, present).await.map_err(|(_, error)| error)?;
-        let is_equal = self.copier.hash(CopySide::Target, name, present).await.is_ok_and(|copy| copy == hash);
-        Ok(is_equal.then_some(CopiedObject { octets: present, hash: *hash.as_bytes() }))
-    }
-
-    /// Replaces a damaged copy if the source still has the content that `copied` describes. Returns whether
-    /// it did. Otherwise the copy stays, since most of its mail may be readable.
-    pub(super) async fn repair(&self, name: ObjectName, copied: CopiedObject) -> Result<bool> {
-        let source = self.copier.hash(CopySide::Source, name, copied.octets).await;
-        if !source.is_ok_and(|hash| *hash.as_bytes() == copied.hash) {
-            // Meaning: the object is damaged in the backup, and deleted, damaged or unreadable on the server.
-            // Remedy: run `sterna bodies verify`; see
-            // [repair](docs/operate/backup-faults.md#repair-a-damaged-backup).
-            tracing::warn!(object = %name.path(), "cannot repair a backup object, no intact source");
-            return Ok(false);
+        let copy = sound(self.health(CopySide::Target, name, keys).await).as_ref().map(entry);
+        if copy.is_some() && (copy == listed || copy == source.as_ref().map(entry)) {
+            return Ok(copy);
         }
-        Ok(self.copy(name, Some(copied.octets)).await? == Some(copied))
+        // Both can pass and still differ, in bodies whose key was erased. Then the checksum decides.
+        match source.filter(|source| copy.is_none() || Some(entry(source)) == listed) {
+            Some(source) => self.replace(name, &source, keys).await.map(Some),
+            None => {
+                // Meaning: the object is damaged in the backup, and deleted, damaged or unreadable on the server.
+                // Remedy: run `sterna bodies verify`; see
+                // [repair](docs/operate/backup-faults.md#repair-a-damaged-backup).
+                tracing::warn!(object = %name.path(), "cannot repair a backup object, no intact source");
+                Ok(None)
+            }
+        }
     }
 
     /// Deletes an object from the target. Succeeds if there is none.
@@ -124,6 +225,14 @@ impl RecordedCopier {
     fn at_target(&self, error: Error) -> Error {
         at_target(self.target_name, error)
     }
+}
+
+fn entry(health: &ObjectHealth) -> CopiedObject {
+    CopiedObject { octets: health.octets, hash: *health.hash.as_bytes() }
+}
+
+fn entry_if_sound(health: &ObjectHealth) -> Option<CopiedObject> {
+    health.damage.is_none().then(|| entry(health))
 }
 
 /// Adds the target's name to an error.

@@ -48,8 +48,8 @@ pub struct BackupSummary {
     /// Octets that this backup has written to the target. The rest of its data is shared with earlier
     /// backups.
     pub written_octets: u64,
-    /// Number of objects that the metadata refers to but the body storage did not have. Their mail was
-    /// already lost before the backup.
+    /// Number of objects that the metadata refers to but the body storage did not have intact. Their
+    /// mail, or a part of it, was already lost before the backup.
     pub missing_objects: u64,
     /// Whether all metadata was read at one version. If not, mail that was moved or delivered during the
     /// backup may be missing.
@@ -133,6 +133,19 @@ pub(crate) struct CopiedObject {
 }
 
 impl CopiedObject {
+    /// Placeholder hash of an object whose source was damaged. No content matches it, so Sterna 1.0 does not take
+    /// the object for sound either.
+    const DAMAGED: [u8; 32] = [2; 32];
+
+    /// Returns the entry for what is left of a damaged object.
+    pub(crate) fn damaged(octets: u64) -> Self {
+        Self { octets, hash: Self::DAMAGED }
+    }
+
+    pub(crate) fn is_damaged(&self) -> bool {
+        self.hash == Self::DAMAGED
+    }
+
     pub(crate) fn encode(self) -> Bytes {
         let mut out = Vec::with_capacity(40);
         out.put_u64(self.octets);

@@ -110,8 +110,10 @@ impl Copying<'_> {
             }
             Err(error) => return Err(error),
         };
+        let listed = listed.filter(|listed| !listed.is_damaged());
         let is_sound = match self.copy(name, listed, octets).await {
-            Ok(is_sound) => is_sound,
+            // The checksum also fits an object that was damaged before Sterna 1.0 copied it.
+            Ok(is_sound) => is_sound && !self.marked.contains(&name),
             Err((CopySide::Source, error)) if is_damage(&error) => false,
             // An outage of the whole target still ends the restore.
             Err((CopySide::Source, _)) if self.restore.skips_unreadable => {
@@ -165,7 +167,8 @@ impl Copying<'_> {
         }
         let stored = copier.source.size(name).await.map_err(|error| (CopySide::Source, error))?;
         let Some(stored) = stored else { return Ok(false) };
-        let octets = listed.map(|listed| listed.octets).or(octets).unwrap_or(stored);
+        // A long body that was truncated when it was listed may have been repaired since.
+        let octets = octets.unwrap_or(listed.map_or(stored, |listed| listed.octets.max(stored)));
         // A damaged copy replaces only a shorter one.
         if present >= Some(stored.min(octets))
             && !is_right(copier.hash(CopySide::Source, name, stored).await?)

@@ -5,21 +5,22 @@ use std::collections::BTreeSet;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use sterna_storage_bodies::Bucket;
-use sterna_storage_bodies::objects::{ObjectClient, TransferRate};
+use sterna_storage_bodies::BodyStore;
+use sterna_storage_bodies::objects::TransferRate;
 use sterna_storage_kv::bookmark::Bookmark;
+use sterna_storage_kv::damage_record::Place;
 use sterna_storage_kv::{DataFormat, Database};
 use sterna_storage_types::{Error, Result, Timestamp, boxed};
 
 use super::copied_objects::{CopiedObjects, skip_damage};
 use super::expiry::{delete_unneeded, expire, expire_ahead};
+use super::findings::Findings;
 use super::keep_rule::KeepRule;
 use super::moment::{CLOCK_TOLERANCE, Moment, free_time};
 use super::records::{BackupProgress, BackupSummary, Lineage, Manifest};
 use super::snapshot::{Snapshot, SnapshotCopier};
 use super::state::BackupState;
 use super::target::{BackupTarget, WrittenBlobs};
-use crate::migrate::retry::MIGRATION_TIMEOUT;
 use crate::migrate::{InstallationDatabases, identity};
 
 /// Metadata below this size is always read whole, in octets.
@@ -38,7 +39,7 @@ pub struct BackupSource {
     /// The installation's metadata.
     pub databases: InstallationDatabases,
     /// The installation's message bodies.
-    pub bodies: Bucket,
+    pub bodies: BodyStore,
 }
 
 /// The parameters of one backup run.
@@ -103,12 +104,13 @@ impl BackupRun<'_> {
         let last = skip_damage(last_snapshot(&copier).await)?.flatten();
         let summary = self.complete(&mut copier, last).await?.ok_or(Error::Closed)?;
         BackupState::succeeded(db, summary, began_in_store, target.name()).await?;
-        let mut expired = expire(target, self.keep).await;
-        if expired.is_ok() && copier.has_listed {
-            expired = delete_unneeded(target).await;
+        let mut needed = expire(target, self.keep).await.map(|()| None);
+        if needed.is_ok() && copier.has_listed {
+            needed = delete_unneeded(target).await.map(Some);
         }
-        if let Err(error) = expired {
-            log_failed_expiry(&error);
+        let needed = needed.inspect_err(log_failed_expiry).unwrap_or_default();
+        if let Err(error) = target.resolve_findings(db, needed.as_ref()).await {
+            tracing::debug!(%error, "cannot read the findings of damage, the next backup will");
         }
         Ok(summary)
     }
@@ -138,10 +140,10 @@ impl BackupRun<'_> {
     async fn begin(&self, is_point: bool) -> Result<SnapshotCopier<'_>> {
         let databases = &self.source.databases;
         let target = self.target;
-        let bodies = ObjectClient::new(self.source.bodies.clone(), MIGRATION_TIMEOUT, None);
         let written =
             WrittenBlobs { rate: TransferRate::new(self.octets_per_second), ..WrittenBlobs::default() };
-        let copied = CopiedObjects::open(bodies, target, databases.mail.clone(), &written).await?;
+        let copied =
+            CopiedObjects::open(&self.source.bodies, target, databases.mail.clone(), &written).await?;
         let progress = self.progress;
         let mut copier =
             SnapshotCopier { databases, target, progress, written, copied, is_point, has_listed: false };
@@ -163,7 +165,7 @@ impl BackupRun<'_> {
         };
         manifest.summary.finished = Timestamp::now();
         manifest.summary.written_octets =
-            copier.written.octets.load(Ordering::Relaxed) + copier.copied.octets;
+            copier.written.octets.load(Ordering::Relaxed) + copier.copied.octets();
         let read = manifest.lineage;
         let id: [u8; 16] = rand::random();
         manifest.lineage = read.map(|read| Lineage {
@@ -245,6 +247,8 @@ async fn take_snapshot(
                 // Remedy: run `sterna bodies verify`, then restore the mail from an [earlier
                 // backup](docs/operate/backup.md#restore-mail).
                 tracing::error!(object = %name.path(), "object with message bodies is missing, its mail is lost");
+                let findings = Findings::new(&copier.databases.mail, Place::Bodies);
+                findings.report(&name.path(), "it is missing").await;
             }
             return Ok(Some(snapshot));
         }

@@ -128,7 +128,7 @@ impl SnapshotCopier<'_> {
             objects: (inventory.objects.len() - gone.len()) as u64,
             object_octets,
             written_octets: 0,
-            missing_objects: gone.len() as u64,
+            missing_objects: gone.len() as u64 + self.copied.count_damaged(&inventory.objects),
             is_exact,
         };
         let data_format = self.data_format();
@@ -178,7 +178,7 @@ impl SnapshotCopier<'_> {
         patch_list(&mut manifest, &patch, self.target, &self.written).await?;
         gone.extend(last.gone.iter().filter(|name| !overlaps(&replaced, &KeyRange::key(&name.key()))));
         let missing = &mut manifest.summary.missing_objects;
-        *missing = *missing - last.gone.len() as u64 + gone.len() as u64;
+        *missing = missing.saturating_sub(last.gone.len() as u64) + gone.len() as u64;
         Ok(Some(Snapshot { manifest, gone }))
     }
 

@@ -26,6 +26,18 @@ tables! {
         database: Mail, stripe: Subspace, owner: Installation,
         ..presets::OF_NODES
     }
+    /// How far the scrub of backups has come.
+    pub(crate) BACKUP_SCRUB: ScrubState {
+        key: [b"kc"],
+        database: Mail, stripe: Subspace, owner: Installation,
+        ..presets::OF_NODES
+    }
+    /// The lease of the node that scrubs the backups.
+    pub(crate) BACKUP_SCRUB_LEASE: Bytes {
+        key: [b"kl"],
+        database: Mail, stripe: Subspace, owner: Installation,
+        ..presets::OF_NODES
+    }
     /// The id of a multipart upload to the target. A standby has those to its bucket in its own database.
     pub(crate) BACKUP_UPLOADS: Bytes {
         key: [b"km", object: ObjectName],
@@ -44,6 +56,25 @@ tables! {
         database: Node, stripe: Subspace, owner: Installation,
         ..presets::OF_DATABASE
     }
+    /// How far this standby's scrub of its bucket has come.
+    pub(crate) STANDBY_SCRUB: ScrubState {
+        key: [b"kp"],
+        database: Node, stripe: Subspace, owner: Installation,
+        ..presets::OF_DATABASE
+    }
+}
+
+/// The progress of a scrub.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(crate) struct ScrubState {
+    /// Between two scrubs: when the wait for the next one began, by the store clock.
+    pub(crate) saved: Timestamp,
+    /// The position of the last object that was checked; `None` between two scrubs.
+    pub(crate) position: Option<Vec<u8>>,
+}
+
+impl Record for ScrubState {
+    const VERSION: u8 = 1;
 }
 
 /// A backup that failed.

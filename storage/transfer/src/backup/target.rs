@@ -144,6 +144,11 @@ impl BackupTarget {
         Self { objects: ObjectClient::new(self.bucket.clone(), BRIEF_RETRIES, None), ..self.clone() }
     }
 
+    /// Returns a handle whose failures do not open the circuit breaker of this one.
+    pub(super) fn with_own_client(&self) -> Self {
+        Self { objects: ObjectClient::new(self.bucket.clone(), MIGRATION_TIMEOUT, None), ..self.clone() }
+    }
+
     /// Returns a handle for restores, which reads the spare of each unreadable object.
     pub(super) fn with_spares(&self) -> Self {
         Self { reads_spares: true, ..self.clone() }

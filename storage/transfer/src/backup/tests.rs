@@ -13,6 +13,7 @@ use sterna_storage_directory::{
     Alias, Directory, Domain, FilterScript, NewAccount, NewDomain, PersonalAlias,
 };
 use sterna_storage_groupware::{Attributes, CollectionKind, CollectionSettings, Components, GroupwareStore};
+use sterna_storage_kv::damage_record::{DamageRecord, Place, ScrubKind};
 use sterna_storage_kv::{Database, KeyRange, LocalConfig, LocalEngine};
 use sterna_storage_mail::mailstore::{
     FlagChange, MailStore, MailStoreConfig, MailboxName, MetadataChange, NewMessage, Quota, StoredIdentity,
@@ -35,7 +36,6 @@ type Mail = BTreeMap<String, Vec<(Bytes, String, Timestamp)>>;
 struct Installation {
     db: Database,
     bodies: BodyStore,
-    bucket: Bucket,
     mail: MailStore,
     directory: Directory,
     spam: SpamStore,
@@ -67,15 +67,14 @@ impl Installation {
             single_node: true,
             ..BodyStoreConfig::default()
         };
-        let bodies =
-            BodyStore::open(db.clone(), bucket.clone(), Secret::new(KEY), settings).await.expect("opens");
+        let bodies = BodyStore::open(db.clone(), bucket, Secret::new(KEY), settings).await.expect("opens");
         let settings = MailStoreConfig { restore_window: Duration::ZERO, ..MailStoreConfig::default() };
         let mail = MailStore::new(db.clone(), bodies.clone(), settings);
         let directory = Directory::open(db.clone()).await.expect("opens");
         directory.create_domain(NewDomain::named("a.example".parse().expect("a name"))).await.expect("made");
         let target = BackupTarget::folder(&folder.path().join("backup"), Secret::new(KEY)).await;
         let spam = SpamStore::new(db.clone(), db.clone(), Secret::new(KEY).into());
-        Self { db, bodies, bucket, mail, directory, spam, target: target.expect("opens"), folder }
+        Self { db, bodies, mail, directory, spam, target: target.expect("opens"), folder }
     }
 
     async fn account(&self, at: &str) -> (AccountId, DomainId) {
@@ -105,13 +104,29 @@ impl Installation {
         }
     }
 
+    fn source(&self) -> BackupSource {
+        let databases = InstallationDatabases { mail: self.db.clone(), config: self.db.clone() };
+        BackupSource { databases, bodies: self.bodies.clone() }
+    }
+
+    /// Returns the names of the findings in a place.
+    async fn findings(&self, place: Place) -> Vec<String> {
+        Findings::new(&self.db, place).paths().await.expect("reads").iter().map(ToString::to_string).collect()
+    }
+
+    /// Returns the file of the only object in a folder.
+    fn only_file(&self, folder: &str) -> std::path::PathBuf {
+        let mut files = walk(&self.folder.path().join(folder));
+        assert_eq!(files.len(), 1, "{folder}");
+        files.remove(0).into()
+    }
+
     async fn run_with(
         &self,
         keep: KeepRule,
         progress: &(dyn Fn(BackupProgress) + Send + Sync),
     ) -> Result<BackupSummary> {
-        let databases = InstallationDatabases { mail: self.db.clone(), config: self.db.clone() };
-        let source = BackupSource { databases, bodies: self.bucket.clone() };
+        let source = self.source();
         let run = BackupRun {
             source: &source,
             target: &self.target,
@@ -165,7 +180,7 @@ impl Installation {
     }
 
     async fn problems(&self, is_quick: bool) -> Vec<String> {
-        let report = self.target.verify(is_quick, None, &|_| {}).await.expect("verified");
+        let report = self.target.verify(&self.source(), is_quick, None, &|_| {}).await.expect("verified");
         report.problems.into_iter().map(|problem| problem.what).collect()
     }
 }
@@ -579,6 +594,119 @@ async fn damaged_source_never_replaces_its_copy() {
 }
 
 #[tokio::test]
+async fn damaged_source_counts_until_it_is_repaired() {
+    let home = Installation::new().await;
+    let ann = home.account("ann@a.example").await;
+    // With this much metadata, backups add only their changes.
+    let mut tx = home.db.begin();
+    (0..10_000).for_each(|number| tx.set(free_key(number), "first value"));
+    tx.commit().await.expect("commits");
+    home.back_up().await;
+    home.append(ann, "INBOX", &texts(1, 300_000)).await;
+    let source = home.only_file("bodies/bodies");
+    let sound = std::fs::read(&source).expect("reads");
+    std::fs::write(&source, &sound[..1000]).expect("truncated");
+    let first = home.back_up().await;
+    assert_eq!((first.missing_objects, home.back_up().await.missing_objects), (1, 1));
+    assert_eq!((home.findings(Place::Bodies).await.len(), home.problems(true).await.len()), (1, 1));
+    assert_eq!(home.target.known_damage(&home.db).await.expect("reads").len(), 2, "one backup is older");
+
+    std::fs::write(&source, &sound).expect("put back");
+    assert_eq!(home.back_up().await.missing_objects, 0);
+    assert_eq!(home.findings(Place::Backup).await, [""; 0]);
+    assert_eq!(home.problems(false).await, [""; 0]);
+    let to = Bucket::from(BodyStore::local_folder(home.folder.path().join("new")).await.expect("a folder"));
+    let restore = ObjectRestore { to, owner: None, is_resumed: false, skips_unreadable: false };
+    let backup = home.target.open(Some(first.at)).await.expect("opens");
+    backup.copy_objects(&restore, &|_| {}).await.expect("copied");
+    assert!(std::fs::read(home.only_file("new/bodies")).expect("reads") == sound);
+}
+
+#[tokio::test]
+async fn unlisted_sound_copy_outlasts_damaged_source() {
+    let home = Installation::new().await;
+    let ann = home.account("ann@a.example").await;
+    home.append(ann, "INBOX", &texts(1, 300_000)).await;
+    let at = home.back_up().await.at;
+    let list = home.target.manifest(at).await.expect("reads").objects;
+    flip_bit(&home.folder.path().join(format!("backup/metadata/{list}")), 20);
+    flip_bit(&home.only_file("bodies/bodies"), 1000);
+    assert_eq!(home.back_up().await.missing_objects, 0);
+    assert_eq!(home.problems(false).await, [""; 0]);
+}
+
+#[tokio::test]
+async fn verification_finds_damage_that_checksum_includes() {
+    let home = Installation::new().await;
+    let ann = home.account("ann@a.example").await;
+    home.append(ann, "INBOX", &texts(1, 300_000)).await;
+    home.back_up().await;
+    // An interrupted backup of Sterna 1.0 has copied and listed a damaged object, and the next one has taken it over.
+    let copy = home.only_file("backup/bodies");
+    flip_bit(&copy, 1000);
+    let content = std::fs::read(&copy).expect("reads");
+    let entry = CopiedObject { octets: content.len() as u64, hash: *blake3::hash(&content).as_bytes() };
+    let path = format!("bodies/{}", copy.file_name().expect("a name").display());
+    let name = sterna_storage_bodies::ObjectName::from_path(&path.as_str().into()).expect("a name");
+    let mut chunker = table::Chunker::default();
+    let list = chunker.push(&name.key(), &entry.encode()).or_else(|| chunker.finish()).expect("a piece");
+    home.target.put_unfinished(&list.content).await.expect("written");
+    home.run_with(KeepRule { last: 1, ..KEEP_ALL }, &|_| {}).await.expect("a backup");
+    assert_eq!(home.problems(false).await.len(), 1);
+    assert_eq!(home.findings(Place::Backup).await, [path]);
+    home.back_up().await;
+    assert_eq!(home.findings(Place::Backup).await, [""; 0]);
+    assert_eq!(home.problems(false).await, [""; 0]);
+}
+
+#[tokio::test]
+async fn scrub_resumes_repairs_and_ignores_expiry() {
+    let home = Installation::new().await;
+    let ann = home.account("ann@a.example").await;
+    let bob = home.account("bob@a.example").await;
+    home.append(ann, "INBOX", &texts(4, 300_000)).await;
+    let kept = walk(&home.folder.path().join("bodies/bodies"))
+        .remove(0)
+        .replace("/bodies/bodies/", "/backup/bodies/");
+    home.append(bob, "INBOX", &texts(1, 300_000)).await;
+    home.back_up().await;
+    let start = |interval| {
+        let config =
+            BackupScrubConfig { interval, octets_per_second: 1 << 30, node_id: None, single_node: true };
+        BackupScrub::new(home.source(), home.target.clone(), config)
+    };
+    let hour = Duration::from_secs(3600);
+    assert!(!start(hour).step().await.expect("reads"), "no scrub is due yet");
+    let mut scrub = start(Duration::ZERO);
+    assert!(scrub.step().await.expect("reads"));
+
+    home.mail.delete_account(bob.0).await.expect("deleted");
+    home.mail.run_due_tasks(Timestamp::now().plus(Duration::from_secs(60))).await.expect("purged");
+    home.bodies.run_gc().await.expect("collected");
+    let last = home.run_with(KeepRule { last: 1, ..KEEP_ALL }, &|_| {}).await.expect("a backup");
+    assert_eq!(last.objects, 4);
+    flip_bit(std::path::Path::new(&kept), 1000);
+    while scrub.step().await.expect("reads") && !scrub.has_damage() {}
+    let found = home.findings(Place::Backup).await;
+    assert!(found.len() == 1 && kept.ends_with(&found[0]), "{found:?}");
+    scrub.repair(None).await.expect("repaired");
+    assert_eq!(home.findings(Place::Backup).await, [""; 0]);
+
+    let record = DamageRecord::new(home.db.clone());
+    while scrub.step().await.expect("reads") {}
+    assert!(record.last_scrub(ScrubKind::Backups).await.expect("reads").is_some());
+    assert!(!start(hour).step().await.expect("reads"), "the next scrub is not due");
+    assert!(scrub.step().await.expect("reads"));
+    let mut restarts = 0;
+    while start(hour).step().await.expect("reads") {
+        restarts += 1;
+        assert!(restarts < 100, "each restart begins anew");
+    }
+    assert!(restarts > 0, "a restart has dropped the scrub");
+    assert_eq!(home.problems(false).await, [""; 0]);
+}
+
+#[tokio::test]
 async fn backup_succeeds_after_damage_to_object_lists() {
     let home = Installation::new().await;
     let ann = home.account("ann@a.example").await;
@@ -613,6 +741,8 @@ async fn old_backups_expire_with_their_objects() {
     let times = home.target.backups().await.expect("lists");
     assert_eq!(times.len(), 2);
     assert_eq!(files().iter().filter(|file| file.contains("/bodies/")).count(), 3);
+    flip_bit(std::path::Path::new(&walk(&home.folder.path().join("backup/bodies"))[0]), 1000);
+    assert_eq!(home.problems(false).await.len(), 1);
     home.mail.delete_account(ann.0).await.expect("deleted");
     home.mail.run_due_tasks(Timestamp::now().plus(Duration::from_secs(60))).await.expect("purged");
     home.bodies.run_gc().await.expect("collected");
@@ -623,6 +753,7 @@ async fn old_backups_expire_with_their_objects() {
         home.run_with(rule, &|_| {}).await.expect("a backup");
     }
     assert_eq!(files().iter().filter(|file| file.contains("/bodies/")).count(), 0);
+    assert_eq!(home.findings(Place::Backup).await, [""; 0]);
     assert_eq!(home.problems(false).await, Vec::<String>::new());
     let spares = files().iter().filter(|file| file.contains("/spare/")).count();
     assert!(spares < 11 && files().len() == 2 * spares + 1, "only the marker has no spare: {:?}", files());

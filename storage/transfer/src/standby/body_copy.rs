@@ -2,7 +2,7 @@
 //! them. When the primary region deletes an object, its copy is deleted too.
 //!
 //! Standbys with the same bucket divide the transfers by shards. Each still tracks every object, and counts it as
-//! copied only once it or another standby has read it back. So a wrong division costs time, but no safety.
+//! copied only once it or another standby has authenticated it. So a wrong division costs time, but no safety.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -13,24 +13,25 @@ use futures::StreamExt;
 use futures::stream::FuturesUnordered;
 use parking_lot::Mutex;
 use sterna_storage_bodies::ObjectName;
-use sterna_storage_bodies::objects::{BucketOwnerId, ExpectedOwner, ObjectClient, TransferRate};
+use sterna_storage_bodies::objects::{BucketOwnerId, CopySide, ExpectedOwner, ObjectClient, TransferRate};
 use sterna_storage_bodies::{
-    BODIES_BATCH, Bucket, announce_standby, confirm_copy, is_known, naming_ranges, object_named_by,
-    standbys_copying_to,
+    BODIES_BATCH, BodyStore, BodyStoreConfig, Bucket, announce_standby, confirm_copy, is_known,
+    naming_ranges, object_named_by, standbys_copying_to,
 };
+use sterna_storage_kv::damage_record::Place;
 use sterna_storage_kv::shards::{Shard, ShardSet};
 use sterna_storage_kv::{Database, PageOptions, Pager, RangeOptions, Version, read_replica};
 use sterna_storage_raft::{Group, Transport};
-use sterna_storage_types::{Error, Result, boxed};
+use sterna_storage_types::{ClusterKey, Error, Result, boxed};
 use tokio::time::Instant;
 
 use super::copy_queue::{CopyQueue, Origin, Wanted};
 use super::journal_reader::{JOURNAL_INTERVAL, catch_up};
-use super::lost::{LOST, PrimaryBucket, is_needed, recorded_octets};
+use super::lost::{DAMAGED, LOST, PrimaryBucket, is_needed, recorded_octets};
 use super::other_standbys::{BEGUN, CopyState, OtherStandbys, answer_question};
 use super::outstanding::Outstanding;
 use crate::backup::state::STANDBY_OBJECTS;
-use crate::backup::{CopiedObject, RecordedCopier};
+use crate::backup::{CopiedObject, CopyOutcome, Findings, RecordedCopier};
 use crate::migrate::retry::MIGRATION_TIMEOUT;
 
 /// Objects that a standby copies in parallel. Each takes up to `BACKUP_WHOLE_OCTETS` of memory.
@@ -54,16 +55,26 @@ pub(super) const STANDBY_PAGE: PageOptions = PageOptions::pairs(BODIES_BATCH);
 enum Found {
     /// Its own record of a finished copy.
     Copied,
-    /// Its own record of an unfinished copy. The object may have failed its check, so it is written again.
+    /// Its own record of an unfinished or damaged copy.
     Begun,
     /// Its own record that the object is lost, and still no object in the primary region's bucket.
     Lost,
     /// Neither a record nor the object.
     Nothing,
-    /// An object of this length that may never have been read back.
-    Unchecked(u64),
+    /// An object that may never have been read back.
+    Unchecked,
     /// An object of this length that another standby has read back, or an original.
     Sound(u64),
+}
+
+/// The result of an attempt to copy an object.
+enum Attempt {
+    /// The standby has a sound copy, or the object was deleted.
+    Done,
+    /// The primary region's bucket lacks the object or its end, or an upload is not readable yet.
+    Missing,
+    /// The object is damaged there. The standby has what is left of it.
+    Damaged,
 }
 
 /// What a standby copies, and where to.
@@ -80,15 +91,21 @@ pub struct BodyCopyConfig {
     pub records: Database,
     /// Rate limit for reading and writing; `None` for no limit.
     pub octets_per_second: Option<u64>,
+    /// Authenticates the objects.
+    pub cluster_key: ClusterKey,
+    /// Time between two scrubs of the standby's bucket; `None` for no scrubs.
+    pub scrub_interval: Option<Duration>,
+    /// Rate limit of a scrub.
+    pub scrub_octets_per_second: u64,
     /// Reaches [`BodyCopy::answer`] of the other standbys.
     pub transport: Arc<dyn Transport>,
 }
 
 /// A standby's copy of all message bodies.
 pub struct BodyCopy {
-    queue: Arc<CopyQueue>,
+    pub(super) queue: Arc<CopyQueue>,
     /// The metadata as read through the primary region. It shows which objects that region has deleted.
-    metadata: Database,
+    pub(super) metadata: Database,
     group: Option<Arc<Group>>,
     node: u64,
     owner: [u8; 16],
@@ -97,8 +114,11 @@ pub struct BodyCopy {
     others: OtherStandbys,
     copier: RecordedCopier,
     source: PrimaryBucket,
-    target: Arc<ObjectClient>,
-    records: Database,
+    pub(super) target: Arc<ObjectClient>,
+    pub(super) records: Database,
+    cluster_key: ClusterKey,
+    pub(super) scrub_interval: Option<Duration>,
+    pub(super) scrub_octets_per_second: u64,
     /// Whether everything was compared and copied since this process started.
     is_compared: AtomicBool,
     /// Objects copied since this process started.
@@ -122,7 +142,8 @@ pub struct BodyCopyStatus {
     pub waiting_objects: u64,
     /// Objects copied since this process started.
     pub copied_objects: u64,
-    /// Objects that cannot be copied because the primary region's bucket has lost them. At most 10,000 are counted.
+    /// Objects that cannot be copied because they are missing or damaged in the primary region's bucket. At most
+    /// 10,000 are counted.
     pub lost_objects: u64,
     /// Why objects cannot be copied at present.
     pub problem: Option<String>,
@@ -133,7 +154,8 @@ impl BodyCopy {
     /// Starts following the local replica of `group`, which holds the metadata of all mail. `metadata` is the
     /// same data, read through the primary region. Without a group, the journal of `metadata` is followed.
     pub async fn open(group: Option<Arc<Group>>, metadata: Database, config: BodyCopyConfig) -> Result<Self> {
-        let BodyCopyConfig { node, source, target, owner, records, octets_per_second, transport } = config;
+        let BodyCopyConfig { node, source, target, owner, records, octets_per_second, transport, .. } =
+            config;
         let one = RangeOptions { limit: Some(1), ..RangeOptions::default() };
         let is_used = !records.begin().range(STANDBY_OBJECTS.all(), one).collect().await?.is_empty();
         let expected = ExpectedOwner { cluster: BucketOwnerId(owner), is_placed: is_used, is_used };
@@ -175,6 +197,9 @@ impl BodyCopy {
             copier,
             target,
             records,
+            cluster_key: config.cluster_key,
+            scrub_interval: config.scrub_interval,
+            scrub_octets_per_second: config.scrub_octets_per_second,
             is_compared,
             copied,
             problem,
@@ -253,6 +278,7 @@ impl BodyCopy {
             match self.record_of(name).await? {
                 Some(record) if record == LOST => lost.push(name),
                 Some(record) if record.hash != BEGUN => {}
+                Some(record) if record == DAMAGED && !self.is_repaired(name).await? => {}
                 _ => {
                     self.queue.require(name);
                     return Ok(false);
@@ -299,6 +325,8 @@ impl BodyCopy {
             self.compare_at_intervals(),
             self.delete_dropped(),
             self.look_for_lost(),
+            self.scrub_at_intervals(),
+            self.resolve_findings(),
             self.announce()
         );
     }
@@ -335,6 +363,11 @@ impl BodyCopy {
         *self.shards.lock() = ShardSet::of_node(self.node, &standbys);
     }
 
+    /// Returns whether an object is in this node's shards.
+    pub(super) fn owns(&self, name: ObjectName) -> bool {
+        self.shards.lock().contains(Shard::of_id(&name.key()))
+    }
+
     async fn find(&self, name: ObjectName) -> Result<Found> {
         if let Some(record) = self.record_of(name).await? {
             // A bucket that does not answer must not make the object wait again. A switch asks once more.
@@ -348,7 +381,7 @@ impl BodyCopy {
             Ok(replica) => self.others.vouch_for(&replica, name).await.unwrap_or(false),
             Err(_) => false,
         };
-        Ok(if is_sound { Found::Sound(present) } else { Found::Unchecked(present) })
+        Ok(if is_sound { Found::Sound(present) } else { Found::Unchecked })
     }
 
     async fn follow_journal(&self) {
@@ -383,21 +416,25 @@ impl BodyCopy {
         if matches!(found, Ok(Found::Lost)) {
             return self.queue.set_lost(name);
         }
-        let is_own = self.shards.lock().contains(Shard::of_id(&name.key()));
-        if !is_own && matches!(found, Ok(Found::Nothing | Found::Unchecked(_))) && self.queue.defer(name) {
+        if !self.owns(name)
+            && matches!(found, Ok(Found::Nothing | Found::Unchecked))
+            && self.queue.defer(name)
+        {
             return;
         }
         let copied = async {
-            let is_copied = self.copy_once(Wanted { name, octets, origin }, found?).await?;
-            if let (true, Origin::Uploading, ObjectName::Segment(segment)) = (is_copied, origin, name) {
+            let attempt = Box::pin(self.copy_once(Wanted { name, octets, origin }, found?)).await?;
+            if let (Attempt::Done, Origin::Uploading, ObjectName::Segment(segment)) = (&attempt, origin, name)
+            {
                 confirm_copy(&self.metadata, segment, self.node).await?;
             }
-            Ok(is_copied)
+            Ok(attempt)
         };
         match copied.await {
-            Ok(true) if origin == Origin::Uploading => self.queue.early_done(name),
-            Ok(true) => self.queue.done(name),
-            Ok(false) => {
+            Ok(Attempt::Done) if origin == Origin::Uploading => self.queue.early_done(name),
+            Ok(Attempt::Done) => self.queue.done(name),
+            Ok(Attempt::Damaged) => self.queue.set_lost(name),
+            Ok(Attempt::Missing) => {
                 if let Err(error) = self.judge_missing(name, origin).await {
                     self.note_problem(&error);
                     self.queue.retry(name);
@@ -450,10 +487,38 @@ impl BodyCopy {
     async fn look_for(&self, name: ObjectName) -> Result<()> {
         if !is_needed(&self.replica()?, name).await? {
             self.queue.forget_lost(name);
-        } else if self.is_back(name).await? {
+            return Ok(());
+        }
+        let is_damaged = self.record_of(name).await? == Some(DAMAGED);
+        let is_back = if is_damaged { self.is_repaired(name).await? } else { self.is_back(name).await? };
+        if is_back {
             self.queue.require(name);
         }
         Ok(())
+    }
+
+    /// Returns whether an object that was damaged in the primary region's bucket is sound now. Reads it only once its
+    /// finding is resolved. Each comparison tries it regardless of that.
+    async fn is_repaired(&self, name: ObjectName) -> Result<bool> {
+        let findings = Findings::new(&self.metadata, Place::Bodies);
+        if findings.may_have(&name.path()).await? {
+            return Ok(false);
+        }
+        let keys = self.keys().await?;
+        let what = match self.copier.health(CopySide::Source, name, &keys).await? {
+            Some(health) => health.damage.map(|damage| damage.what),
+            None => Some("it is missing".to_owned()),
+        };
+        let Some(what) = what else { return Ok(true) };
+        findings.report(&name.path(), &what).await;
+        Ok(false)
+    }
+
+    /// Opens a store with the keys in the local replica, so that copying does not need the primary region's metadata.
+    pub(super) async fn keys(&self) -> Result<BodyStore> {
+        let bucket = self.target.bucket().clone();
+        BodyStore::open_copy(self.replica()?, bucket, self.cluster_key.clone(), BodyStoreConfig::default())
+            .await
     }
 
     async fn is_back(&self, name: ObjectName) -> Result<bool> {
@@ -461,65 +526,67 @@ impl BodyCopy {
         self.source.has(&replica, name).await
     }
 
-    /// Returns whether the primary region's bucket has less than `octets` of an object. If so, copies what is left,
-    /// because the bodies in it can still be read. That never replaces a longer copy.
-    async fn salvage_if_truncated(&self, name: ObjectName, octets: Option<u64>) -> Result<bool> {
-        let Some(octets) = octets else { return Ok(false) };
-        let stored = self.source.objects.size(name).await?;
-        let Some(stored) = stored.filter(|stored| *stored < octets) else { return Ok(false) };
-        if self.copier.size_in_target(name).await?.unwrap_or(0) < stored {
-            self.record(name, CopiedObject { octets: 0, hash: BEGUN }).await?;
-            self.copier.copy(name, Some(stored)).await?;
-        }
-        let text = format!("object {} is truncated in the primary region's bucket", name.path());
-        self.note_problem(&Error::Corrupt(text.into()));
-        Ok(true)
-    }
-
-    /// Copies an object unless that was done before. Returns `false` if the primary region's bucket lacks the
-    /// object or its end although the metadata refers to it.
-    async fn copy_once(&self, Wanted { name, octets, origin }: Wanted, found: Found) -> Result<bool> {
+    /// Copies an object unless that was done before.
+    async fn copy_once(&self, Wanted { name, octets, origin }: Wanted, found: Found) -> Result<Attempt> {
         let octets = match (name, octets, self.replica()) {
             (ObjectName::Segment(_), None, Ok(replica)) => recorded_octets(&replica, name).await?,
             _ => octets,
         };
-        let mut copied = match found {
-            Found::Copied => return Ok(true),
-            Found::Begun | Found::Lost | Found::Nothing => None,
-            Found::Unchecked(present) if octets.is_some_and(|octets| present < octets) => None,
-            Found::Unchecked(present) => self.copier.verify(name, present).await?,
+        let adopted = match found {
+            Found::Copied => return Ok(Attempt::Done),
+            Found::Begun | Found::Lost | Found::Nothing | Found::Unchecked => None,
             Found::Sound(present) => {
                 let expected = if octets.is_some() { octets } else { self.source.objects.size(name).await? };
                 // If the primary region has lost the object, this one is its last copy.
                 self.copier.adopt(name, present, expected.or(Some(present))).await?
             }
         };
-        if copied.is_none() {
-            if origin != Origin::Uploading && self.salvage_if_truncated(name, octets).await? {
-                return Ok(false);
+        let outcome = match adopted {
+            Some(adopted) => CopyOutcome::Sound(adopted),
+            None => {
+                let keys = self.keys().await?;
+                self.record(name, CopiedObject { octets: 0, hash: BEGUN }).await?;
+                self.copier.copy(name, octets, &keys).await?
             }
-            self.record(name, CopiedObject { octets: 0, hash: BEGUN }).await?;
-            copied = self.copier.copy(name, octets).await?;
-        }
-        let Some(copied) = copied else {
-            let is_gone = !is_known(&mut self.replica()?.begin(), name).await?;
-            if !is_gone && origin != Origin::Uploading {
-                let text = format!("object {} is missing in the primary region's bucket", name.path());
-                self.note_problem(&Error::NotFound(text.into()));
-            }
-            return Ok(is_gone);
         };
-        self.record(name, copied).await?;
-        self.copied.fetch_add(1, Ordering::Relaxed);
+        if let CopyOutcome::Sound(copied) = outcome {
+            self.record(name, copied).await?;
+            self.copied.fetch_add(1, Ordering::Relaxed);
+            *self.problem.lock() = None;
+            return Ok(Attempt::Done);
+        }
+        let replica = self.replica()?;
+        if !is_known(&mut replica.begin(), name).await? {
+            return Ok(Attempt::Done);
+        }
+        if origin == Origin::Uploading {
+            return Ok(Attempt::Missing);
+        }
+        let CopyOutcome::Damaged { source_octets, what, .. } = outcome else {
+            let text = format!("object {} is missing in the primary region's bucket", name.path());
+            self.note_problem(&Error::NotFound(text.into()));
+            return Ok(Attempt::Missing);
+        };
+        Findings::new(&self.metadata, Place::Bodies).report(&name.path(), &what).await;
+        // Its length shows when a truncated segment is whole again.
+        if Some(source_octets) < octets {
+            let text = format!("object {} is truncated in the primary region's bucket", name.path());
+            self.note_problem(&Error::Corrupt(text.into()));
+            return Ok(Attempt::Missing);
+        }
+        self.record(name, DAMAGED).await?;
+        // Meaning: the standby has the readable bodies of `object`, and copies it again once it is repaired.
+        // Remedy: [get it back](docs/operate/bucket.md#lost-objects-and-a-standby).
+        tracing::error!(object = %name.path(), %what, "object damaged in the primary region, copying goes on");
         *self.problem.lock() = None;
-        Ok(true)
+        Ok(Attempt::Damaged)
     }
 
     async fn record_of(&self, name: ObjectName) -> Result<Option<CopiedObject>> {
         STANDBY_OBJECTS.at(name).get_snapshot(&mut self.records.begin()).await
     }
 
-    async fn record(&self, name: ObjectName, copied: CopiedObject) -> Result<()> {
+    pub(super) async fn record(&self, name: ObjectName, copied: CopiedObject) -> Result<()> {
         let run = self.records.run_idempotent(async |tx| {
             STANDBY_OBJECTS.at(name).set(tx, &copied);
             Ok(())
@@ -625,7 +692,7 @@ impl BodyCopy {
     }
 
     /// Returns the node's own replica of the metadata.
-    fn replica(&self) -> Result<Database> {
+    pub(super) fn replica(&self) -> Result<Database> {
         let Some(group) = &self.group else { return Ok(self.metadata.clone()) };
         let replica = sterna_storage_kv::Engine::local_replica(&**group);
         replica.map(read_replica).ok_or_else(|| Error::Unavailable("the replica of the metadata".into()))

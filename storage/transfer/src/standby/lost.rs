@@ -15,6 +15,9 @@ use crate::backup::CopiedObject;
 /// A standby's record of a lost object. Other standbys and earlier releases take it for an unfinished copy.
 pub(super) const LOST: CopiedObject = CopiedObject { octets: u64::MAX, hash: BEGUN };
 
+/// Like [`LOST`], for an object that fails its authentication in the primary region's bucket.
+pub(super) const DAMAGED: CopiedObject = CopiedObject { octets: u64::MAX - 1, hash: BEGUN };
+
 /// Lost objects that are looked up in parallel.
 const LOOKUP_CONCURRENCY: usize = 32;
 

@@ -4,7 +4,7 @@
 //! Reading order: `copy_queue` (the objects to copy, as found in the node's replica of the metadata),
 //! `outstanding` (keeps them across a restart), `other_standbys` (which objects in the bucket need no check),
 //! `lost` (objects that the primary region lacks too),
-//! `body_copy` (copies objects and deletes copies), `hand_overs` (confirms held mail to the backup nodes) with
+//! `body_copy` (copies objects and deletes copies) with `scrub`, `hand_overs` (confirms held mail to the backup nodes) with
 //! `hand_over_tables` and `derived` (further bodies of such mail), `held_mail` (what those nodes store),
 //! `missing` (messages that would lack their bodies if the
 //! standby were promoted now), `rehearsal` (dry run of a promotion), `takeover` (switches the body store to
@@ -29,6 +29,7 @@ mod other_standbys;
 pub(crate) mod outstanding;
 mod refill;
 mod rehearsal;
+mod scrub;
 mod takeover;
 #[cfg(test)]
 mod tests;

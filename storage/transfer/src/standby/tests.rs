@@ -12,6 +12,7 @@ use parking_lot::Mutex;
 use sterna_storage_bodies::{
     BodyStore, BodyStoreConfig, Bucket, ObjectName, announce_standby, standbys_copying_to,
 };
+use sterna_storage_kv::damage_record::Place;
 use sterna_storage_kv::shards::{Shard, ShardSet};
 use sterna_storage_kv::testing::intercepted::{EngineCall, InterceptedEngine};
 use sterna_storage_kv::{Database, Engine, MemoryEngine, RangeOptions, read_replica};
@@ -25,8 +26,8 @@ use tempfile::TempDir;
 use tokio::time::Instant;
 
 use super::*;
-use crate::backup::CopiedObject;
 use crate::backup::state::{FORMER_IDS, STANDBY_OBJECTS};
+use crate::backup::{CopiedObject, Findings};
 
 const NODE: NodeId = NodeId(4);
 const ACCOUNT: AccountId = AccountId(1);
@@ -128,20 +129,27 @@ impl Region {
     }
 
     async fn copy_on(&self, node: u64, records: Database) -> Arc<BodyCopy> {
+        let config = self.config(node, records).await;
+        Arc::new(BodyCopy::open(Some(self.group.clone()), self.db.clone(), config).await.expect("opens"))
+    }
+
+    async fn config(&self, node: u64, records: Database) -> BodyCopyConfig {
         let source = bucket(&self.folder, "south").await;
         let target = bucket(&self.folder, "north").await;
         self.standbys.0.lock().insert(node, records.clone());
         let transport = self.standbys.clone();
-        let config = BodyCopyConfig {
+        BodyCopyConfig {
             node,
             source,
             target,
             owner: OWNER,
             records,
             octets_per_second: None,
+            cluster_key: Secret::new([7; 32]).into(),
+            scrub_interval: None,
+            scrub_octets_per_second: 1 << 30,
             transport,
-        };
-        Arc::new(BodyCopy::open(Some(self.group.clone()), self.db.clone(), config).await.expect("opens"))
+        }
     }
 
     /// Adds a message of this length, received at this second.
@@ -320,15 +328,7 @@ async fn restarted_standby_reads_only_outstanding_objects() {
     assert_eq!(after_unseen_commit.has_copied(version).await.expect("reads"), None);
 
     second.save_outstanding().await.expect("saved");
-    let config = BodyCopyConfig {
-        node: NODE.0,
-        source: bucket(&region.folder, "south").await,
-        target: bucket(&region.folder, "north").await,
-        owner: OWNER,
-        records: region.records.clone(),
-        octets_per_second: None,
-        transport: Arc::new(Alone),
-    };
+    let config = region.config(NODE.0, region.records.clone()).await;
     BodyCopy::open(None, region.db.clone(), config).await.expect("opens");
     let left = outstanding::Outstanding::take(&region.records).await.expect("reads");
     assert_eq!(left, None, "a start without a replica deletes the list");
@@ -490,6 +490,53 @@ async fn truncated_segment_is_lost_until_whole_again() {
     let other = region.copy_on(5, Database::new(MemoryEngine::new())).await;
     run_until(&other, |status| status.age == Some(Duration::ZERO)).await;
     assert_eq!(std::fs::read(&north).expect("reads"), whole, "the sound copy stays");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn damaged_object_is_not_copied_until_repaired() {
+    let region = Region::new().await;
+    region.append(LONG, 1).await;
+    let path = region.objects("south").pop_first().expect("an object");
+    let name = ObjectName::from_path(&path.to_str().expect("text").into()).expect("a name");
+    let [south, north] = ["south", "north"].map(|name| region.folder.path().join(name).join(&path));
+    let sound = std::fs::read(&south).expect("reads");
+    let mut damaged = sound.clone();
+    damaged[1000] ^= 1;
+    std::fs::write(&south, &damaged).expect("damaged");
+    let is_copied = async || body_copy::is_copied(&region.records, name).await.expect("reads");
+    let findings = Findings::new(&region.db, Place::Bodies);
+    let config = region.config(NODE.0, region.records.clone()).await;
+    let config = BodyCopyConfig { scrub_interval: Some(Duration::ZERO), ..config };
+    let copy = BodyCopy::open(Some(region.group.clone()), region.db.clone(), config).await.expect("opens");
+    let scenario = async {
+        wait_for("the copy", async || copy.status().age == Some(Duration::ZERO)).await;
+        assert_eq!((copy.status().lost_objects, is_copied().await), (1, false));
+        assert!(copy.has_copied_all().await.expect("reads"), "a switch need not wait");
+        assert!(findings.paths().await.expect("reads").contains(&name.path()));
+        assert!(std::fs::read(&north).expect("reads") == damaged, "its sound frames are saved");
+
+        std::fs::write(&south, &sound).expect("repaired");
+        findings.resolve(&name.path()).await;
+        wait_for("the sound object", is_copied).await;
+        assert!(std::fs::read(&north).expect("reads") == sound);
+
+        // The scrub finds damage in the standby's own bucket, which lasts while the original is away.
+        std::fs::remove_file(&south).expect("removed");
+        std::fs::write(&north, &damaged).expect("damaged");
+        let own = Findings::new(&region.db, Place::Standby);
+        wait_for("the scrub", async || !own.paths().await.expect("reads").is_empty()).await;
+        assert!(!is_copied().await);
+        std::fs::write(&south, &sound).expect("put back");
+        wait_for("the repair", async || own.paths().await.expect("reads").is_empty()).await;
+    };
+    tokio::select! {
+        () = copy.run() => {}
+        () = scenario => {}
+    }
+    std::fs::write(&south, &damaged).expect("damaged");
+    let other = region.copy_on(5, Database::new(MemoryEngine::new())).await;
+    run_until(&other, |status| status.copied_objects == 1).await;
+    assert!(std::fs::read(&north).expect("reads") == sound, "the sound copy stays");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -1,0 +1,113 @@
+//! Reads and authenticates the objects in a standby's own bucket at regular intervals. A damaged copy no longer
+//! counts as copied, and is copied again. Standbys with the same bucket divide the objects by shards.
+
+use std::time::Duration;
+
+use sterna_storage_bodies::ObjectName;
+use sterna_storage_bodies::objects::TransferRate;
+use sterna_storage_kv::Pager;
+use sterna_storage_kv::damage_record::Place;
+use sterna_storage_types::{Error, Result};
+
+use super::body_copy::{BodyCopy, STANDBY_PAGE, is_copied};
+use super::lost::is_needed;
+use super::other_standbys::BEGUN;
+use crate::backup::state::{STANDBY_OBJECTS, STANDBY_SCRUB, ScrubState};
+use crate::backup::{CopiedObject, Findings};
+
+/// Interval at which a standby looks whether a scrub is due, and whether its findings are repaired.
+const SCRUB_CHECK_INTERVAL: Duration = Duration::from_millis(if cfg!(test) { 20 } else { 30_000 });
+/// An object counts as damaged if reading it fails this often in a row, although the bucket answers.
+const READ_ATTEMPTS: u32 = 3;
+
+impl BodyCopy {
+    /// Runs the scrubs that are due, forever.
+    pub(super) async fn scrub_at_intervals(&self) {
+        let Some(interval) = self.scrub_interval else { return };
+        let mut failures = 0;
+        loop {
+            tokio::time::sleep(SCRUB_CHECK_INTERVAL).await;
+            if let Err(error) = Box::pin(self.scrub_if_due(interval, &mut failures)).await {
+                tracing::debug!(%error, "cannot scrub the copy of bodies, trying again later");
+            }
+        }
+    }
+
+    /// Resolves the findings of objects that were copied again or deleted, forever.
+    pub(super) async fn resolve_findings(&self) {
+        let findings = Findings::new(&self.metadata, Place::Standby);
+        loop {
+            tokio::time::sleep(SCRUB_CHECK_INTERVAL).await;
+            for path in findings.paths().await.unwrap_or_default() {
+                let Some(name) = ObjectName::from_path(&path).filter(|name| self.owns(*name)) else {
+                    continue;
+                };
+                if is_copied(&self.records, name).await.unwrap_or(false)
+                    || !is_needed(&self.metadata, name).await.unwrap_or(true)
+                {
+                    findings.resolve(&path).await;
+                }
+            }
+        }
+    }
+
+    /// Begins or continues a scrub. The first one is due an interval after the first call.
+    async fn scrub_if_due(&self, interval: Duration, failures: &mut u32) -> Result<()> {
+        let now = self.metadata.now().await?;
+        let state = STANDBY_SCRUB.at().get_snapshot(&mut self.records.begin()).await?;
+        if let Some(ScrubState { saved, position }) = state.filter(|state| state.saved <= now) {
+            if position.is_none() && now.since(saved) < interval {
+                return Ok(());
+            }
+            let rate = TransferRate::new(Some(self.scrub_octets_per_second));
+            let mut pager = Pager::new(STANDBY_OBJECTS.all().after(position.as_deref()), STANDBY_PAGE);
+            while let Some(page) = pager.next(&self.records).await? {
+                for (key, _) in page {
+                    let name = STANDBY_OBJECTS.parse(&key)?;
+                    if self.owns(name) && is_copied(&self.records, name).await? {
+                        self.scrub_object(name, &rate, failures).await?;
+                        self.save_scrub(ScrubState { saved, position: Some(key.to_vec()) }).await?;
+                    }
+                }
+            }
+        }
+        let saved = self.metadata.now().await?;
+        self.save_scrub(ScrubState { saved, position: None }).await
+    }
+
+    async fn save_scrub(&self, state: ScrubState) -> Result<()> {
+        let save = self.records.run_idempotent(async |tx| {
+            STANDBY_SCRUB.at().set(tx, &state);
+            Ok(())
+        });
+        save.await
+    }
+
+    async fn scrub_object(&self, name: ObjectName, rate: &TransferRate, failures: &mut u32) -> Result<()> {
+        let health = self.keys().await?.authenticate(&self.target, name, rate).await;
+        if !health.as_ref().is_ok_and(|health| health.damage.is_none()) {
+            // A folder that is not mounted, or a bucket that does not answer, has lost nothing.
+            self.target.ensure_available().await?;
+        }
+        let what = match health {
+            Ok(health) => health.damage.map(|damage| damage.what),
+            Err(Error::NotFound(_)) => Some("it is missing".to_owned()),
+            Err(error) if *failures + 1 < READ_ATTEMPTS => {
+                *failures += 1;
+                return Err(error);
+            }
+            Err(error) => Some(error.to_string()),
+        };
+        *failures = 0;
+        let Some(what) = what else { return Ok(()) };
+        if is_needed(&self.replica()?, name).await? {
+            // Meaning: the scrub has found it, and the standby copies `object` again.
+            // Remedy: check the disk or the bucket of the standby.
+            tracing::error!(object = %name.path(), %what, "damaged object in the standby's copy of bodies");
+            self.record(name, CopiedObject { octets: 0, hash: BEGUN }).await?;
+            self.queue.require(name);
+            Findings::new(&self.metadata, Place::Standby).report(&name.path(), &what).await;
+        }
+        Ok(())
+    }
+}
