@@ -3,6 +3,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use sterna_cluster_tests::admin_api::ApiCaller;
 use sterna_cluster_tests::fake_clock::FakeClock;
 use sterna_cluster_tests::host::wait_for;
 use sterna_cluster_tests::programs::{Run, run};
@@ -219,6 +220,70 @@ fn damaged_objects_cost_only_listed_messages() {
         back_up(&server);
         fs::write(file, sound).expect("writes");
     }
+}
+
+/// Returns the state of the newest backup, and what the checks say about backups.
+fn verdicts(server: &TestServer) -> [String; 2] {
+    let list = json(server, &["backup", "list"]);
+    let newest = list["items"].as_array().and_then(|items| items.last()).expect("a backup");
+    let checks = ApiCaller::token(server).get("/checks?hosts=false");
+    let findings = checks["findings"].as_array().expect("a list");
+    let finding = findings.iter().find(|finding| finding["check"] == "backup").expect("a finding");
+    [newest, finding].map(|value| value["state"].as_str().expect("a state").to_owned())
+}
+
+#[test]
+fn damaged_originals_never_make_good_backup() {
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    let mut server = TestServer::start_with(&["ann"], &options(folder.path()));
+    deliver(&server, 0..5, 20_000);
+    deliver(&server, 5..6, 600_000);
+    mail::wait_for_empty_queue(&server);
+    wait_until_packed(&server);
+    // A restart empties the caches, from which the server could repair the objects.
+    server.stop();
+    let originals =
+        ["bodies", "segments"].map(|name| files(&server.data().join("bodies").join(name)).remove(0));
+    let sound = originals.each_ref().map(|file| fs::read(file).expect("reads"));
+    flip_bit(&originals[0]);
+    fs::write(&originals[1], &sound[1][..sound[1].len() - 1]).expect("truncated");
+    server.run();
+
+    assert_eq!(json(&server, &["backup", "run"])["missing_objects"], 2);
+    assert_eq!(verdicts(&server), ["incomplete", "problem"]);
+    let ann = address("ann");
+    let restore = |into| run(&mut server.command(&["backup", "restore", "--account", &ann, "--into", into]));
+    let told = restore("First").failed().all();
+    assert!(told.contains("5 messages restored") && told.contains("1 messages cannot be read"), "{told}");
+    run(&mut server.command(&["backup", "verify"])).failed();
+    assert_eq!(verdicts(&server), ["damaged", "problem"]);
+
+    originals.iter().zip(&sound).for_each(|(file, content)| fs::write(file, content).expect("put back"));
+    let first = utc(json(&server, &["backup", "list"])["items"][0]["at"].as_i64().expect("a time"));
+    back_up(&server);
+    assert_eq!(verdicts(&server), ["good", "ok"]);
+    server.cli(&["backup", "verify"]);
+    server.cli(&["backup", "restore", "--account", &ann, "--into", "Second", "--at", &first]);
+}
+
+#[test]
+fn scrub_repairs_backup_without_operator() {
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    let mut options = options(folder.path());
+    options.settings += "[scrub]\ninterval_seconds = 1\n";
+    let mut server = TestServer::start_with(&["ann"], &options);
+    deliver(&server, 0..1, 600_000);
+    mail::wait_for_empty_queue(&server);
+    back_up(&server);
+    server.stop();
+    let copies =
+        ["bodies", "metadata", "spare/backups"].map(|name| files(&folder.path().join(name)).remove(0));
+    let read = || copies.each_ref().map(|file| fs::read(file).expect("reads"));
+    let sound = read();
+    copies.iter().for_each(|file| flip_bit(file));
+    server.shorten_intervals("backup_scrub=1");
+    server.run();
+    wait_for("the repair", || (read() == sound && verdicts(&server) == ["good", "ok"]).then_some(()));
 }
 
 /// Leaves the backups as Sterna 1.0 writes them.

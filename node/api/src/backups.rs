@@ -39,8 +39,9 @@ pub struct FailedBackupView {
 pub struct StoredBackupView {
     /// Point in time that the backup captures, in milliseconds since 1970.
     pub at: i64,
-    /// `good`, `incomplete` or `damaged`. A backup is `incomplete` if message bodies were already missing
-    /// when it was made. It is `damaged` if the list of its contents cannot be read.
+    /// `good`, `incomplete` or `damaged`. A backup is `incomplete` if message bodies were already missing or
+    /// damaged when it was made. It is `damaged` if the list of its contents cannot be read, or if it has
+    /// `damaged_objects`.
     pub state: String,
     /// Number of accounts.
     pub accounts: u64,
@@ -55,8 +56,11 @@ pub struct StoredBackupView {
     /// Whether all metadata was read at one point in time. If not, mail that was moved or delivered during
     /// the backup may be missing.
     pub exact: bool,
-    /// Number of message body objects that were already missing when the backup was made.
+    /// Number of message body objects that were already missing or damaged when the backup was made.
     pub missing_objects: u64,
+    /// Number of its objects that a verification or a scrub has found damaged or missing. The rest can be restored.
+    #[serde(default)]
+    pub damaged_objects: u64,
 }
 
 /// Result of verifying the backups.

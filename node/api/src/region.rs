@@ -99,7 +99,8 @@ pub struct BodyCopyView {
     pub waiting_objects: u64,
     /// Objects copied since the node started.
     pub copied_objects: u64,
-    /// Objects that the primary region's bucket has lost, so that nothing waits for them. At most 10,000 are counted.
+    /// Objects that are missing or damaged in the primary region's bucket, so that nothing waits for them. At most
+    /// 10,000 are counted.
     #[serde(default)]
     pub lost_objects: u64,
     /// Why objects cannot be copied at present.

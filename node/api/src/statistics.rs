@@ -91,8 +91,10 @@ pub enum LastBackupState {
     Missing,
     /// The last attempt has failed.
     Failed,
-    /// Message bodies were missing when it was made.
+    /// Message bodies were missing or damaged when it was made.
     Incomplete,
+    /// The backups have a damaged object, which the last one may share.
+    Damaged,
     /// The next one is more than a day late.
     Late,
     /// It is complete and recent.

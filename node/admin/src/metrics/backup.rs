@@ -44,7 +44,7 @@ pub(super) fn describe() {
     );
     describe_gauge!(
         "sterna_standby_lost_objects",
-        "Objects that this standby cannot copy because the primary region's bucket has lost them"
+        "Objects that this standby cannot copy because they are missing or damaged in the primary region"
     );
     describe_gauge!(
         "sterna_failover_blocked",

@@ -14,6 +14,7 @@ export function lastBackupState(state) {
     missing: [t('None yet'), 'warn'],
     failed: [t('Failed'), 'bad'],
     incomplete: [t('Incomplete'), 'bad'],
+    damaged: [t('Damaged'), 'bad'],
     late: [t('Overdue'), 'bad'],
     good: [t('Good'), 'good'],
   };

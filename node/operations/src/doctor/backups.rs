@@ -1,10 +1,12 @@
-//! Checks that backups are set up, and that the last one is recent.
+//! Checks that backups are set up, that the last one is recent, and that none is known to be damaged.
 
 use std::time::Duration;
 
 use sterna_node_api::finding::{Finding, SERVER, State};
 use sterna_node_api::{Text, text};
-use sterna_storage_types::boxed;
+use sterna_storage_kv::damage_record::{FINDINGS_PER_PLACE, Place};
+use sterna_storage_transfer::backup::BackupState;
+use sterna_storage_types::{Result, boxed};
 
 use crate::backups::BackupService;
 
@@ -28,6 +30,13 @@ pub async fn check_backups(backups: &BackupService) -> Finding {
         Ok(state) => state,
         Err(error) => return finding(State::Unknown, Text::verbatim(error)),
     };
+    if state.failure.is_none() {
+        match judge_damage(backups, &state).await {
+            Ok(None) => {}
+            Ok(Some(finding)) => return finding,
+            Err(error) => return finding(State::Unknown, Text::verbatim(error)),
+        }
+    }
     match state.failure {
         Some(failure) => {
             finding(State::Problem, text!("the last backup failed: {reason}", reason = failure.reason))
@@ -44,6 +53,24 @@ pub async fn check_backups(backups: &BackupService) -> Finding {
             Err(error) => finding(State::Unknown, Text::verbatim(error)),
         },
     }
+}
+
+/// Returns a problem if the backups have damage that no administrator has accepted.
+async fn judge_damage(backups: &BackupService, state: &BackupState) -> Result<Option<Finding>> {
+    let cure = text!("run `sterna backup run`; if that does not help, see docs/operate/backup-faults.md");
+    let count = backups.open_findings().await?;
+    if count > 0 {
+        let text = text!("damaged or missing objects in the backups: {count}", count);
+        return Ok(Some(finding(State::Problem, text).with_values(["damaged"]).with_cure(cure)));
+    }
+    let count = state.last.map_or(0, |last| last.missing_objects);
+    if count == 0 {
+        return Ok(None);
+    }
+    let originals = backups.damage_record().list(Some(Place::Bodies), None, FINDINGS_PER_PLACE).await?;
+    let is_accepted = !originals.is_empty() && originals.iter().all(|original| original.is_accepted);
+    let text = text!("objects that were damaged or missing on the server at the last backup: {count}", count);
+    Ok((!is_accepted).then(|| finding(State::Problem, text).with_values(["incomplete"]).with_cure(cure)))
 }
 
 fn judge_age(age: Option<Duration>, interval: Option<Duration>) -> Finding {

@@ -164,12 +164,27 @@ fn conclude(output: &Output, lost: &LostMail) -> anyhow::Result<()> {
     Ok(output.warn(text)?)
 }
 
+/// Fails if the restore of an account has left out damaged messages, so that scripts notice.
+fn ensure_all_read(unreadable: u64) -> anyhow::Result<()> {
+    anyhow::ensure!(
+        unreadable == 0,
+        "{unreadable} messages cannot be read in the backup. All else is restored. Try another backup with --at, and \
+         see docs/operate/backup-faults.md."
+    );
+    Ok(())
+}
+
 impl ApiCommands {
     pub(in crate::cli) async fn backup(&self, command: BackupCommand) -> anyhow::Result<()> {
         match command {
             BackupCommand::Run { new_target } => {
                 let made = self.follow(&requests::make_backup(new_target), "items").await?;
                 self.output.value(&made)?;
+                let state = shown!(made, state);
+                if state != "good" {
+                    self.output
+                        .warn(format!("This backup is {state}: see docs/operate/backup-faults.md."))?;
+                }
                 Ok(self.output.warn(
                     "Without cluster.key from the data folder, no backup can be read. Keep a copy of it in another place.",
                 )?)
@@ -223,8 +238,12 @@ impl ApiCommands {
             self.output
                 .warn(format!("--at can choose a later restore point. The newest is that of {newest}."))?;
         }
+        let mailboxes = field!(report, mailboxes).items();
+        let unreadable =
+            mailboxes.iter().map(|mailbox| -> u64 { field!(mailbox, unreadable).or_default() }).sum();
         if self.output.json {
-            return Ok(self.output.value(&report)?);
+            self.output.value(&report)?;
+            return ensure_all_read(unreadable);
         }
         if field!(report, account_created).or_default() {
             self.output.say("The account was deleted, and has been created again.")?;
@@ -242,7 +261,7 @@ impl ApiCommands {
             self.output
                 .say("Its mail filter is inactive, because it may forward mail and was changed since.")?;
         }
-        self.output.table(&field!(report, mailboxes).items(), RESTORED_COLUMNS)?;
+        self.output.table(&mailboxes, RESTORED_COLUMNS)?;
         let objects: u64 = field!(report, objects_restored).or_default();
         if objects > 0 {
             self.output.say(format!("{objects} events, tasks and contacts restored"))?;
@@ -254,6 +273,7 @@ impl ApiCommands {
         }
         let count = shown!(report, restored);
         let source = source_name(at, field!(report, restore_point).or_default());
-        Ok(self.output.say(format!("{count} messages restored from {source}"))?)
+        self.output.say(format!("{count} messages restored from {source}"))?;
+        ensure_all_read(unreadable)
     }
 }

@@ -24,7 +24,7 @@ export async function show({ session, query }) {
     return [head(t('Backups')), card(undefined, h('div', { class: 'empty' }, text))];
   }
   const { items, failure, store } = backups;
-  const usable = items.filter((backup) => backup.state !== 'damaged').reverse();
+  const usable = items.filter((backup) => backup.state !== 'damaged' || backup.damaged_objects).reverse();
   const mayRestore = usable.length > 0 && session.role.mail_access;
   if (mayRestore && query.account) {
     remember({ account: '' });
@@ -48,9 +48,10 @@ export async function show({ session, query }) {
  * @param {Backup} backup
  * @returns {[string, 'good' | 'warn' | 'bad', string]} name, colour and explanation
  */
-function verdict({ state, exact, missing_objects: missing }) {
+function verdict({ state, exact, missing_objects: missing, damaged_objects: damaged }) {
+  if (damaged) return [t('Damaged'), 'bad', t('Damaged or missing objects: {count}', { count: number(damaged) })];
   if (state === 'damaged') return [t('Damaged'), 'bad', t('The list of its contents cannot be read.')];
-  if (state !== 'good') return [t('Incomplete'), 'warn', t('Objects that were missing already: {count}', { count: number(missing) })];
+  if (state !== 'good') return [t('Incomplete'), 'warn', t('Objects that were missing or damaged already: {count}', { count: number(missing) })];
   return [t('Good'), 'good', exact ? '' : t('Mail that was moved during the backup may be missing.')];
 }
 

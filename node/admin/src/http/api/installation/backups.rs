@@ -1,5 +1,6 @@
 //! Handlers for backups.
 
+use std::collections::HashMap;
 use std::sync::Arc;
 
 use axum::Json;
@@ -36,8 +37,9 @@ pub(in crate::http) async fn list(state: State<Maintenance>) -> ApiResult<Json<B
     let failure =
         failure.map(|failure| FailedBackupView { at: failure.at.as_millis(), reason: failure.reason });
     let (store, items) = backups.list().await?;
+    let damage = backups.known_damage().await?;
     let items = items.into_iter().map(|(at, summary)| match summary {
-        Ok(summary) => view(&summary),
+        Ok(summary) => view(&summary, &damage),
         Err(_) => damaged(at),
     });
     let last = Some(last_backup(&backups).await?);
@@ -58,9 +60,12 @@ pub(in crate::http) async fn run(
             let (BackupProgress::Keys(done) | BackupProgress::Objects(done)) = on_progress;
             reached.send_replace(done);
         };
-        let work = async move { backups.run(is_new_target, None, &on_progress).await };
+        let running = backups.clone();
+        let work = async move { running.run(is_new_target, None, &on_progress).await };
         let summary = progress.follow(seen, Box::pin(work)).await?;
-        summary.map(|summary| view(&summary)).ok_or_else(|| ApiError::internal("no backup was made"))
+        // The backup is complete even if this cannot be read.
+        let damage = backups.known_damage().await.unwrap_or_default();
+        summary.map(|summary| view(&summary, &damage)).ok_or_else(|| ApiError::internal("no backup was made"))
     }))
 }
 
@@ -110,10 +115,16 @@ fn has_id(text: &[u8], wanted: &str) -> bool {
         .any(|field| field.is("Message-ID") && bare(&String::from_utf8_lossy(&field.text())) == bare(wanted))
 }
 
-fn view(summary: &BackupSummary) -> StoredBackupView {
+fn view(summary: &BackupSummary, damage: &HashMap<Timestamp, u64>) -> StoredBackupView {
+    let damaged_objects = damage.get(&summary.at).copied().unwrap_or(0);
+    let state = match (damaged_objects, summary.missing_objects) {
+        (0, 0) => "good",
+        (0, _) => "incomplete",
+        _ => "damaged",
+    };
     StoredBackupView {
         at: summary.at.as_millis(),
-        state: if summary.missing_objects == 0 { "good" } else { "incomplete" }.to_owned(),
+        state: state.to_owned(),
         accounts: summary.accounts,
         messages: summary.messages,
         octets: summary.metadata_octets + summary.object_octets,
@@ -121,6 +132,7 @@ fn view(summary: &BackupSummary) -> StoredBackupView {
         seconds: summary.finished.since(summary.at).as_secs(),
         exact: summary.is_exact,
         missing_objects: summary.missing_objects,
+        damaged_objects,
     }
 }
 

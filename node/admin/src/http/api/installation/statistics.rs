@@ -89,10 +89,12 @@ fn mail(rows: &[Row]) -> MailCountsView {
 pub(in crate::http::api) async fn last_backup(backups: &BackupService) -> Result<LastBackupView> {
     let stored = backups.state().await?;
     let is_late = check_backups(backups).await.state == State::Problem;
+    let is_damaged = backups.open_findings().await? > 0;
     let state = match &stored.last {
         _ if !backups.is_configured() => LastBackupState::Off,
         _ if stored.failure.is_some() => LastBackupState::Failed,
         None => LastBackupState::Missing,
+        Some(_) if is_damaged => LastBackupState::Damaged,
         Some(last) if last.missing_objects > 0 => LastBackupState::Incomplete,
         Some(_) if is_late => LastBackupState::Late,
         Some(_) => LastBackupState::Good,
