@@ -44,6 +44,8 @@ const UNFILLED: &[(Filled, &str, &[&str])] = &[
     (NEVER, "it takes a damaged file or object", &["DAMAGE_FINDINGS", "DAMAGE_EXTENTS"]),
     (Filled::Sometimes, "a server has to run for a minute", &["BODY_SCRUB"]),
     (Filled::Sometimes, "a scrub has to end", &["COMPLETED_SCRUBS"]),
+    (Filled::Sometimes, "a scrub of copies has to be planned", &["BACKUP_SCRUB", "STANDBY_SCRUB"]),
+    (Filled::Sometimes, "a scrub of backups has to begin", &["BACKUP_SCRUB_LEASE"]),
     (Filled::Sometimes, "a move has to fail", &["MOVE_PROBLEM"]),
     (
         Filled::Sometimes,
