@@ -76,12 +76,18 @@ impl BodyStore {
     /// Returns the first bodies that a finding touches, and the number of all. If it is not known which bodies of an
     /// object are damaged, all of them count.
     pub async fn touched_bodies(&self, finding: &Finding) -> Result<(Vec<BodyId>, u64)> {
-        if let Some(extent) = self.damage_record().extent(finding.place, &finding.name).await? {
-            return Ok((extent.bodies, extent.count));
+        let extent = self.damage_record().extent(finding.place, &finding.name).await?;
+        let Some(name) = object_of(finding) else {
+            return Ok(extent.map(|extent| (extent.bodies, extent.count)).unwrap_or_default());
+        };
+        // A repair may have moved some of the damaged bodies out of the object.
+        let mut bodies = bodies_in(&mut self.inner.db.begin(), name).await?;
+        let mut unlisted = 0;
+        if let Some(extent) = extent {
+            bodies.retain(|id| extent.bodies.contains(id));
+            unlisted = extent.count.saturating_sub(extent.bodies.len() as u64);
         }
-        let Some(name) = object_of(finding) else { return Ok((Vec::new(), 0)) };
-        let bodies = bodies_in(&mut self.inner.db.begin(), name).await?;
-        let count = bodies.len() as u64;
+        let count = bodies.len() as u64 + unlisted;
         Ok((bodies, count))
     }
 
