@@ -146,6 +146,11 @@ impl BackupTarget {
         Self { objects: ObjectClient::new(self.bucket.clone(), BRIEF_RETRIES, None), ..self.clone() }
     }
 
+    /// Returns a handle whose failures do not open the circuit breaker of this one.
+    pub(super) fn with_own_client(&self) -> Self {
+        Self { objects: ObjectClient::new(self.bucket.clone(), MIGRATION_TIMEOUT, None), ..self.clone() }
+    }
+
     /// Returns the objects with bodies, for the repair of their originals.
     pub fn object_source(&self) -> Arc<dyn ObjectSource> {
         self.with_brief_retries().objects
