@@ -1,9 +1,20 @@
-//! The errors with which a store refuses to open damaged files.
+//! The errors with which a store refuses to open or to read damaged files.
 
 use std::fmt::Display;
 use std::path::Path;
 
 use sterna_storage_types::Error;
+
+/// Part of the error for a table that does not open.
+pub(crate) const DAMAGED_TABLE: &str = "the table is damaged";
+/// Part of the error for a record of the log with a wrong checksum.
+pub(crate) const DAMAGED_RECORD: &str = "damaged record";
+
+/// Returns whether a store has refused to open because the content of a table or of its log is damaged. Other
+/// refusals can have causes that an operator undoes, such as a file that is outdated or of another release.
+pub fn is_damaged_content(error: &Error) -> bool {
+    matches!(error, Error::Corrupt(text) if text.contains(DAMAGED_TABLE) || text.contains(DAMAGED_RECORD))
+}
 
 /// Returns the error for a file or folder that has failed its check.
 pub fn refusal(path: &Path, finding: impl Display) -> Error {

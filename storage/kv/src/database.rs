@@ -23,6 +23,7 @@ use super::range::{KeyRange, Page, PageOptions, key_after};
 use super::retry::{COMMIT_UNKNOWN_TIMEOUT, RetryPolicy};
 use super::transaction::Transaction;
 use crate::engine::RANGE_CHUNK_PAIRS;
+use crate::store_health::StoreFiles;
 
 /// Retention of an operation's result under its id: longer than any caller keeps retrying. An operation
 /// repeated later takes effect again.
@@ -357,6 +358,11 @@ impl Database {
     /// Scans all pairs at one version; see [`Engine::full_scan`].
     pub async fn full_scan(&self) -> Result<Option<PairScan>> {
         self.engine.full_scan().await
+    }
+
+    /// Returns the files that the engine has on this node's disk, if any.
+    pub fn files(&self) -> Option<Arc<dyn StoreFiles>> {
+        self.engine.files()
     }
 
     /// Stops the engine's background work after finishing the commits in flight.

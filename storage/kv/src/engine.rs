@@ -8,7 +8,8 @@ use bytes::Bytes;
 use futures::future::try_join_all;
 use sterna_storage_types::{Result, boxed};
 
-use super::range::KeyRange;
+use crate::range::KeyRange;
+use crate::store_health::StoreFiles;
 
 /// Maximum time from a transaction's read version to its commit. FoundationDB's own limit.
 pub const TRANSACTION_LIFETIME: Duration = Duration::from_secs(5);
@@ -366,6 +367,11 @@ pub trait Engine: Send + Sync + 'static {
     /// pairs with ordinary transactions.
     async fn full_scan(&self) -> Result<Option<PairScan>> {
         Ok(None)
+    }
+
+    /// Returns the files that the engine has on this node's disk, if any.
+    fn files(&self) -> Option<Arc<dyn StoreFiles>> {
+        None
     }
 
     /// Stops background work after finishing the commits in flight.

@@ -77,8 +77,10 @@ pub mod transaction;
 pub mod checked_file;
 pub mod damage;
 pub mod damage_record;
+mod disk_reader;
 pub mod durable_fs;
 pub mod simulation;
+pub mod store_health;
 pub mod wal;
 
 pub use all_tables::TABLES;

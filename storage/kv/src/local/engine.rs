@@ -16,10 +16,12 @@ use crate::engine::{
     Chunk, ChunkLimit, CommitRequest, Committed, Engine, PairScan, TRANSACTION_LIFETIME, Version, Watch,
 };
 use crate::lsm::commit_queue::{CommitError, CommitQueue, PendingCommit};
+use crate::lsm::scrub::TreeFiles;
 use crate::lsm::store::{LsmStore, TreeConfig};
 use crate::lsm::stored_tree::StoredTree;
 use crate::lsm::workers::{TreeWorkers, WorkerConfig, join, spawn};
 use crate::range::KeyRange;
+use crate::store_health::StoreFiles;
 use crate::wal::log::LOG_SEGMENT_OCTETS;
 use crate::wal::{self, Log};
 use crate::watches::{WatchRegistry, watch_key};
@@ -237,6 +239,7 @@ impl Engine for LocalEngine {
 
     async fn commit(&self, commit: CommitRequest) -> Result<Committed> {
         self.parts.workers.store.check_clears(&commit)?;
+        self.parts.workers.store.check_applicable(&commit)?;
         let (pending, outcome) = PendingCommit::new(commit);
         self.parts.inbox.push(pending)?;
         match outcome.await {
@@ -259,6 +262,12 @@ impl Engine for LocalEngine {
         let store = &self.parts.workers.store;
         let reserve = LOG_SEGMENT_OCTETS * REOPEN_FREE_SEGMENTS;
         Ok(Some(Box::new(store.full_scan()?.with_reserve(reserve))))
+    }
+
+    fn files(&self) -> Option<Arc<dyn StoreFiles>> {
+        let store = &self.parts.workers.store;
+        let current = Arc::downgrade(store);
+        Some(TreeFiles::of(store, move || current.upgrade()))
     }
 
     async fn close(&self) {

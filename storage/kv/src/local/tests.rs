@@ -12,7 +12,8 @@ use super::*;
 use crate::engine::{Engine, TRANSACTION_LIFETIME};
 use crate::lsm::read::CLEAR_RANGE_KEYS;
 use crate::simulation::disk::SimulatedDisk;
-use crate::testing::damaged_files::FolderImage;
+use crate::store_health::StoreFile;
+use crate::testing::damaged_files::{FolderImage, files_below};
 use crate::{Database, KeyRange, RangeOptions, Transaction, conformance, wal};
 
 fn config(path: &Path) -> LocalConfig {
@@ -288,4 +289,104 @@ async fn purged_files_of_cleared_values_are_no_damage() {
     drop(open(&config).await);
     remove(4).expect("removes");
     assert!(matches!(LocalEngine::open(config).await, Err(Error::Corrupt(_))), "k00005 is lost");
+}
+
+/// Checks all files of the store. Returns the damaged ones.
+fn scrub(engine: &LocalEngine) -> Vec<PathBuf> {
+    let files = engine.files().expect("a store on the disk");
+    files.health().begin_check();
+    for mut check in files.list().into_iter().filter_map(|file| files.check(file)) {
+        while check.step().expect("reads").is_some() {}
+    }
+    files.health().end_check();
+    files.damaged().into_keys().collect()
+}
+
+/// Opens a store with one table, and with log files of which the first ones are kept only for their values.
+async fn store_with_table(folder: &Path) -> (Arc<LocalEngine>, Database) {
+    let config = LocalConfig { log_segment_octets: 8 * 1024, ..config(folder) };
+    let (engine, database) = open(&config).await;
+    fill(&database, 0..7, 2100).await;
+    engine.seal();
+    wait_until(|| engine.store().persisted().0 == engine.store().applied().index).await;
+    fill(&database, 7..14, 2100).await;
+    drop((engine, database));
+    open(&config).await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn scrub_names_each_changed_file() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let (engine, _database) = store_with_table(folder.path()).await;
+    assert_eq!(scrub(&engine), [] as [PathBuf; 0]);
+    let mut paths = files_below(&folder.path().join("log"));
+    // The writer may still append a sync marker to the newest file.
+    paths.sort();
+    paths.pop();
+    paths.extend(files_below(&folder.path().join("tree/tables")));
+    assert!(paths.len() >= 5, "{paths:?}");
+    for path in paths {
+        let sound = std::fs::read(&path).expect("a file");
+        let mut changed = vec![sound[..100].to_vec(), vec![0; sound.len()]];
+        for at in (0..sound.len().min(6000)).step_by(197) {
+            changed.push(sound.clone());
+            changed.last_mut().expect("just added")[at] ^= 4;
+        }
+        for (case, octets) in changed.iter().enumerate() {
+            std::fs::write(&path, octets).expect("writes");
+            assert_eq!(scrub(&engine), std::slice::from_ref(&path), "case {case}");
+        }
+        std::fs::write(&path, sound).expect("writes");
+        assert_eq!(scrub(&engine), [] as [PathBuf; 0]);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn failed_read_is_suspect_until_checked() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let (engine, database) = store_with_table(folder.path()).await;
+    let path = wal::segment::path(&folder.path().join("log"), 1);
+    let sound = std::fs::read(&path).expect("a file");
+    std::fs::write(&path, [&sound[..1000], &[!sound[1000]], &sound[1001..]].concat()).expect("writes");
+    let error = database.begin().get(b"k00000").await.expect_err("damaged").to_string();
+    assert!(error.contains(&wal::segment::name(1)) && error.contains("damaged-files.md"), "{error}");
+    let health = engine.store().log.health().clone();
+    assert!(health.has_unexplained_failure());
+    std::fs::write(&path, sound).expect("writes");
+    assert_eq!(scrub(&engine), [] as [PathBuf; 0]);
+    assert!(!health.is_suspect());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn scrub_ignores_files_that_store_has_removed() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let (engine, _database) = store_with_table(folder.path()).await;
+    let files = engine.files().expect("a store on the disk");
+    let mut check = files.check(StoreFile::Log(1)).expect("in use");
+    engine.store().log.purge(3, &[1].into()).expect("purges");
+    assert!(!wal::segment::path(&folder.path().join("log"), 1).exists());
+    assert_eq!(check.step().expect("reads"), None);
+    assert!(!files.health().is_suspect());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn damaged_table_fails_only_commits_that_need_it() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let (engine, database) = open(&config(folder.path())).await;
+    let mut tx = database.begin();
+    (0..200).for_each(|number| tx.set(format!("a{number:05}"), value(number, 500)));
+    tx.commit().await.expect("commits");
+    engine.seal();
+    wait_until(|| engine.persisted_tables() > 0).await;
+    let table = files_below(&folder.path().join("tree/tables")).pop().expect("a table");
+    let mut octets = std::fs::read(&table).expect("a file");
+    octets[100] ^= 4;
+    std::fs::write(&table, octets).expect("writes");
+    let error = database.begin().get(b"a00000").await.expect_err("damaged").to_string();
+    assert!(error.contains("tree/tables") && error.contains("damaged-files.md"), "{error}");
+    let mut tx = database.begin();
+    tx.add("a00000", 1);
+    assert!(matches!(tx.commit().await, Err(Error::Corrupt(_))), "applying it would abort the process");
+    fill(&database, 0..3, 100).await;
+    assert_eq!(scrub(&engine), [table]);
 }

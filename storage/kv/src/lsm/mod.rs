@@ -7,7 +7,7 @@
 //! `written_keys` (finds conflicts), `flush` with `value_gc` (maintenance), `compaction` with
 //! `compaction_plan`, `reclaim` and `interrupt`, [`workers`] (the maintenance threads), [`bulk_load`] (fills a
 //! tree from another store), [`resources`] (sizes for a machine), [`scan`] with `key_journal` (for backups),
-//! [`manifest`] and [`stored_tree`] (the checks before a store opens).
+//! [`manifest`] and [`stored_tree`] (the checks before a store opens), [`scrub`] (those of an open store).
 
 pub mod bulk_load;
 pub mod commit_queue;
@@ -26,6 +26,7 @@ mod reclaim;
 pub mod resolver;
 pub mod resources;
 pub mod scan;
+pub mod scrub;
 pub mod store;
 pub mod stored_tree;
 mod value_cache;

@@ -6,10 +6,11 @@ use bytes::Bytes;
 use lsm_tree::{AbstractTree, Guard};
 use sterna_storage_types::{Error, Result};
 
-use super::store::{LsmStore, snapshot_seqno, tree_error};
+use super::store::{LsmStore, snapshot_seqno};
 use super::values::{self, StoredValue, ValuePointer};
 use crate::engine::{Chunk, ChunkLimit, CommitRequest, Mutation, Version};
 use crate::range::KeyRange;
+use crate::wal::{Position, segment};
 
 /// Maximum keys that one `clear_range` deletes. The keys are deleted while the commit is applied, which must
 /// not delay other commits. The limit exceeds the number of pieces of the longest body, because all pieces of
@@ -43,8 +44,8 @@ impl LsmStore {
     }
 
     fn load(&self, at: u64, key: &[u8]) -> Result<Option<StoredValue>> {
-        let value = self.disk_waits.read(|| self.tree.get(key, snapshot_seqno(at))).map_err(tree_error)?;
-        value.map(|value| values::decode(&value)).transpose()
+        let value = self.disk_waits.read(|| self.tree.get(key, snapshot_seqno(at)));
+        value.map_err(|error| self.noted(error))?.map(|value| values::decode(&value)).transpose()
     }
 
     /// Returns the next pairs of a range at a version.
@@ -63,7 +64,7 @@ impl LsmStore {
                 chunk.more = true;
                 return Ok(chunk);
             }
-            let (key, stored) = pair.into_inner().map_err(tree_error)?;
+            let (key, stored) = pair.into_inner().map_err(|error| self.noted(error))?;
             let value = match values::decode(&stored)? {
                 StoredValue::Inline(value) => value,
                 StoredValue::Place(place) => self.value_read_at(at, place)?,
@@ -86,6 +87,29 @@ impl LsmStore {
             if self.count(range, CLEAR_RANGE_KEYS + 1)? > CLEAR_RANGE_KEYS {
                 let text = format!("clear_range of more than {} keys", CLEAR_RANGE_KEYS);
                 return Err(Error::TooLarge(text.into()));
+            }
+        }
+        Ok(())
+    }
+
+    /// In a suspect store, reads what applying the commit will read. That turns damage into the error of one
+    /// commit, whereas an entry that cannot be applied stops the store.
+    pub(crate) fn check_applicable(&self, commit: &CommitRequest) -> Result<()> {
+        if !self.log.health().is_suspect() {
+            return Ok(());
+        }
+        let at = self.latest_version();
+        for mutation in &commit.mutations {
+            match mutation {
+                Mutation::Add(key, _) | Mutation::Max(key, _) | Mutation::Min(key, _) => {
+                    self.get(Version(at), key)?;
+                }
+                Mutation::ClearRange(range) => {
+                    for pair in self.pairs(at, range)? {
+                        pair.key().map_err(|error| self.noted(error))?;
+                    }
+                }
+                _ => {}
             }
         }
         Ok(())
@@ -117,16 +141,21 @@ impl LsmStore {
     /// Reads a value from the log, following a pointer that the tree held at version `at`. Once that version
     /// has expired, the value's log segment may be gone, and the read then fails with `TooOld`.
     pub(crate) fn value_read_at(&self, at: u64, place: ValuePointer) -> Result<Bytes> {
-        self.value_at(place).map_err(|error| if at < self.oldest_version() { Error::TooOld } else { error })
+        let failure = |error| if at < self.oldest_version() { Error::TooOld } else { self.log.noted(error) };
+        self.checked_value(place).map_err(failure)
     }
 
     /// Reads a value from the log, following its pointer, and verifies its checksum.
     pub(crate) fn value_at(&self, place: ValuePointer) -> Result<Bytes> {
+        self.checked_value(place).map_err(|error| self.log.noted(error))
+    }
+
+    fn checked_value(&self, place: ValuePointer) -> Result<Bytes> {
         let value = self.log.read_at(place.position, place.length as usize)?;
         if crc32c::crc32c(&value) != place.crc {
-            return Err(Error::Corrupt(
-                format!("checksum mismatch in the value at {:?}", place.position).into(),
-            ));
+            let Position { segment: first_index, offset } = place.position;
+            let text = format!("log file {}, offset {offset}: damaged value", segment::name(first_index));
+            return Err(Error::Corrupt(text.into()));
         }
         Ok(value)
     }

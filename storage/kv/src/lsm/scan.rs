@@ -9,7 +9,7 @@ use lsm_tree::{AbstractTree, InternalValue, Tree};
 use sterna_storage_types::{Error, Result};
 
 use super::key_journal::{entries_after, read_entry};
-use super::store::{LsmStore, snapshot_seqno, tree_error};
+use super::store::{LsmStore, snapshot_seqno};
 use super::values::{self, StoredValue};
 use crate::durable_fs;
 use crate::engine::{Scan, Version, WrittenRanges};
@@ -95,7 +95,7 @@ impl Iterator for FullScan {
         }
         self.read += 1;
         let read = || {
-            let InternalValue { key, value: stored } = pair.map_err(tree_error)?;
+            let InternalValue { key, value: stored } = pair.map_err(|error| self.held.0.noted(error))?;
             let value = match values::decode(&stored)? {
                 StoredValue::Inline(value) => value,
                 StoredValue::Place(place) => self.held.0.value_at(place)?,
@@ -119,9 +119,10 @@ impl Scan for FullScan {
         let mut saved = (self.open)(&entries_after(since));
         let mut unsaved = Some(self.unsaved.clone());
         let mut covered = since;
+        let store = self.held.0.clone();
         Box::new(std::iter::from_fn(move || match saved.next() {
             Some(Ok(entry)) => Some(read_entry(&entry.key.user_key, &entry.value, &mut covered)),
-            Some(Err(error)) => Some(Err(tree_error(error))),
+            Some(Err(error)) => Some(Err(store.noted(error))),
             None => unsaved.take().map(|(key, value)| read_entry(&key, &value, &mut covered)),
         }))
     }

@@ -53,6 +53,8 @@ const MEMTABLE_TREE_DIVISOR: u64 = 8;
 const SEQNO_GAP_BITS: u32 = 4;
 /// Commits wait for compaction while level 0 has more than this many runs.
 const TOP_LEVEL_RUNS: usize = 20;
+/// That limit while a file is damaged, which can make each compaction fail. The manifest counts runs in one octet.
+const DAMAGED_TOP_LEVEL_RUNS: usize = 200;
 /// Maximum number of attempts to open a tree. An attempt can fail if files are deleted concurrently.
 const OPENINGS: usize = 4;
 /// Commits wait for the flush while more than this many memtables are sealed.
@@ -391,9 +393,11 @@ impl LsmStore {
 
     /// Returns the maintenance task, if any, that is so far behind that commits must wait for it.
     pub fn write_stall(&self) -> Option<Maintenance> {
+        let runs = self.tree.l0_run_count();
+        let is_spared = || runs <= DAMAGED_TOP_LEVEL_RUNS && self.log.health().is_suspect();
         match () {
             () if self.tree.sealed_memtable_count() > SEALED_MEMTABLES => Some(Maintenance::Flush),
-            () if self.tree.l0_run_count() > TOP_LEVEL_RUNS => Some(Maintenance::Compaction),
+            () if runs > TOP_LEVEL_RUNS && !is_spared() => Some(Maintenance::Compaction),
             () => None,
         }
     }
@@ -420,11 +424,21 @@ impl LsmStore {
     pub(crate) fn maintenance_failed(&self, error: lsm_tree::Error) -> Error {
         let named = fs::read(self.tree.tree_config().path.join(manifest::CURRENT));
         let named = named.ok().and_then(|octets| octets.first_chunk().map(|id| u64::from_le_bytes(*id)));
-        let error = tree_error(error);
+        let error = self.noted(error);
         if named.is_none_or(|id| id > self.tree.current_version().id()) {
             (self.on_fatal)(&io::Error::other(error.clone()));
         }
         error
+    }
+
+    /// Converts an error of the open tree. If a table is damaged, it makes the store suspect.
+    pub(crate) fn noted(&self, error: lsm_tree::Error) -> Error {
+        match error {
+            lsm_tree::Error::Io(error) if error.kind() != io::ErrorKind::UnexpectedEof => {
+                Error::device_error("tree", &error)
+            }
+            error => self.log.health().suspect(&self.tables(), format!("a table is damaged ({error:?})")),
+        }
     }
 
     /// Returns the numbers of all table files, including those not in the manifest yet.
@@ -486,7 +500,7 @@ impl LsmStore {
             WriteOp::ClearRange(range) => {
                 let mut memtable = 0;
                 for pair in self.pairs_unchecked(version, range) {
-                    memtable = self.clear(version, &pair.key().map_err(tree_error)?);
+                    memtable = self.clear(version, &pair.key().map_err(|error| self.noted(error))?);
                 }
                 Ok(memtable)
             }

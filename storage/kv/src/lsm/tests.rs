@@ -231,3 +231,18 @@ fn loaded_tables_have_partitioned_filters_and_indexes() {
     assert!((0..10_000).step_by(7).all(|number| fixture.get(number) == Some(value(number))));
     assert_eq!(fixture.get(10_000), None);
 }
+
+#[test]
+fn damaged_table_delays_write_stall() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let fixture = Fixture::open(folder.path());
+    (0..25).for_each(|table| fixture.fill(table * 10..table * 10 + 10));
+    assert!(matches!(fixture.store.write_stall(), Some(Maintenance::Compaction)));
+    let table = folder.path().join("tree/tables/3");
+    let mut octets = std::fs::read(&table).expect("a table");
+    octets[100] ^= 4;
+    std::fs::write(&table, octets).expect("writes");
+    fixture.compact();
+    assert!(fixture.store.log.health().has_unexplained_failure());
+    assert!(fixture.store.tree.l0_run_count() > 20 && fixture.store.write_stall().is_none());
+}

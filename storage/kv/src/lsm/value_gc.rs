@@ -14,7 +14,7 @@ use lsm_tree::Guard;
 use sterna_storage_types::{Backoff, Result};
 
 use super::commit_queue::{CommitQueue, PendingCommit};
-use super::store::{LsmStore, tree_error};
+use super::store::LsmStore;
 use super::values::{self, StoredValue};
 use crate::engine::{CommitRequest, Mutation, Version};
 use crate::range::KeyRange;
@@ -132,7 +132,7 @@ fn live_values(store: &LsmStore, segment: u64, visible: u64) -> Result<Vec<(Byte
     let range = KeyRange::new(begin.to_vec(), end.to_vec());
     let mut live = Vec::new();
     for pair in store.pairs(visible, &range)? {
-        let (place_key, key) = pair.into_inner().map_err(tree_error)?;
+        let (place_key, key) = pair.into_inner().map_err(|error| store.noted(error))?;
         let Some(position) = values::pointer_position(&place_key) else { continue };
         match store.stored(visible, &key)? {
             Some(StoredValue::Place(place)) if place.position == position => {

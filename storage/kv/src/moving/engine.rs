@@ -21,6 +21,7 @@ use crate::engine::{
 use crate::key::subspace;
 use crate::range::KeyRange;
 use crate::record::Record;
+use crate::store_health::StoreFiles;
 
 /// Longest wait of a commit for the switch. Any node ends an attempt to switch much earlier.
 const FROZEN_TIMEOUT: Duration = Duration::from_secs(45);
@@ -239,6 +240,10 @@ impl Engine for MovingEngine {
 
     async fn full_scan(&self) -> Result<Option<PairScan>> {
         self.locate(self.read_version().await?).0.full_scan().await
+    }
+
+    fn files(&self) -> Option<Arc<dyn StoreFiles>> {
+        self.active().files()
     }
 
     async fn close(&self) {

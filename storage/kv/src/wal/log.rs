@@ -14,10 +14,12 @@ use super::file_system::{FileSystem, OsFileSystem};
 use super::record::{Entry, HEADER_OCTETS, Position};
 use super::segment_list::{RecordLocation, Segment, SegmentList};
 use super::synced_end::{EndFile, is_lost_end};
+use super::verify::SegmentCheck;
 use super::write_queue::{Job, WriteQueue};
 use super::writer::{self, OnFatal, SharedWriter, Writer};
 use super::{recovery, scan, segment};
-use crate::damage;
+use crate::store_health::StoreHealth;
+use crate::{damage, durable_fs};
 
 /// Preallocated size of a log segment, in octets. Small enough that purging soon frees space, large enough
 /// that preallocation is rare. A larger entry gets a segment of its own size.
@@ -74,6 +76,7 @@ pub struct Log {
     segments: Arc<RwLock<SegmentList>>,
     writer: SharedWriter,
     thread: Mutex<Option<JoinHandle<()>>>,
+    health: Arc<StoreHealth>,
 }
 
 impl Log {
@@ -119,6 +122,7 @@ impl Log {
             segments: segments.clone(),
             writer: Arc::default(),
             thread: Mutex::default(),
+            health: Arc::new(StoreHealth::new(durable_fs::parent(&folder))),
         };
         check(&log).map_err(refused)?;
         recovery::check_reaches(&segments.read(), first_needed).map_err(refused)?;
@@ -228,7 +232,7 @@ impl Log {
                 // So retry while holding the lock, which blocks appends.
                 Err(Error::Corrupt(_)) => {
                     let segments = self.segments.read();
-                    segments.locate(index)?.read()?
+                    segments.locate(index)?.read().map_err(|error| self.noted(error))?
                 }
                 read => read?,
             };
@@ -284,8 +288,40 @@ impl Log {
         if known.is_ok() {
             return known;
         }
-        scan::scan_segment_of(&self.segments, index)?;
+        scan::scan_segment_of(&self.segments, index).map_err(|error| self.noted(error))?;
         self.segments.read().locate(index)
+    }
+
+    /// Makes the store suspect if a read of the log has met damage.
+    pub(crate) fn noted(&self, error: Error) -> Error {
+        match error {
+            Error::Corrupt(finding) => self.health.suspect(&self.folder, finding),
+            error => error,
+        }
+    }
+
+    /// Returns what is known about damage in the store that this log belongs to. The log keeps it, because it
+    /// outlasts the trees.
+    pub fn health(&self) -> &Arc<StoreHealth> {
+        &self.health
+    }
+
+    pub(crate) fn is_open(&self) -> bool {
+        self.thread.lock().is_some()
+    }
+
+    pub(crate) fn segment_path(&self, first_index: u64) -> PathBuf {
+        segment::path(&self.folder, first_index)
+    }
+
+    /// Prepares the check of a file; `None` if the log no longer has it.
+    pub(crate) fn segment_check(&self, first_index: u64) -> Option<SegmentCheck> {
+        SegmentCheck::new(&self.segments.read(), first_index)
+    }
+
+    /// Returns whether the records of a check are still those of the log.
+    pub(crate) fn is_current(&self, check: &SegmentCheck) -> bool {
+        check.is_current(&self.segments.read())
     }
 
     /// Reads `length` octets at a position inside a payload. No checksum is verified here, so the caller must

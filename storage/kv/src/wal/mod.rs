@@ -3,7 +3,7 @@
 //!
 //! Reading order: `FileSystem` and `File`, the record format, the format and recovery of a segment,
 //! `SegmentList`, the scan of a file, `EndFile`, recovery of the whole log, `WriteQueue`, `Writer` (which appends
-//! and syncs), `Log`.
+//! and syncs), `SegmentCheck`, `Log`.
 
 pub mod file_system;
 pub mod log;
@@ -16,10 +16,12 @@ mod recovery;
 mod scan;
 mod segment_list;
 mod synced_end;
+mod verify;
 mod write_queue;
 mod writer;
 
 pub use log::{Config, Log};
 pub use record::{Entry, Position};
 pub use synced_end::{accept_lost_end, is_lost_end, is_marked_lost};
+pub(crate) use verify::SegmentCheck;
 pub use writer::OnFatal;

@@ -28,6 +28,7 @@ pub(super) fn recover_all(
         first_index: first_needed,
         last_index: first_needed.saturating_sub(1),
         last_term: 0,
+        truncations: 0,
     };
     let mut next = None;
     let mut has_entries = false;

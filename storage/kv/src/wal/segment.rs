@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use sterna_storage_types::{Error, Result};
 
 use super::record::{HEADER_OCTETS, Header, SYNC_MARKER};
+use crate::damage::DAMAGED_RECORD;
 use crate::validation::TRANSACTION_OCTETS;
 
 /// Longest log entry, in octets: a full transaction with its framing. On opening, a record that claims to be
@@ -98,10 +99,10 @@ pub(super) fn recover_shortened(octets: &[u8], first_index: u64, is_last: bool) 
     let tail = &octets[at..];
     recovered.torn = !is_zeros(tail);
     if recovered.torn && !is_last {
-        return Err(corrupt(first_index, at, "damaged record in a finished file"));
+        return Err(corrupt(first_index, at, &format!("{DAMAGED_RECORD} in a finished file")));
     }
     if recovered.torn && was_synced(octets, at, first_index + recovered.offsets.len() as u64) {
-        return Err(corrupt(first_index, at, "damaged record before the last synced one"));
+        return Err(corrupt(first_index, at, &format!("{DAMAGED_RECORD} before the last synced one")));
     }
     Ok(recovered)
 }

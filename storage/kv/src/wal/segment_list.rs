@@ -17,6 +17,8 @@ pub(super) struct SegmentList {
     pub(super) first_index: u64,
     pub(super) last_index: u64,
     pub(super) last_term: u64,
+    /// How often the log was truncated since it was opened.
+    pub(super) truncations: u64,
 }
 
 /// A file of the log.

@@ -276,6 +276,7 @@ impl Writer {
         // A file whose creation failed must not reappear after the truncation.
         self.files.sync_folder(&self.folder)?;
         let mut segments = self.segments.write();
+        segments.truncations += 1;
         // Keep the first file even if it is empty, because it marks where the log continues.
         while let Some(last) = segments.list.last()
             && last.first_index > index.max(segments.first_index)

@@ -1,0 +1,147 @@
+//! Checks the tables and the log of an open store against their checksums.
+//!
+//! A check holds no file back. Compaction, a purge or a truncation may therefore remove what it reads, so a
+//! failure counts as damage only if the store still uses the same file afterwards.
+
+use std::collections::BTreeMap;
+use std::io::{self, ErrorKind, Read};
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use lsm_tree::checksum::ChecksummedWriter;
+use lsm_tree::{AbstractTree, Checksum};
+use sterna_storage_types::{Error, Result};
+
+use super::store::LsmStore;
+use crate::disk_reader::{DiskReader, READ_OCTETS, finding_of};
+use crate::store_health::{FileCheck, StoreFile, StoreFiles, StoreHealth};
+use crate::wal::SegmentCheck;
+
+/// The files of a tree and its log.
+#[derive(Clone)]
+pub struct TreeFiles {
+    health: Arc<StoreHealth>,
+    current: Arc<dyn Fn() -> Option<Arc<LsmStore>> + Send + Sync>,
+}
+
+impl TreeFiles {
+    /// Creates the handle. `current` returns the store, whose tree a snapshot can replace, as long as it exists.
+    pub fn of(
+        store: &LsmStore,
+        current: impl Fn() -> Option<Arc<LsmStore>> + Send + Sync + 'static,
+    ) -> Arc<dyn StoreFiles> {
+        Arc::new(Self { health: store.log.health().clone(), current: Arc::new(current) })
+    }
+
+    fn store(&self) -> Option<Arc<LsmStore>> {
+        (self.current)().filter(|store| store.log.is_open())
+    }
+
+    /// Returns the path and the checksum of a table that is in use.
+    fn table(&self, id: u64) -> Option<(PathBuf, Checksum)> {
+        let version = self.store()?.tree.current_version();
+        let table = version.iter_tables().find(|table| table.id() == id)?;
+        Some((table.path.to_path_buf(), table.checksum()))
+    }
+}
+
+impl StoreFiles for TreeFiles {
+    fn health(&self) -> &StoreHealth {
+        &self.health
+    }
+
+    fn is_open(&self) -> bool {
+        self.store().is_some()
+    }
+
+    fn list(&self) -> Vec<StoreFile> {
+        self.store().map(|store| paths(&store).into_keys().collect()).unwrap_or_default()
+    }
+
+    fn check(&self, file: StoreFile) -> Option<Box<dyn FileCheck>> {
+        let (path, content) = match file {
+            StoreFile::Log(first_index) => {
+                let log = self.store()?.log.clone();
+                (log.segment_path(first_index), Content::Log(log.segment_check(first_index)?))
+            }
+            StoreFile::Table(id) => {
+                let (path, expected) = self.table(id)?;
+                let hasher = Box::new(ChecksummedWriter::new(io::sink()));
+                (path, Content::Table { id, expected, hasher })
+            }
+        };
+        Some(Box::new(Check { files: self.clone(), reader: DiskReader::new(&path), path, content }))
+    }
+
+    fn damaged(&self) -> BTreeMap<PathBuf, String> {
+        let Some(store) = self.store().filter(|_| self.health.is_damaged()) else { return BTreeMap::new() };
+        self.health.damaged_among(&paths(&store).into_values().collect::<Vec<_>>())
+    }
+}
+
+fn paths(store: &LsmStore) -> BTreeMap<StoreFile, PathBuf> {
+    let mut paths = BTreeMap::new();
+    for segment in store.log.segments() {
+        paths.insert(StoreFile::Log(segment.first_index), store.log.segment_path(segment.first_index));
+    }
+    for table in store.tree.current_version().iter_tables() {
+        paths.insert(StoreFile::Table(table.id()), table.path.to_path_buf());
+    }
+    paths
+}
+
+struct Check {
+    files: TreeFiles,
+    path: PathBuf,
+    reader: DiskReader,
+    content: Content,
+}
+
+enum Content {
+    Log(SegmentCheck),
+    /// The manifest has a checksum of the whole file.
+    Table {
+        id: u64,
+        expected: Checksum,
+        hasher: Box<ChecksummedWriter<io::Sink>>,
+    },
+}
+
+impl Check {
+    fn read(&mut self) -> io::Result<Option<u64>> {
+        match &mut self.content {
+            Content::Log(check) => check.step(&mut self.reader),
+            Content::Table { expected, hasher, .. } => {
+                match io::copy(&mut self.reader.by_ref().take(READ_OCTETS as u64), hasher)? {
+                    0 if hasher.checksum() == *expected => Ok(None),
+                    0 => Err(io::Error::new(ErrorKind::InvalidData, "the table's checksum is wrong")),
+                    octets => Ok(Some(octets)),
+                }
+            }
+        }
+    }
+
+    fn is_current(&self) -> bool {
+        match &self.content {
+            Content::Log(check) => self.files.store().is_some_and(|store| store.log.is_current(check)),
+            Content::Table { id, expected, .. } => {
+                self.files.table(*id) == Some((self.path.clone(), *expected))
+            }
+        }
+    }
+}
+
+impl FileCheck for Check {
+    fn step(&mut self) -> Result<Option<u64>> {
+        match self.read() {
+            Ok(Some(octets)) => return Ok(Some(octets)),
+            Ok(None) => self.files.health.note(&self.path, None),
+            Err(_) if !self.is_current() => {}
+            Err(error) => {
+                let failure = || Error::device_error(&self.path.display().to_string(), &error);
+                self.files.health.note(&self.path, Some(finding_of(&error).ok_or_else(failure)?));
+            }
+        }
+        Ok(None)
+    }
+}

@@ -1,0 +1,161 @@
+//! What an open store knows about damage in its own tables and log (invariant I14).
+//!
+//! A read that fails a checksum only makes the store suspect: the read may not know the file, and the fault may
+//! have been in memory. A check of the files on the disk then names the damaged ones, or ends the suspicion. A
+//! record that has a sound checksum but does not decode is the same on all replicas, and is not noted here.
+
+use std::collections::BTreeMap;
+use std::fmt::Display;
+use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant};
+
+use parking_lot::Mutex;
+use sterna_storage_types::{Error, Result};
+
+use crate::damage;
+
+/// A file of a store. A scrub reads the files in this order.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, serde::Serialize, serde::Deserialize)]
+pub enum StoreFile {
+    /// The file of the log that begins with this entry.
+    Log(u64),
+    /// The table with this number.
+    Table(u64),
+}
+
+/// The files of a store on this node's disk. This handle does not keep the store open.
+pub trait StoreFiles: Send + Sync {
+    /// Returns what is known about damage.
+    fn health(&self) -> &StoreHealth;
+
+    /// Returns whether the store is still open.
+    fn is_open(&self) -> bool;
+
+    /// Returns the files that are in use, in ascending order.
+    fn list(&self) -> Vec<StoreFile>;
+
+    /// Prepares the check of a file; `None` if the file is no longer in use.
+    fn check(&self, file: StoreFile) -> Option<Box<dyn FileCheck>>;
+
+    /// Returns the damaged files that are still in use, each with what is wrong.
+    fn damaged(&self) -> BTreeMap<PathBuf, String>;
+}
+
+/// Reads one file from the disk, past all caches, and compares its checksums.
+pub trait FileCheck: Send {
+    /// Reads the next part, and returns its size in octets. At the end it notes the result in the [`StoreHealth`],
+    /// and returns `None`. Damage is no error. This call blocks.
+    fn step(&mut self) -> Result<Option<u64>>;
+}
+
+/// What an open store knows about damage.
+#[derive(Debug)]
+pub struct StoreHealth {
+    folder: PathBuf,
+    state: Mutex<State>,
+}
+
+#[derive(Debug, Default)]
+struct State {
+    damaged: BTreeMap<PathBuf, String>,
+    /// When a read last failed a checksum, unless a whole check has followed.
+    suspected: Option<Instant>,
+    is_check_requested: bool,
+    /// When the latest check of all files began.
+    begun: Option<Instant>,
+    /// When the latest complete one began.
+    checked: Option<Instant>,
+}
+
+impl StoreHealth {
+    pub(crate) fn new(folder: &Path) -> Self {
+        Self { folder: folder.to_owned(), state: Mutex::default() }
+    }
+
+    /// Returns the store's folder.
+    pub fn folder(&self) -> &Path {
+        &self.folder
+    }
+
+    /// Notes that a read has met damage in a file, or in some file of a folder. Returns the error for that read.
+    pub(crate) fn suspect(&self, path: &Path, finding: impl Display) -> Error {
+        let mut state = self.state.lock();
+        state.suspected = Some(Instant::now());
+        let mut known = state.damaged.keys().filter(|file| file.starts_with(path));
+        match (known.next(), known.next()) {
+            (Some(file), None) => damage::refusal(file, finding),
+            _ => damage::refusal(path, finding),
+        }
+    }
+
+    /// Notes the result of a file's check: what is wrong, or `None`.
+    pub(crate) fn note(&self, path: &Path, finding: Option<String>) {
+        let mut state = self.state.lock();
+        let Some(finding) = finding else {
+            state.damaged.remove(path);
+            return;
+        };
+        if state.damaged.insert(path.to_owned(), finding.clone()).is_none() {
+            // Meaning: a table or a file of the log differs from what was written. Reads of that part fail, or
+            // go to another voter.
+            // Remedy: check the disk, and see [damaged files](docs/operate/damaged-files.md#while-the-server-runs).
+            tracing::error!(file = %path.display(), finding, "damaged file in the data folder");
+        }
+    }
+
+    /// Forgets the files that are no longer in use, and returns the other damaged ones.
+    pub(crate) fn damaged_among(&self, in_use: &[PathBuf]) -> BTreeMap<PathBuf, String> {
+        let mut state = self.state.lock();
+        state.damaged.retain(|path, _| in_use.contains(path));
+        state.damaged.clone()
+    }
+
+    /// Returns whether a check has found a damaged file.
+    pub fn is_damaged(&self) -> bool {
+        !self.state.lock().damaged.is_empty()
+    }
+
+    /// Returns whether a file is damaged, or a read has met damage that no check has looked for yet.
+    pub fn is_suspect(&self) -> bool {
+        let state = self.state.lock();
+        state.suspected.is_some() || !state.damaged.is_empty()
+    }
+
+    /// Returns whether a read has met damage in a file that is not known yet.
+    pub fn has_unexplained_failure(&self) -> bool {
+        let state = self.state.lock();
+        state.suspected.is_some() && state.damaged.is_empty()
+    }
+
+    /// Returns whether a complete check of all files has begun within the last `age`. Requests one otherwise.
+    pub fn ensure_checked(&self, age: Duration) -> bool {
+        let mut state = self.state.lock();
+        let is_recent = |at: Option<Instant>| at.is_some_and(|at| at.elapsed() <= age);
+        if !is_recent(state.begun) {
+            state.is_check_requested = true;
+        }
+        is_recent(state.checked)
+    }
+
+    /// Returns whether [`Self::ensure_checked`] waits for a check that has not begun, or was given up.
+    pub fn is_check_requested(&self) -> bool {
+        let state = self.state.lock();
+        state.is_check_requested || state.begun != state.checked
+    }
+
+    /// Notes that a check of all files begins.
+    pub fn begin_check(&self) {
+        let mut state = self.state.lock();
+        state.is_check_requested = false;
+        state.begun = Some(Instant::now());
+    }
+
+    /// Notes that this check has read all files.
+    pub fn end_check(&self) {
+        let mut state = self.state.lock();
+        state.checked = state.begun;
+        if state.suspected <= state.begun {
+            state.suspected = None;
+        }
+    }
+}
