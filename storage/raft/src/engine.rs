@@ -12,7 +12,9 @@ use sterna_storage_kv::engine::{
     Answer, Answers, Chunk, ChunkLimit, CommitRequest, Committed, Distance, Engine, LocalReplica, PairScan,
     READ_BATCH, READ_BATCH_OCTETS, Read, Version, Watch,
 };
+use sterna_storage_kv::lsm::scrub::TreeFiles;
 use sterna_storage_kv::range::KeyRange;
+use sterna_storage_kv::store_health::StoreFiles;
 use sterna_storage_kv::watches::watch_key;
 use sterna_storage_types::{Error, Result, boxed};
 
@@ -61,12 +63,16 @@ impl Group {
             || self.wait_applied(|progress| progress.version >= version).await.is_some()
     }
 
-    /// Reads a key on this member only. Returns `None` if it lags.
+    /// Reads a key on this member only. Returns `None` if it lags, or meets damage.
     pub(super) async fn get_local(&self, at: Version, key: &[u8]) -> Result<Option<Option<Bytes>>> {
-        if self.wait_for_version(at).await { self.state.store().get(at, key).map(Some) } else { Ok(None) }
+        if self.wait_for_version(at).await {
+            self.unless_damaged(self.state.store().get(at, key))
+        } else {
+            Ok(None)
+        }
     }
 
-    /// Reads a range on this member only. Returns `None` if it lags.
+    /// Reads a range on this member only. Returns `None` if it lags, or meets damage.
     pub(super) async fn range_local(
         &self,
         at: Version,
@@ -74,13 +80,13 @@ impl Group {
         limit: ChunkLimit,
     ) -> Result<Option<Chunk>> {
         if self.wait_for_version(at).await {
-            self.state.store().range(at, range, limit).map(Some)
+            self.unless_damaged(self.state.store().range(at, range, limit))
         } else {
             Ok(None)
         }
     }
 
-    /// Answers a batch of reads on this member only. Returns `None` if it lags.
+    /// Answers a batch of reads on this member only. Returns `None` if it lags, or meets damage.
     pub(super) async fn read_local(&self, at: Option<Version>, reads: &[Read]) -> Result<Option<Answers>> {
         let at = match at {
             Some(at) => self.wait_for_version(at).await.then_some(at),
@@ -93,9 +99,10 @@ impl Group {
         for read in reads.iter().take(READ_BATCH) {
             read.check()?;
             let answer = match read {
-                Read::Key(key) => Answer::Value(store.get(at, key)?),
-                Read::Range(range, limit) => Answer::Chunk(store.range(at, range, limit.bounded())?),
+                Read::Key(key) => store.get(at, key).map(Answer::Value),
+                Read::Range(range, limit) => store.range(at, range, limit.bounded()).map(Answer::Chunk),
             };
+            let Some(answer) = self.unless_damaged(answer)? else { return Ok(None) };
             octets += answer.octets();
             answers.push(answer);
             if octets >= READ_BATCH_OCTETS {
@@ -252,11 +259,17 @@ impl Engine for Group {
 
     async fn full_scan(&self) -> Result<Option<PairScan>> {
         self.check_open()?;
-        if !self.is_serving() || self.lags() || self.read_version_local().await?.is_none() {
+        let is_usable = self.is_serving() && !self.lags() && !self.avoids_own_files();
+        if !is_usable || self.read_version_local().await?.is_none() {
             return Ok(None);
         }
         let reserve = self.state.trees.reserve_octets;
         Ok(Some(Box::new(self.state.store().full_scan()?.with_reserve(reserve))))
+    }
+
+    fn files(&self) -> Option<Arc<dyn StoreFiles>> {
+        let state = Arc::downgrade(&self.state);
+        Some(TreeFiles::of(&self.state.store(), move || Some(state.upgrade()?.store())))
     }
 
     async fn close(&self) {

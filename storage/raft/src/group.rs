@@ -60,6 +60,10 @@ pub struct Group {
     pub(super) reception: SnapshotReceiver,
     /// Set if the group has registered this node's id with the incarnation of a different folder.
     pub(super) is_superseded: AtomicBool,
+    /// Set while this member takes no part in the group, because it withdraws.
+    pub(super) is_absent: AtomicBool,
+    /// Set once that is final.
+    pub(super) has_withdrawn: AtomicBool,
     /// When the disk stopped confirming the log's pending entries; `None` while the disk works.
     pub(super) disk_silent_since: Mutex<Option<Instant>>,
     /// Set if this member lags. Until this time, reads go to other voters.
@@ -118,9 +122,11 @@ impl Group {
 
     /// Returns whether reads here are valid: this folder belongs to a member of the group, and nothing has
     /// failed.
-    pub(super) fn is_serving(&self) -> bool {
+    pub fn is_serving(&self) -> bool {
         let is_running = self.raft.metrics().borrow_watched().running_state.is_ok();
-        self.is_member() && is_running && !self.is_superseded.load(Ordering::Acquire)
+        let is_excluded =
+            self.is_superseded.load(Ordering::Acquire) || self.is_absent.load(Ordering::Acquire);
+        self.is_member() && is_running && !is_excluded
     }
 
     /// Returns the incarnation of this folder.

@@ -20,7 +20,8 @@
 //!   one survivor, and `GroupPromotion` with several learners.
 //! - If a node has acknowledged data that its folder no longer contains, the folder is called an old copy.
 //!   [`ReplicaFolder`] replaces an old copy with an empty folder before the group is opened.
-//!   [`Group::add_voter`] then removes the node from the group and adds it again.
+//!   [`Group::add_voter`] then removes the node from the group and adds it again. A damaged folder is replaced in
+//!   the same way, after [`Group::withdraw`].
 //!
 //! # Reading order
 //!
@@ -38,6 +39,7 @@
 mod change_feed;
 mod codec;
 mod config;
+mod damage;
 mod engine;
 #[cfg(any(test, fuzzing, feature = "testing"))]
 pub mod fuzzing;
@@ -62,6 +64,7 @@ mod voters;
 pub mod cluster;
 
 pub use config::{ElectionTiming, GroupConfig};
+pub use damage::Withdrawal;
 pub use group::{Group, Lease};
 pub use remote::RemoteEngine;
 pub use server::GroupRegistry;

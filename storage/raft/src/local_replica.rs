@@ -81,6 +81,7 @@ impl Group {
             let store = self.state.store();
             match read(&store, Version(store.latest_version())) {
                 Err(Error::TooOld) => {}
+                Err(Error::Corrupt(text)) if self.avoids_own_files() => return Err(Error::Unavailable(text)),
                 outcome => return outcome,
             }
         }

@@ -124,6 +124,8 @@ impl Group {
             partner: Mutex::default(),
             awaited,
             is_superseded: AtomicBool::new(false),
+            is_absent: AtomicBool::new(false),
+            has_withdrawn: AtomicBool::new(false),
             disk_silent_since: Mutex::default(),
             redirect_until: Mutex::default(),
             leader_heard: tokio::sync::watch::Sender::new(tokio::time::Instant::now()),

@@ -76,6 +76,11 @@ impl GroupRegistry {
         groups.into_iter().filter_map(|status| Some((status.group, status.stopped_reason?))).collect()
     }
 
+    /// Returns the open groups.
+    pub fn all(&self) -> Vec<Arc<Group>> {
+        self.groups.read().values().cloned().collect()
+    }
+
     /// Removes a group: it receives no more requests.
     pub fn remove(&self, name: &str) -> Option<Arc<Group>> {
         self.groups.write().remove(name)
@@ -244,6 +249,9 @@ impl Group {
         {
             return Response::Failed(error);
         }
+        if self.is_absent() && (is_consensus(&call) || matches!(call, Request::Commit(_))) {
+            return unavailable("this replica has withdrawn from the group");
+        }
         match call {
             Request::Append(request) => match self.raft.append_entries(request).await {
                 Ok(appended) => Response::Appended(appended),
@@ -348,9 +356,10 @@ impl Group {
     }
 }
 
-/// Converts `None` (this voter lags) into `Unavailable`, so that the caller tries another voter.
+/// Converts `None` (this voter lags, or its copy is damaged) into `Unavailable`, so that the caller tries another voter.
 fn here<T>(outcome: Result<Option<T>>) -> Result<T> {
-    outcome?.ok_or_else(|| Error::Unavailable("this voter lags behind the group".into()))
+    outcome?
+        .ok_or_else(|| Error::Unavailable("this voter lags behind the group, or has a damaged file".into()))
 }
 
 fn answer<T>(outcome: Result<T>, good: impl FnOnce(T) -> Response) -> Response {

@@ -21,7 +21,7 @@ pub(crate) async fn watch_membership(group: Weak<Group>) {
     loop {
         let Some(here) = group.upgrade() else { return };
         let members = metrics.borrow_watched().membership_config.clone();
-        if here.is_in(&members) {
+        if here.is_in(&members) && !here.is_absent() {
             here.raft.runtime_config().elect(true);
         }
         let voters: Vec<NodeId> = members.voter_ids().map(NodeId).collect();

@@ -44,7 +44,7 @@ impl Group {
     /// replica is not a member of the group, because it must not start elections then (see
     /// `watch_membership`).
     fn vote_for(&self, node: NodeId) -> Option<Vote> {
-        if !self.is_member() {
+        if !self.is_member() || self.is_absent() {
             return None;
         }
         let metrics = self.raft.server_metrics();

@@ -95,7 +95,8 @@ impl ReplicaFolder {
         self.voters() > Some(2) && !self.old_copy().exists()
     }
 
-    fn voters(&self) -> Option<u64> {
+    /// Returns the number of voters when the replica was last one of them, and 0 if it was none.
+    pub fn voters(&self) -> Option<u64> {
         small_file::read(&self.0, VOTERS).ok().flatten()
     }
 

@@ -1,4 +1,4 @@
-//! Damages each file of a stopped replica.
+//! Damages the files of stopped and of running replicas.
 
 use sterna_storage_kv::engine::TRANSACTION_LIFETIME;
 use sterna_storage_kv::testing::damaged_files::FolderImage;
@@ -79,4 +79,40 @@ async fn anchor_without_last_vote_is_refused() {
     std::fs::write(&path, &copies[0]).expect("writes");
     let told = content(&config).await.expect_err("a second vote is possible").to_string();
     assert!(told.contains("anchor: the file is outdated"), "{told}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn only_one_of_three_voters_can_withdraw() {
+    let cluster = Cluster::of(3, 1).await;
+    let leader = cluster.leader().await;
+    let others = cluster.others(leader);
+    assert!(cluster.groups[&leader].withdraw().await.is_err());
+    let first = cluster.groups[&others[0]].withdraw().await.expect("the others have a quorum");
+    let second = &cluster.groups[&others[1]];
+    assert!(second.withdraw().await.is_err(), "only the leader would be left");
+    assert!(!second.is_absent());
+    count_surely(&cluster.database(leader), 1).await;
+    drop(first);
+    cluster.assert_equal().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn damaged_value_is_read_from_another_voter() {
+    let cluster = Cluster::of(3, 2).await;
+    let follower = cluster.follower().await;
+    let database = cluster.database(follower);
+    let set = async |tx: &mut Transaction| {
+        tx.set("long", vec![7; 5000]);
+        Ok(())
+    };
+    database.run_idempotent(set).await.expect("commits");
+    cluster.assert_equal().await;
+    let path = cluster.config(follower).path.join("log").join(sterna_storage_kv::wal::segment::name(1));
+    let at = std::fs::read(&path).expect("a log").windows(100).rposition(|octets| octets == [7; 100]);
+    let file = std::fs::File::options().write(true).open(path).expect("a log");
+    std::os::unix::fs::FileExt::write_all_at(&file, &[8], at.expect("the value") as u64).expect("writes");
+    let range = sterna_storage_kv::KeyRange::prefix(b"long");
+    let read = async |tx: &mut Transaction| tx.range(range.clone(), Default::default()).collect().await;
+    assert_eq!(database.run(read).await.expect("reads")[0].1, vec![7; 5000]);
+    assert!(cluster.groups[&follower].health().is_suspect());
 }
