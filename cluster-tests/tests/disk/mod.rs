@@ -8,3 +8,4 @@ pub(crate) mod full;
 mod full_voter;
 mod missing_volume;
 pub(crate) mod power_loss;
+mod scrub;

@@ -6,12 +6,13 @@ use std::time::Duration;
 use anyhow::Context;
 use sterna_node_config::Config;
 use sterna_storage_kv::lsm::resources;
-use sterna_storage_kv::{Database, wal};
+use sterna_storage_kv::{Database, damage, wal};
 use sterna_storage_raft::{Group, GroupConfig, GroupRegistry, NodeId, ReplicaFolder};
 
 use super::rpc::client::RpcClient;
 use crate::machine::memory_octets;
 use crate::readiness;
+use crate::replica_health::{self, has_sound_majority};
 
 /// Raft group of domains, accounts and the node list.
 pub const CONFIG_GROUP: &str = "config";
@@ -82,11 +83,27 @@ async fn open_group(
             tokio::task::spawn_blocking(move || folder.replace()).await??;
             Group::open(settings, transport.clone()).await
         }
+        Err(error) if damage::is_damaged_content(&error) && is_dispensable(&settings, transport).await => {
+            // Meaning: a [table or the log](docs/operate/damaged-files.md) is too damaged to open. The node does
+            // not vote until it has the group's state again.
+            // Remedy: check the disk, and let the other voters run.
+            tracing::error!(%error, folder = %folder.old_copy().display(), "unreadable replica moved aside");
+            tokio::task::spawn_blocking(move || folder.replace()).await??;
+            Group::open(settings, transport.clone()).await
+        }
         opened => opened,
     };
     let group = group.with_context(|| format!("opening the Raft group {name}"))?;
     answers.add(group.clone());
     Ok(group)
+}
+
+/// Returns whether this node was a voter, and a majority of the voters runs without it and knows of no damage.
+async fn is_dispensable(group: &GroupConfig, transport: &RpcClient) -> bool {
+    let folder = ReplicaFolder::of(group);
+    let Some(voters) = folder.voters().filter(|_| folder.is_rebuildable()) else { return false };
+    let others = replica_health::ask(transport, &transport.other_nodes(group.node), &group.name, None).await;
+    has_sound_majority(&others, voters as usize)
 }
 
 /// Creates the group with this node as its only voter. Does nothing if the group already exists.

@@ -14,6 +14,7 @@
 //!   `propagation` waits until all nodes have applied a change. `stopped_groups` asks them for their faults.
 //! - `generation` detects that a data folder is an old copy. `old_copies` then makes the Raft groups copy
 //!   their state to this node again.
+//! - [`damage`] scrubs the [`local_stores`], and has a damaged replica replaced in the same way.
 //! - `key_rotation` replaces the cluster key. `key_announcement` encrypts the new key for each node,
 //!   `key_distribution` brings it there, and `key_file` saves it.
 //! - `frontends`: nodes that have no disk of their own. Such a node leaves the cluster when it stops.
@@ -31,6 +32,7 @@
 mod checked_json;
 mod confirmations;
 pub mod copies;
+pub mod damage;
 pub mod earlier_installation;
 mod engines;
 pub mod files;
@@ -41,6 +43,7 @@ pub mod join;
 mod key_announcement;
 pub mod keys;
 mod lifecycle;
+pub mod local_stores;
 pub mod membership;
 pub mod merge;
 pub mod node;
@@ -51,6 +54,7 @@ pub mod propagation;
 pub mod recovery;
 mod region_files;
 pub mod regions;
+mod replica_health;
 pub mod rpc;
 pub mod rpc_server;
 mod stated_data;

@@ -34,6 +34,7 @@ use crate::copies::generation::Generation;
 use crate::copies::old_copies::GROUP_RETRY_INTERVAL;
 use crate::copies::standby::{Standby, copy_bucket_owner, has_unused_copy};
 use crate::copies::{mirror, old_copies};
+use crate::local_stores::LocalStores;
 use crate::membership::node_sync::NodeSync;
 use crate::membership::renewal::RENEWAL_CHECK_INTERVAL;
 use crate::readiness::{Readiness, STORES_CHECK_INTERVAL, is_available};
@@ -84,6 +85,7 @@ pub struct ClusterNode {
     pub(super) standby: Option<Arc<Standby>>,
     /// Generation of the data in this node's folders; `None` for a frontend, which stores no data.
     pub(super) generation: Option<Arc<Generation>>,
+    local_stores: LocalStores,
     pub(super) readiness: Readiness,
     /// Tracks which data formats all nodes can read.
     formats: CommonFormat,
@@ -150,6 +152,7 @@ impl ClusterNode {
             region_calls: RegionCalls::default(),
             standby,
             generation,
+            local_stores: LocalStores::default(),
             readiness,
             formats,
             drain: Drain::new(),
@@ -180,7 +183,9 @@ impl ClusterNode {
         let standby = self.standby.clone().filter(|_| self.is_backup() || has_unused_copy(config, &regions));
         match standby.zip(copy_bucket_owner(config, self.identity, &regions)) {
             Some((standby, owner)) if !self.placement.is_frozen() => {
-                standby.start_copy(config, owner, self.caller.clone()).await
+                standby.start_copy(config, owner, self.caller.clone()).await?;
+                standby.copy_records().into_iter().for_each(|records| self.local_stores.add(records));
+                Ok(())
             }
             _ => Ok(()),
         }
@@ -189,7 +194,8 @@ impl ClusterNode {
     async fn start_mirrors(&self, data: &Path) -> Result<(), Error> {
         if self.is_backup() {
             for (prefix, engine) in &self.engines.external {
-                mirror::start(engine.clone(), data.join(format!("directory-{prefix}")), &self.drain).await?;
+                let path = data.join(format!("directory-{prefix}"));
+                mirror::start(engine.clone(), path, &self.local_stores, &self.drain).await?;
             }
         }
         Ok(())
@@ -243,7 +249,7 @@ impl ClusterNode {
     }
 
     /// Resolves when the node needs a restart, which happens in five cases:
-    /// - Its role has changed. The error is a [`Restart`] then.
+    /// - Its role has changed, or a damaged replica is rebuilt. The error is a [`Restart`] then.
     /// - A group has stopped because its disk was full, and there is free space again.
     /// - While the node runs, its data folder turns out to be an old copy.
     /// - This node is a frontend and its certificate has expired.
@@ -360,6 +366,9 @@ impl ClusterNode {
         }
         if let Some(generation) = &self.generation {
             generation.end().await;
+        }
+        for group in self.raft.iter().flat_map(Groups::both) {
+            old_copies::set_aside_withdrawn(&group).await;
         }
         if !self.drain.shut_down(LAST_CALLS_TIMEOUT).await {
             tracing::debug!("shutdown timed out, calls from other nodes were dropped");
@@ -491,6 +500,11 @@ impl ClusterNode {
     /// Returns the node's current certificate.
     pub fn credentials(&self) -> &CurrentCertificate {
         &self.live
+    }
+
+    /// Returns the stores whose files this node scrubs.
+    pub fn local_stores(&self) -> &LocalStores {
+        &self.local_stores
     }
 
     /// Returns the known nodes.

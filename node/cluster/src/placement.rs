@@ -14,7 +14,7 @@ use super::files::ClusterFolder;
 use super::region_files::{PausedCopies, Promotion, Stage};
 use super::witness::client::WitnessClient;
 
-/// The node's role has changed. The process shuts down, and then starts again by itself.
+/// The node's role has changed, or it rebuilds a damaged replica. The process shuts down, and then starts again by itself.
 #[derive(Debug, Clone, Copy, thiserror::Error)]
 #[error("{0}")]
 pub struct Restart(pub(crate) &'static str);

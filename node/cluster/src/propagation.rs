@@ -14,6 +14,7 @@ use tokio::sync::{Semaphore, watch};
 
 use super::holding_calls::HoldingCalls;
 use super::node_table::NodeList;
+use crate::replica_health::{self, REPLICA_HEALTH_CALL};
 
 /// How long a command that changed the directory waits until all nodes have applied the change.
 ///
@@ -164,6 +165,9 @@ impl RequestHandler for RpcHandler {
             },
             Channel::Changes if request[..] == [STOPPED_GROUPS_CALL] => {
                 serde_json::to_vec(&self.groups.stopped()).unwrap_or_default().into()
+            }
+            Channel::Changes if request.first() == Some(&REPLICA_HEALTH_CALL) => {
+                replica_health::answer(&self.groups, &request)
             }
             Channel::Changes => self.reply(&request).await,
             Channel::Holding => self.holding.answer(from, &request).await,

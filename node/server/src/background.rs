@@ -43,6 +43,7 @@ pub(crate) fn workers(
 ) -> Vec<Worker> {
     let mut workers = store_workers(config, context, sharing);
     workers.extend(conversions(&context.stores).into_iter().map(Conversion::worker));
+    workers.extend(sterna_node_cluster::damage::workers(config, &context.stores, context.cluster.as_ref()));
     workers.extend(buffer_workers(context));
     workers.extend(operation_workers(config, context));
     workers.extend(probes::workers(config, context, is_backup));

@@ -225,6 +225,7 @@ pub(super) async fn open_store(
     let folder = config.server.data.join(FOLDER);
     let settings = LocalConfig { path: folder.join("metadata"), ..LocalConfig::default() };
     let database = Database::new(LocalEngine::open(settings).await?);
+    cluster.local_stores().add(&database);
     let objects = BodyStore::local_folder(folder.join("bodies")).await?;
     let key = cluster.registrar().cluster_key().clone();
     let settings = BodyStoreConfig {

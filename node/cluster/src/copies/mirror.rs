@@ -9,10 +9,17 @@ use sterna_storage_transfer::migrate::DirectoryMirror;
 use sterna_storage_types::Result;
 
 use crate::copies::old_copies::WAITING_LOG_INTERVAL;
+use crate::local_stores::LocalStores;
 
 /// Opens the copy in `path`, and keeps it current until the shutdown. Once complete, it is the engine's replica.
-pub(crate) async fn start(engine: Arc<dyn Engine>, path: PathBuf, drain: &Drain) -> Result<()> {
+pub(crate) async fn start(
+    engine: Arc<dyn Engine>,
+    path: PathBuf,
+    stores: &LocalStores,
+    drain: &Drain,
+) -> Result<()> {
     let copy = Database::new(LocalEngine::open(LocalConfig { path, ..LocalConfig::default() }).await?);
+    stores.add(&copy);
     let mirror = DirectoryMirror { source: Database::new(engine.clone()), copy };
     if mirror.is_usable().await? {
         engine.set_replica(mirror.copy.as_replica());

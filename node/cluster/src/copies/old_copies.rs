@@ -72,6 +72,25 @@ pub(crate) async fn rejoin(group: &Group) {
     }
 }
 
+/// Closes a group whose damaged replica has withdrawn, and moves its folder aside as an old copy. Does nothing
+/// with any other group.
+pub(crate) async fn set_aside_withdrawn(group: &Group) {
+    if !group.has_withdrawn() {
+        return;
+    }
+    group.close().await;
+    let folder = ReplicaFolder::of(group.config());
+    let old_copy = folder.old_copy();
+    match tokio::task::spawn_blocking(move || folder.replace()).await.unwrap_or(Err(Error::Closed)) {
+        // Meaning: the node [rebuilds a damaged replica](docs/operate/damaged-files.md#while-the-server-runs).
+        // Remedy: check the disk, and let the voters run.
+        Ok(()) => tracing::warn!(folder = %old_copy.display(), "damaged replica moved aside"),
+        // Meaning: the node goes on with its damaged replica, and tries again in an hour.
+        // Remedy: check the disk.
+        Err(error) => tracing::error!(%error, group = group.name(), "cannot move a damaged replica aside"),
+    }
+}
+
 async fn delete(folder: ReplicaFolder) -> Result<(), Error> {
     let deleted = tokio::task::spawn_blocking(move || folder.delete_old_copy()).await;
     deleted.unwrap_or(Err(Error::Closed))

@@ -139,6 +139,11 @@ impl Standby {
         Ok(())
     }
 
+    /// Returns the database that lists the copied bodies, once the copy has started.
+    pub(crate) fn copy_records(&self) -> Option<&Database> {
+        self.bodies.get().map(|running| &running.records)
+    }
+
     /// Returns the age of the older one of the two copies, or `None` while one of them is not known.
     pub(crate) fn oldest_copy(&self) -> Option<Duration> {
         let bodies = if self.own.is_some() { self.bodies()?.status().age? } else { Duration::ZERO };

@@ -62,6 +62,11 @@ impl RpcClient {
         let _ = tokio::time::timeout(timeout, futures::future::join_all(dialed)).await;
     }
 
+    /// Returns the known nodes other than `own`.
+    pub(crate) fn other_nodes(&self, own: NodeId) -> Vec<NodeId> {
+        self.dialer.peers.current().addresses.keys().copied().filter(|node| *node != own).collect()
+    }
+
     fn queue(&self, to: NodeId, lane: Channel) -> Result<Arc<CallQueue>, String> {
         let is_known = self.dialer.peers.address(to).is_some();
         match self.queues.lock().entry((to, lane)) {

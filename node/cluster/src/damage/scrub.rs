@@ -1,0 +1,224 @@
+//! Reads all files of the local stores: at intervals, and at once if a read has met damage or another node asks.
+
+use std::collections::VecDeque;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+
+use sterna_node_config::{Config, ScrubSection};
+use sterna_storage_bodies::objects::TransferRate;
+use sterna_storage_kv::damage_record::{DamageRecord, ScrubKind};
+use sterna_storage_kv::shards::{Outcome, Shards, Work};
+use sterna_storage_kv::store_health::{FileCheck, StoreFile, StoreFiles};
+use sterna_storage_kv::{Database, checked_file};
+use sterna_storage_types::{Error, Result, boxed, spawn_blocking};
+use tokio::time::Instant;
+
+use crate::local_stores::LocalStores;
+
+/// A check that something waits for is this many times as fast as the regular scrub.
+const URGENT_RATE_FACTOR: u64 = 20;
+/// Pause between two checks for failed reads. If the first one has found nothing, the fault is not on the disk.
+const UNEXPLAINED_PAUSE: Duration = Duration::from_secs(60);
+/// The regular scrub leaves the disk to a starting node for this long.
+const START_DELAY: Duration = Duration::from_secs(60);
+/// Longest time between two questions whether the regular scrub is due.
+const DUE_CHECK_INTERVAL: Duration = Duration::from_secs(3600);
+/// How long the regular scrub runs before it looks for urgent checks.
+const ROUND_TIME: Duration = Duration::from_secs(1);
+/// Interval at which the regular scrub saves its position.
+const POSITION_INTERVAL: Duration = Duration::from_secs(60);
+/// Name of the file in the data folder that has the position of an unfinished scrub.
+const POSITION_FILE: &str = "scrub-position";
+
+/// A store's folder, and the last of its files that was read.
+type Position = (PathBuf, StoreFile);
+
+/// The files that a scrub still has to read. Files that are written later belong to the next one.
+struct Pass {
+    files: VecDeque<(Arc<dyn StoreFiles>, StoreFile)>,
+    /// The check of the first file, once it has begun.
+    check: Option<Box<dyn FileCheck>>,
+    position: Option<Position>,
+}
+
+impl Pass {
+    fn new(stores: &[Arc<dyn StoreFiles>], after: Option<Position>) -> Self {
+        let mut files = VecDeque::new();
+        for store in stores {
+            let folder = store.health().folder();
+            let is_left = |file: &StoreFile| {
+                after.as_ref().is_none_or(|(done, last)| (folder, file) > (done.as_path(), last))
+            };
+            files.extend(store.list().into_iter().filter(is_left).map(|file| (store.clone(), file)));
+        }
+        Self { files, check: None, position: after }
+    }
+
+    /// Reads the next part. Returns false if nothing is left. After a failure it begins the same file again.
+    async fn step(&mut self, rate: &TransferRate) -> Result<bool> {
+        let Some((store, file)) = self.files.front() else { return Ok(false) };
+        if let Some(mut check) = self.check.take().or_else(|| store.check(*file)) {
+            let stepped = spawn_blocking(move || check.step().map(|octets| (check, octets))).await;
+            if let (check, Some(octets)) = stepped.unwrap_or(Err(Error::Closed))? {
+                self.check = Some(check);
+                rate.wait_for(octets).await;
+                return Ok(true);
+            }
+        }
+        self.position = Some((store.health().folder().to_owned(), *file));
+        self.files.pop_front();
+        Ok(true)
+    }
+}
+
+/// The scrub of the metadata on this disk.
+pub(super) struct Scrub {
+    stores: LocalStores,
+    database: Database,
+    kind: ScrubKind,
+    settings: ScrubSection,
+    position_file: PathBuf,
+    rate: TransferRate,
+    regular: Option<Pass>,
+    next_due_check: Instant,
+    next_save: Instant,
+    next_unexplained: Instant,
+}
+
+impl Scrub {
+    /// Creates the scrub. `database` has the record of damage, and `node` is 0 for a single server.
+    pub(super) fn new(config: &Config, stores: LocalStores, database: Database, node: u64) -> Self {
+        let now = Instant::now();
+        Self {
+            stores,
+            database,
+            kind: ScrubKind::Metadata(node),
+            settings: config.scrub.clone(),
+            position_file: config.server.data.join(POSITION_FILE),
+            rate: TransferRate::new(Some(config.scrub.octets_per_second)),
+            regular: None,
+            next_due_check: now + START_DELAY.min(config.scrub.interval()),
+            next_save: now,
+            next_unexplained: now,
+        }
+    }
+
+    async fn run_urgent_checks(&mut self) -> Result<()> {
+        for store in self.stores.open() {
+            let health = store.health();
+            let is_unexplained = health.has_unexplained_failure() && Instant::now() >= self.next_unexplained;
+            if !is_unexplained && !health.is_check_requested() {
+                continue;
+            }
+            let rate = self.settings.octets_per_second.saturating_mul(URGENT_RATE_FACTOR);
+            let rate = TransferRate::new(Some(rate));
+            health.begin_check();
+            let mut pass = Pass::new(std::slice::from_ref(&store), None);
+            while pass.step(&rate).await? {}
+            health.end_check();
+            if is_unexplained && !health.is_damaged() {
+                self.next_unexplained = Instant::now() + UNEXPLAINED_PAUSE;
+                // Meaning: a read has failed a checksum, but the files on the disk are sound.
+                // Remedy: if it repeats, restart the machine and test its memory.
+                tracing::warn!(store = %health.folder().display(), "no damaged file explains a failed read");
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns the regular scrub if it is due, or was interrupted by a restart.
+    async fn due_pass(&mut self) -> Result<Option<Pass>> {
+        let stores = self.stores.open();
+        if !self.settings.metadata || stores.is_empty() || Instant::now() < self.next_due_check {
+            return Ok(None);
+        }
+        let path = self.position_file.clone();
+        let saved = spawn_blocking(move || checked_file::read(&path).ok().flatten()).await.ok().flatten();
+        let position: Option<Position> = saved.and_then(|json| serde_json::from_slice(&json).ok());
+        let last = DamageRecord::new(self.database.clone()).last_scrub(self.kind).await?;
+        let now = self.database.now().await?;
+        let age = last.filter(|last| *last <= now && position.is_none()).map(|last| now.since(last));
+        let left = age.map_or(Duration::ZERO, |age| self.settings.interval().saturating_sub(age));
+        self.next_due_check = Instant::now() + left.min(DUE_CHECK_INTERVAL);
+        self.next_save = Instant::now() + POSITION_INTERVAL;
+        Ok(left.is_zero().then(|| Pass::new(&stores, position)))
+    }
+
+    /// Saves the position, or deletes it. A failure only makes the next start read some files again.
+    async fn save(&mut self, position: Option<&Position>) {
+        self.next_save = Instant::now() + POSITION_INTERVAL;
+        let json = position.and_then(|position| serde_json::to_vec(position).ok());
+        let path = self.position_file.clone();
+        let saved = spawn_blocking(move || match json {
+            Some(json) => checked_file::write(&path, &json),
+            None if path.exists() => Ok(std::fs::remove_file(path)?),
+            None => Ok(()),
+        });
+        if let Ok(Err(error)) = saved.await {
+            tracing::debug!(%error, "cannot save the position of the scrub");
+        }
+    }
+
+    /// Continues the regular scrub for a round. Returns whether it is complete.
+    async fn advance(&mut self, pass: &mut Pass) -> Result<bool> {
+        let end = Instant::now() + ROUND_TIME;
+        while pass.step(&self.rate).await? {
+            if Instant::now() >= self.next_save {
+                self.save(pass.position.as_ref()).await;
+            }
+            if Instant::now() >= end {
+                return Ok(false);
+            }
+        }
+        DamageRecord::new(self.database.clone()).scrub_completed(self.kind).await?;
+        self.save(None).await;
+        self.next_due_check = Instant::now() + self.settings.interval().min(DUE_CHECK_INTERVAL);
+        tracing::debug!("scrub of the metadata complete");
+        Ok(true)
+    }
+}
+
+#[boxed]
+impl Work for Scrub {
+    async fn round(&mut self, _: &Shards) -> Result<Outcome> {
+        self.run_urgent_checks().await?;
+        if self.regular.is_none() {
+            self.regular = self.due_pass().await?;
+        }
+        let Some(mut pass) = self.regular.take() else { return Ok(Outcome::CAUGHT_UP) };
+        let is_complete = self.advance(&mut pass).await;
+        if !matches!(is_complete, Ok(true)) {
+            self.regular = Some(pass);
+        }
+        Ok(if is_complete? { Outcome::CAUGHT_UP } else { Outcome::MORE })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use sterna_storage_kv::{LocalConfig, LocalEngine};
+
+    use super::*;
+
+    #[tokio::test]
+    async fn pass_resumes_behind_its_position() {
+        let folder = tempfile::tempdir().expect("a folder");
+        let stores = LocalStores::default();
+        let mut databases = Vec::new();
+        for name in ["b", "a"] {
+            let config = LocalConfig { path: folder.path().join(name), ..LocalConfig::default() };
+            let database = Database::new(LocalEngine::open(config).await.expect("opens"));
+            database.probe_commit().await.expect("commits");
+            stores.add(&database);
+            databases.push(database);
+        }
+        let mut pass = Pass::new(&stores.open(), None);
+        while pass.position.is_none() {
+            assert!(pass.step(&TransferRate::default()).await.expect("reads"));
+        }
+        let resumed = Pass::new(&stores.open(), pass.position);
+        let left: Vec<_> = resumed.files.iter().map(|(store, _)| store.health().folder()).collect();
+        assert_eq!(left, [folder.path().join("b")]);
+    }
+}

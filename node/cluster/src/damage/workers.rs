@@ -1,0 +1,110 @@
+//! The two workers: one scrubs the local stores, and one reports and repairs what they know.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+
+use sterna_node_config::Config;
+use sterna_storage_kv::damage_record::DamageRecord;
+use sterna_storage_kv::shards::{Outcome, Shards, Work, Worker};
+use sterna_storage_raft::Group;
+use sterna_storage_types::{Result, boxed};
+
+use super::findings::Findings;
+use super::rebuild::Rebuild;
+use super::scrub::Scrub;
+use crate::copies::old_copies;
+use crate::local_stores::LocalStores;
+use crate::node::ClusterNode;
+use crate::stores::Stores;
+
+/// Interval at which the workers look at what the stores know. Without damage that takes no I/O.
+const DAMAGE_CHECK_INTERVAL: Duration = Duration::from_secs(1);
+/// Pause after a failed round.
+const DAMAGE_RETRY_PAUSE: Duration = Duration::from_secs(5);
+
+/// Returns the workers for the stores on this disk. A frontend has none.
+pub fn workers(config: &Config, stores: &Stores, cluster: Option<&Arc<ClusterNode>>) -> Vec<Worker> {
+    if config.cluster.frontend {
+        return Vec::new();
+    }
+    let local = cluster.map(|cluster| cluster.local_stores().clone()).unwrap_or_default();
+    local.add(&stores.mail_db);
+    local.add(&stores.directory_db);
+    let node = cluster.map_or(0, |cluster| cluster.identity().node.0);
+    let scrub = Scrub::new(config, local.clone(), stores.mail_db.clone(), node);
+    let findings = Findings::new(DamageRecord::new(stores.mail_db.clone()), node, config.server.data.clone());
+    let rebuild = cluster.cloned().map(Rebuild::new);
+    let repair = Repair { stores: local, findings, rebuild, obstacles: BTreeMap::new() };
+    let worker = |name, work: Box<dyn Work>| {
+        Worker::new(name, DAMAGE_CHECK_INTERVAL, work).retrying_after(DAMAGE_RETRY_PAUSE)
+    };
+    vec![worker("metadata_scrub", Box::new(scrub)), worker("metadata_repair", Box::new(repair))]
+}
+
+struct Repair {
+    stores: LocalStores,
+    findings: Findings,
+    /// `None` on a single server.
+    rebuild: Option<Rebuild>,
+    /// Why each damaged group is not rebuilt, as it was last logged.
+    obstacles: BTreeMap<String, String>,
+}
+
+impl Repair {
+    /// Adds a finding for the folder of each damaged group to `present`. Returns a group that may be rebuilt now.
+    async fn prepare(&mut self, present: &mut BTreeMap<PathBuf, String>) -> Option<Arc<Group>> {
+        let rebuild = self.rebuild.as_mut()?;
+        let mut ready = None;
+        for group in rebuild.node.serving_groups() {
+            let folder = group.health().folder().to_owned();
+            if !present.keys().any(|file| file.starts_with(&folder)) {
+                rebuild.forget(&group);
+                self.obstacles.remove(group.name());
+                continue;
+            }
+            let Some(reason) = rebuild.prepare(&group).await else {
+                present.insert(folder, "the replica is being rebuilt from the voters".to_owned());
+                ready = Some(group);
+                continue;
+            };
+            present.insert(folder, format!("the replica is damaged, and is not rebuilt now: {reason}"));
+            if self.obstacles.insert(group.name().to_owned(), reason.clone()).as_ref() != Some(&reason) {
+                // Meaning: the node keeps its files and its vote, and tries again when `reason` is over.
+                // Remedy: if that lasts, see [damaged files](docs/operate/damaged-files.md#while-the-server-runs).
+                tracing::warn!(group = group.name(), reason, "damaged replica is not rebuilt now");
+            }
+        }
+        ready
+    }
+}
+
+#[boxed]
+impl Work for Repair {
+    async fn round(&mut self, _: &Shards) -> Result<Outcome> {
+        let node = self.rebuild.as_ref().map(|rebuild| rebuild.node.clone());
+        if node.as_ref().is_some_and(|node| node.placement.is_restarting()) {
+            return Ok(Outcome::ENDED);
+        }
+        let stores = self.stores.open();
+        let mut present: BTreeMap<_, _> = stores.iter().flat_map(|store| store.damaged()).collect();
+        let ready = self.prepare(&mut present).await;
+        let mut removed = BTreeSet::new();
+        let mut rebuilding = Vec::new();
+        if let Some(node) = node {
+            removed.extend(node.peers().current().removed.iter().copied());
+            let groups = node.serving_groups().into_iter().filter(|group| old_copies::is_replaced(group));
+            rebuilding.extend(groups.map(|group| group.health().folder().to_owned()));
+        }
+        let mut recorded = self.findings.load(&removed).await;
+        if recorded.is_ok() {
+            recorded = self.findings.update(&present, &stores, &rebuilding).await;
+        }
+        // The record may itself be in the damaged part, so a rebuild does not depend on it.
+        if let Some((rebuild, group)) = self.rebuild.as_mut().zip(ready) {
+            rebuild.begin(&group).await?;
+        }
+        recorded.map(|()| Outcome::CAUGHT_UP)
+    }
+}

@@ -1,0 +1,97 @@
+//! The question to another node whether its replica of a group is sound, and the answer.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use serde::{Deserialize, Serialize};
+use sterna_storage_raft::{Channel, Group, GroupRegistry, NodeId, ReplicaFolder, Transport};
+
+/// First octet of the question. Its rest and the answer are JSON. Sterna 1.0 gives an empty answer.
+pub(crate) const REPLICA_HEALTH_CALL: u8 = b'H';
+/// Timeout of the question.
+const REPLICA_HEALTH_TIMEOUT: Duration = Duration::from_secs(2);
+
+#[derive(Serialize, Deserialize)]
+struct Question {
+    group: String,
+    checked_within: Option<Duration>,
+}
+
+/// The state of a node's replica.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum ReplicaHealth {
+    /// It votes, and has no known damage.
+    Sound,
+    /// Likewise, but the check of its files is still running.
+    Checking,
+    /// It has a damaged file, or a read has failed a checksum.
+    Damaged,
+    /// The node is replacing this replica or its other one.
+    Rebuilding,
+    /// It does not vote, or has stopped.
+    NotVoting,
+    /// The node has given no answer that this release understands.
+    Unknown,
+}
+
+impl ReplicaHealth {
+    /// Returns what follows a node's name in a sentence.
+    pub(crate) fn predicate(self) -> &'static str {
+        match self {
+            Self::Sound => "is sound",
+            Self::Checking => "is checking its files",
+            Self::Damaged => "is damaged too",
+            Self::Rebuilding => "is being rebuilt",
+            Self::NotVoting => "has stopped voting",
+            Self::Unknown => "does not answer, or runs an earlier release",
+        }
+    }
+}
+
+/// Asks these nodes. With `checked_within`, a replica is sound only after a check of all its files that has begun
+/// within that time. The question starts such a check.
+pub(crate) async fn ask(
+    transport: &dyn Transport,
+    nodes: &[NodeId],
+    group: &str,
+    checked_within: Option<Duration>,
+) -> Vec<(NodeId, ReplicaHealth)> {
+    let question = serde_json::to_vec(&Question { group: group.to_owned(), checked_within });
+    let request = Bytes::from([vec![REPLICA_HEALTH_CALL], question.unwrap_or_default()].concat());
+    let mut calls = Vec::new();
+    for node in nodes {
+        calls.push(transport.call(*node, Channel::Changes, request.clone(), REPLICA_HEALTH_TIMEOUT.into()));
+    }
+    let answers = futures::future::join_all(calls).await.into_iter();
+    let answers = answers.map(|answer| serde_json::from_slice(&answer.ok()?).ok());
+    nodes.iter().copied().zip(answers.map(|health| health.unwrap_or(ReplicaHealth::Unknown))).collect()
+}
+
+/// Answers the question.
+pub(crate) fn answer(groups: &GroupRegistry, request: &[u8]) -> Bytes {
+    let question = request.get(1..).and_then(|json| serde_json::from_slice::<Question>(json).ok());
+    let Some(Question { group: name, checked_within }) = question else { return Bytes::new() };
+    let groups = groups.all();
+    let is_replaced = |group: &Group| ReplicaFolder::of(group.config()).old_copy().exists();
+    let is_rebuilding = groups.iter().any(|group| group.is_absent() || is_replaced(group));
+    let health = match groups.iter().find(|group| group.name() == name) {
+        _ if is_rebuilding => ReplicaHealth::Rebuilding,
+        Some(group) if group.health().is_suspect() => ReplicaHealth::Damaged,
+        Some(group) if group.is_serving() && group.is_voter() => {
+            // The check may have found damage and ended since the line above.
+            let is_checked = checked_within.is_none_or(|age| group.health().ensure_checked(age));
+            if is_checked && !group.health().is_suspect() {
+                ReplicaHealth::Sound
+            } else {
+                ReplicaHealth::Checking
+            }
+        }
+        _ => ReplicaHealth::NotVoting,
+    };
+    serde_json::to_vec(&health).unwrap_or_default().into()
+}
+
+/// Returns whether the sound ones among these replicas are a majority of a group with so many voters.
+pub(crate) fn has_sound_majority(others: &[(NodeId, ReplicaHealth)], voters: usize) -> bool {
+    2 * others.iter().filter(|(_, health)| *health == ReplicaHealth::Sound).count() > voters
+}
