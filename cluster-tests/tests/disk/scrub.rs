@@ -1,175 +1,147 @@
-//! Running servers find damage in their tables and logs, and voters are rebuilt without a command.
+//! Damaged bodies reach the record of damage, whether a client meets them or nothing reads them.
 
-use std::collections::BTreeMap;
 use std::fs;
-use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
-use std::time::Instant;
 
-use bytes::Bytes;
-use sterna_cluster_tests::cluster::TestCluster;
-use sterna_cluster_tests::host::{TIMEOUT, wait_for};
-use sterna_cluster_tests::server::{Options, TestServer};
-use sterna_storage_kv::Engine;
-use sterna_storage_kv::testing::damaged_files::files_below;
-use sterna_storage_raft::{
-    CallError, CallTimeouts, Channel, Group, GroupConfig, GroupRegistry, NodeId, RequestHandler, Transport,
-};
-use sterna_storage_types::boxed;
-use tempfile::TempDir;
+use serde_json::{Value, json};
+use sterna_cluster_tests::dns::NameServer;
+use sterna_cluster_tests::host::wait_for;
+use sterna_cluster_tests::server::{Options, Service, TestServer};
 
-use crate::support::mail;
+use crate::support::many_accounts::random_text;
+use crate::support::{incoming, mail};
 
-const SCRUB: &str = "[scrub]\ninterval_seconds = 1\n";
-const MAIL_LOG: &str = "groups/mail/log/00000000000000000001.log";
-/// An offset in the first block of a table, and in the first record of a log.
-const EARLY_OFFSET: u64 = 70;
+const OPEN: &str = "sterna_damage_findings{place=\"bodies\",state=\"open\"}";
+const SCRUBBED: &str = "sterna_background_done_total{kind=\"scrub\"}";
 
-/// Calls from one node to groups that are open in this process.
-struct DirectCalls(NodeId, Arc<BTreeMap<NodeId, GroupRegistry>>);
-
-#[boxed]
-impl Transport for DirectCalls {
-    async fn call(
-        &self,
-        to: NodeId,
-        channel: Channel,
-        request: Bytes,
-        _: CallTimeouts,
-    ) -> Result<Bytes, CallError> {
-        Ok(self.1[&to].handle(self.0, channel, request).await)
+/// Starts a server on which nothing reads bodies by itself, with messages of these lengths in ann's folder Work.
+fn server_with(names: &NameServer, settings: &str, lengths: &[usize]) -> TestServer {
+    let options = Options {
+        name_server: Some(names.address()),
+        settings: format!("[search]\nindex = false\n{settings}"),
+        ..Options::default()
+    };
+    let server = TestServer::start_with(&["ann"], &options);
+    let mut wire = mail::log_in(&server, "ann");
+    mail::command(&mut wire, "CREATE Work");
+    let literal = |length: &usize| {
+        let message = format!("Subject: text\r\n\r\n{}", random_text(*length));
+        format!(" {{{}+}}\r\n{message}", message.len())
+    };
+    for length in lengths {
+        mail::command(&mut wire, &format!("APPEND Work{}", literal(length)));
     }
+    server
 }
 
-/// Writes the state of the stopped voters' mail group to tables. A server does that only after 64 MiB of log.
-async fn flush_mail_group(cluster: &TestCluster) {
-    let nodes = cluster.numbers.map(NodeId);
-    let registries = Arc::new(BTreeMap::from(nodes.map(|node| (node, GroupRegistry::default()))));
-    let begun = Instant::now();
-    let mut groups = Vec::new();
-    for (node, server) in nodes.into_iter().zip(&cluster.nodes) {
-        let config = GroupConfig::new("mail", server.data().join("groups/mail"), node);
-        let group =
-            Group::open(config, Arc::new(DirectCalls(node, registries.clone()))).await.expect("opens");
-        registries[&node].add(group.clone());
-        groups.push(group);
-    }
-    for group in &groups {
-        while !group.read_version().await.is_ok_and(|version| group.status().version >= version) {
-            assert!(begun.elapsed() < TIMEOUT, "the group has no leader");
-        }
-        group.persist_replica_and_wait().await;
-    }
-    for group in &groups {
-        group.close().await;
-    }
+/// Returns the objects in a folder. Those of long bodies are in the order of their arrival.
+fn objects(server: &TestServer, folder: &str) -> Vec<PathBuf> {
+    let files = fs::read_dir(server.data().join("bodies").join(folder)).into_iter().flatten();
+    let mut paths: Vec<_> = files.map(|file| file.expect("a file").path()).collect();
+    paths.sort();
+    paths
 }
 
-fn start_cluster(bodies: &TempDir) -> TestCluster {
-    let settings = format!("{SCRUB}[bodies]\nfolder = {:?}\n", bodies.path());
-    let cluster = TestCluster::start_with(&["ann"], &Options { settings, ..Options::default() });
-    mail::deliver(&cluster.nodes[0], "ann", "first");
-    mail::wait_for_empty_queue(&cluster.nodes[0]);
-    cluster
+fn flip(file: &Path) {
+    let mut octets = fs::read(file).expect("a file");
+    let middle = octets.len() / 2;
+    octets[middle] ^= 4;
+    fs::write(file, octets).expect("a writable folder");
 }
 
-fn flip(path: &Path, offset: u64) {
-    let file = fs::File::options().read(true).write(true).open(path).expect("a file");
-    let mut octet = [0];
-    file.read_exact_at(&mut octet, offset).expect("reads");
-    file.write_all_at(&[octet[0] ^ 4], offset).expect("writes");
+fn metric(server: &TestServer, series: &str) -> Option<u64> {
+    let (_, page) = server.get(Service::Monitoring, "/metrics")?;
+    page.lines().find_map(|line| line.strip_prefix(series)?.trim().parse().ok())
 }
 
-fn table(node: &TestServer) -> PathBuf {
-    files_below(&node.data().join("groups/mail/tree-0/tables")).pop().expect("a table")
+fn list(server: &TestServer) -> Value {
+    incoming::json(server, &["damage", "list"])
 }
 
-/// Returns the record of damage as JSON.
-fn findings(server: &TestServer) -> String {
-    server.cli(&["damage", "list", "--json"]).stdout
+fn complete_scrub(server: &TestServer) -> Value {
+    wait_for("a complete scrub", || {
+        Some(list(server)).filter(|list| list["scrubs"]["completed"][0]["at"].is_u64())
+    })
 }
 
-fn wait_for_rebuild(node: &TestServer, file: &Path) {
-    wait_for("the rebuild", || {
-        let is_copied = node.log().contains("the group has copied its state to this node");
-        (is_copied && !node.data().join("groups/mail.old-copy").exists() && node.is_ready()).then_some(())
-    });
-    assert!(node.log().contains(&file.display().to_string()), "the file is not named: {}", node.log());
+/// Asserts that the metric and doctor report this many open findings.
+#[track_caller]
+fn assert_open(server: &TestServer, count: u64) {
+    wait_for("the metric", || metric(server, OPEN).filter(|open| *open == count));
+    let run = incoming::json(server, &["doctor", "--store"]);
+    let found = run["findings"].as_array().into_iter().flatten().find(|one| one["check"] == "damage");
+    assert_eq!(found.expect("the check")["state"], if count == 0 { "ok" } else { "problem" }, "{run:#}");
 }
 
 #[test]
-fn damaged_voters_are_rebuilt_in_turn() {
-    let bodies = tempfile::tempdir().expect("a folder");
-    let mut cluster = start_cluster(&bodies);
-    cluster.nodes.iter_mut().for_each(TestServer::stop);
-    tokio::runtime::Runtime::new().expect("a runtime").block_on(flush_mail_group(&cluster));
-    cluster.nodes.iter_mut().for_each(TestServer::launch);
-    cluster.nodes.iter_mut().for_each(TestServer::await_ready);
+fn damage_that_client_meets_is_shown_until_accepted() {
+    let names = NameServer::start();
+    let mut server = server_with(&names, "[bodies]\nsegment_age_seconds = 1\n", &[100, 50_000]);
+    wait_for("packing", || (incoming::json(&server, &["bodies", "status"])["staged"] == 0).then_some(()));
+    server.stop();
+    let segments = objects(&server, "segments");
+    flip(segments.iter().max_by_key(|file| file.metadata().expect("a file").len()).expect("a segment"));
+    server.shorten_intervals("damage_metrics=1");
+    server.run();
+    assert_eq!(list(&server)["findings"], json!([]));
 
-    let leader = cluster.leader("mail", 0);
-    let damaged = table(&cluster.nodes[leader]);
-    flip(&damaged, EARLY_OFFSET);
-    wait_for_rebuild(&cluster.nodes[leader], &damaged);
-    mail::deliver(&cluster.nodes[leader], "ann", "second");
+    let mut wire = mail::log_in(&server, "ann");
+    mail::command(&mut wire, "SELECT Work");
+    wire.send_line("f UID FETCH 2 BODY.PEEK[]");
+    let finding = wait_for("the finding", || list(&server)["findings"].get(0).cloned());
+    assert_eq!(finding["messages"], json!(["ann@example.test, Work, UID 2"]), "{finding:#}");
+    assert_open(&server, 1);
+    let id = finding["id"].as_str().expect("an id");
+    let text = server.cli(&["damage", "list"]).succeeded().stdout;
+    assert!(text.contains(id) && text.contains("- ann@example.test, Work, UID 2\n"), "{text}");
+    let verified = server.cli(&["bodies", "verify", "--read"]).failed().stdout;
+    assert!(verified.contains("ann@example.test, Work, UID 2") && !verified.contains("UID 1"), "{verified}");
 
-    let next_leader = cluster.leader("mail", leader);
-    let follower = (0..3).find(|node| ![leader, next_leader].contains(node)).expect("three nodes");
-    let damaged = table(&cluster.nodes[follower]);
-    flip(&damaged, EARLY_OFFSET);
-    wait_for_rebuild(&cluster.nodes[follower], &damaged);
-    wait_for("the findings to be resolved", || {
-        (!findings(&cluster.nodes[leader]).contains("groups/")).then_some(())
-    });
-
-    // With damage in its last bytes, a table does not open.
-    let last = &mut cluster.nodes[3 - leader - follower];
-    last.stop();
-    let damaged = table(last);
-    flip(&damaged, fs::metadata(&damaged).expect("a table").len() - 20);
-    wait_for("a start while the others have a leader", || last.try_run().ok());
-    wait_for_rebuild(last, &damaged);
-    assert!(last.log().contains("unreadable replica moved aside"));
-    for node in &cluster.nodes {
-        assert_eq!(mail::wait_for_messages(node, "ann", 2).len(), 2);
+    server.cli(&["damage", "accept", id, "unknown"]).failed();
+    assert_eq!(list(&server)["findings"][0]["accepted"], false);
+    server.cli(&["damage", "accept", id]).succeeded();
+    let mut wire = mail::log_in(&server, "ann");
+    mail::command(&mut wire, "SELECT Work");
+    for _ in 0..6 {
+        mail::command(&mut wire, "UID COPY 2:* Work");
     }
-
-    flip(&cluster.nodes[leader].data().join(MAIL_LOG), EARLY_OFFSET);
-    wait_for("the reason", || {
-        findings(&cluster.nodes[follower]).contains("less than an hour ago").then_some(())
-    });
+    server.cli(&["damage", "scrub"]).succeeded();
+    let finding = complete_scrub(&server)["findings"][0].take();
+    assert!(finding["accepted"] == true && finding["more_messages"] == true, "{finding:#}");
+    assert_eq!(finding["messages"].as_array().map(Vec::len), Some(50));
+    assert_open(&server, 0);
+    server.cli(&["damage", "reopen", id]).succeeded();
+    assert_eq!(list(&server)["findings"][0]["accepted"], false);
 }
 
 #[test]
-fn two_damaged_voters_keep_their_files() {
-    let bodies = tempfile::tempdir().expect("a folder");
-    let cluster = start_cluster(&bodies);
-    let leader = cluster.leader("mail", 0);
-    let [follower, sound] = [1, 2].map(|step| (leader + step) % 3);
-    for node in [leader, follower] {
-        flip(&cluster.nodes[node].data().join(MAIL_LOG), EARLY_OFFSET);
-    }
-    wait_for("the sound voter to lead", || (cluster.leader("mail", sound) == sound).then_some(()));
-    wait_for("both reasons", || {
-        (findings(&cluster.nodes[sound]).matches("is damaged too").count() == 2).then_some(())
-    });
-    mail::deliver(&cluster.nodes[sound], "ann", "second");
-    for node in &cluster.nodes {
-        assert_eq!(mail::wait_for_messages(node, "ann", 2).len(), 2);
-        assert!(!node.log().contains("moved aside"), "{}", node.log());
-    }
-}
+fn scrub_finds_unread_damage_and_resumes_after_kill() {
+    const OBJECTS: u64 = 12;
+    let names = NameServer::start();
+    let mut server = server_with(&names, "[scrub]\nmetadata = false\n", &[1_000_000; OBJECTS as usize]);
+    server.stop();
+    let objects = objects(&server, "bodies");
+    assert_eq!(objects.len() as u64, OBJECTS);
+    flip(&objects[0]);
+    fs::remove_file(&objects[11]).expect("a writable folder");
+    // One object takes about a second.
+    let slow = "interval_seconds = 1\noctets_per_second = 750000\n";
+    server.reconfigure("[scrub]\n", &format!("[scrub]\n{slow}"));
+    server.shorten_intervals("body_scrub=1,damage_metrics=1");
+    server.run();
+    wait_for("five objects", || metric(&server, SCRUBBED).filter(|count| *count >= 5));
+    server.kill();
 
-#[test]
-fn single_server_names_its_damaged_file() {
-    let settings = format!("{SCRUB}[metadata]\nengine = \"local\"\n");
-    let server = TestServer::start_with(&["ann"], &Options { settings, ..Options::default() });
-    let name = "metadata/log/00000000000000000001.log";
-    flip(&server.data().join(name), EARLY_OFFSET);
-    wait_for("the finding", || findings(&server).contains(name).then_some(()));
-    assert!(server.log().contains(name));
-    mail::deliver(&server, "ann", "first");
-    assert_eq!(mail::wait_for_messages(&server, "ann", 1).len(), 1);
-    flip(&server.data().join(name), EARLY_OFFSET);
-    wait_for("the end of the finding", || (!findings(&server).contains(name)).then_some(()));
+    server.reconfigure(slow, "octets_per_second = 100000000\n");
+    server.run();
+    let list = complete_scrub(&server);
+    let scrubbed = metric(&server, SCRUBBED).expect("the metric");
+    assert!((1..OBJECTS).contains(&scrubbed), "{scrubbed} objects were read after the restart");
+    let findings = list["findings"].as_array().expect("a list");
+    let mut messages: Vec<_> = findings.iter().map(|finding| finding["messages"].to_string()).collect();
+    messages.sort();
+    assert_eq!(messages, [1, 12].map(|uid| format!("[\"ann@example.test, Work, UID {uid}\"]")), "{list:#}");
+    assert_open(&server, 2);
+    server.cli(&["damage", "accept", "--all"]).succeeded();
+    assert_open(&server, 0);
 }

@@ -1,5 +1,6 @@
 //! Tests of the whole body store, on real engines and a real folder.
 
+mod damage;
 mod disk_cache;
 mod gc;
 mod keys;
@@ -7,5 +8,6 @@ mod model;
 mod packing;
 mod read_write;
 mod recover;
+mod repair;
 mod unavailable;
 mod verify;
