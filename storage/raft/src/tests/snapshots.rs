@@ -288,3 +288,25 @@ async fn snapshot_continues_after_restart_of_receiver() {
     assert_eq!(cluster.net.transfers(), 1);
     assert!(cluster.net.parts_octets() < 11_000_000, "at most two tables are sent again");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn damaged_leader_sends_no_snapshot() {
+    let cluster = Cluster::of(3, 9).await;
+    let behind = leave_behind(&cluster, 60).await;
+    let leader = &cluster.groups[&cluster.leader().await];
+    // The first file of the log is kept for its large values.
+    let path = leader.config.path.join("log").join(sterna_storage_kv::wal::segment::name(1));
+    let mut octets = std::fs::read(&path).expect("a log");
+    octets[10_000] ^= 4;
+    let file = std::fs::File::options().write(true).open(path).expect("a log");
+    std::os::unix::fs::FileExt::write_all_at(&file, &octets, 0).expect("writes");
+    cluster.net.heal();
+    wait_until(|| leader.health().is_suspect()).await;
+    let version = leader.status().version;
+    assert!(cluster.groups[&behind].status().version < version);
+    let sound = cluster.others(behind).into_iter().find(|node| *node != leader.config.node).expect("three");
+    until_done(async || leader.transfer(sound).await).await;
+    wait_until(|| cluster.groups[&behind].status().version >= version).await;
+    let received = cluster.groups[&behind].hash().await.expect("hashes");
+    assert_eq!(received.1, cluster.groups[&sound].hash().await.expect("hashes").1);
+}
