@@ -4,6 +4,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use sterna_cluster_tests::admin_api::ApiCaller;
+use sterna_cluster_tests::dns::NameServer;
 use sterna_cluster_tests::fake_clock::FakeClock;
 use sterna_cluster_tests::host::wait_for;
 use sterna_cluster_tests::programs::{Run, run};
@@ -253,7 +254,7 @@ fn verdicts(server: &TestServer) -> [String; 2] {
     let list = json(server, &["backup", "list"]);
     let newest = list["items"].as_array().and_then(|items| items.last()).expect("a backup");
     let checks = ApiCaller::token(server).get("/checks?hosts=false");
-    let findings = checks["findings"].as_array().expect("a list");
+    let findings = checks.as_array().expect("a list");
     let finding = findings.iter().find(|finding| finding["check"] == "backup").expect("a finding");
     [newest, finding].map(|value| value["state"].as_str().expect("a state").to_owned())
 }
@@ -261,7 +262,9 @@ fn verdicts(server: &TestServer) -> [String; 2] {
 #[test]
 fn damaged_originals_never_make_good_backup() {
     let folder = tempfile::tempdir().expect("a temporary folder");
-    let mut server = TestServer::start_with(&["ann"], &options(folder.path()));
+    let names = NameServer::start();
+    let options = Options { name_server: Some(names.address()), ..options(folder.path()) };
+    let mut server = TestServer::start_with(&["ann"], &options);
     deliver(&server, 0..5, 20_000);
     deliver(&server, 5..6, 600_000);
     mail::wait_for_empty_queue(&server);
@@ -272,7 +275,8 @@ fn damaged_originals_never_make_good_backup() {
         ["bodies", "segments"].map(|name| files(&server.data().join("bodies").join(name)).remove(0));
     let sound = originals.each_ref().map(|file| fs::read(file).expect("reads"));
     flip_bit(&originals[0]);
-    fs::write(&originals[1], &sound[1][..sound[1].len() - 1]).expect("truncated");
+    // This leaves two of the five short messages.
+    fs::write(&originals[1], &sound[1][..40_000]).expect("truncated");
     server.run();
 
     assert_eq!(json(&server, &["backup", "run"])["missing_objects"], 2);
@@ -280,7 +284,7 @@ fn damaged_originals_never_make_good_backup() {
     let ann = address("ann");
     let restore = |into| run(&mut server.command(&["backup", "restore", "--account", &ann, "--into", into]));
     let told = restore("First").failed().all();
-    assert!(told.contains("5 messages restored") && told.contains("1 messages cannot be read"), "{told}");
+    assert!(told.contains("2 messages restored") && told.contains("4 messages cannot be read"), "{told}");
     run(&mut server.command(&["backup", "verify"])).failed();
     assert_eq!(verdicts(&server), ["damaged", "problem"]);
 
@@ -295,7 +299,8 @@ fn damaged_originals_never_make_good_backup() {
 #[test]
 fn scrub_repairs_backup_without_operator() {
     let folder = tempfile::tempdir().expect("a temporary folder");
-    let mut options = options(folder.path());
+    let names = NameServer::start();
+    let mut options = Options { name_server: Some(names.address()), ..options(folder.path()) };
     options.settings += "[scrub]\ninterval_seconds = 1\n";
     let mut server = TestServer::start_with(&["ann"], &options);
     deliver(&server, 0..1, 600_000);
