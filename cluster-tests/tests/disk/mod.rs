@@ -6,6 +6,7 @@ pub(crate) mod faults;
 pub(crate) mod first_start;
 pub(crate) mod full;
 mod full_voter;
+mod metadata_scrub;
 mod missing_volume;
 pub(crate) mod power_loss;
 mod scrub;
