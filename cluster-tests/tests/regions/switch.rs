@@ -163,12 +163,16 @@ fn stalled_switch_is_called_off() {
     let (south, [mut north]) = places.start();
     north.restart_with("[standby]\n", "[standby]\noctets_per_second = 1\n");
     await_copies(&north);
-    send(&south, "long").expect("accepted");
+    // The first read after each start is free, and the switch restarts the standby. That completes one copy.
+    let subjects = ["long", "longer"];
+    for subject in subjects {
+        send(&south, subject).expect("accepted");
+    }
     let mut command = south.command(&["region", "switch"]);
     let _command = Background::start(&mut command, &places.path(""));
     wait_for("the pause", || south.log().contains("waiting for the switch").then_some(()));
     wait_within(Duration::from_secs(60) + 2 * TIMEOUT, "service", || is_primary(&south).then_some(()));
-    await_subjects(&south, &["long"]);
+    await_subjects(&south, &subjects);
 }
 
 #[test]
