@@ -8,20 +8,23 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use bytes::Bytes;
-use sterna_cluster_tests::cluster::TestCluster;
+use sterna_cluster_tests::cluster::{self, TestCluster};
 use sterna_cluster_tests::host::{TIMEOUT, wait_for};
-use sterna_cluster_tests::server::{Options, TestServer};
+use sterna_cluster_tests::programs;
+use sterna_cluster_tests::server::{Options, Service, TestServer, address};
 use sterna_storage_kv::Engine;
-use sterna_storage_kv::testing::damaged_files::files_below;
+use sterna_storage_kv::testing::damaged_files::{files_below, record_bounds};
 use sterna_storage_raft::{
     CallError, CallTimeouts, Channel, Group, GroupConfig, GroupRegistry, NodeId, RequestHandler, Transport,
 };
 use sterna_storage_types::boxed;
 use tempfile::TempDir;
 
+use super::full::incompressible;
 use crate::support::mail;
 
 const SCRUB: &str = "[scrub]\ninterval_seconds = 1\n";
+const SINGLE_LOG: &str = "metadata/log/00000000000000000001.log";
 const MAIL_LOG: &str = "groups/mail/log/00000000000000000001.log";
 /// An offset in the first block of a table, and in the first record of a log.
 const EARLY_OFFSET: u64 = 70;
@@ -66,9 +69,12 @@ async fn flush_mail_group(cluster: &TestCluster) {
     }
 }
 
+fn options(bodies: &TempDir) -> Options {
+    Options { settings: format!("{SCRUB}[bodies]\nfolder = {:?}\n", bodies.path()), ..Options::default() }
+}
+
 fn start_cluster(bodies: &TempDir) -> TestCluster {
-    let settings = format!("{SCRUB}[bodies]\nfolder = {:?}\n", bodies.path());
-    let cluster = TestCluster::start_with(&["ann"], &Options { settings, ..Options::default() });
+    let cluster = TestCluster::start_with(&["ann"], &options(bodies));
     mail::deliver(&cluster.nodes[0], "ann", "first");
     mail::wait_for_empty_queue(&cluster.nodes[0]);
     cluster
@@ -93,7 +99,8 @@ fn findings(server: &TestServer) -> String {
 fn wait_for_rebuild(node: &TestServer, file: &Path) {
     wait_for("the rebuild", || {
         let is_copied = node.log().contains("the group has copied its state to this node");
-        (is_copied && !node.data().join("groups/mail.old-copy").exists() && node.is_ready()).then_some(())
+        let has_old_copy = |group| node.data().join(format!("groups/{group}.old-copy")).exists();
+        (is_copied && !has_old_copy("mail") && !has_old_copy("config") && node.is_ready()).then_some(())
     });
     assert!(node.log().contains(&file.display().to_string()), "the file is not named: {}", node.log());
 }
@@ -164,12 +171,47 @@ fn two_damaged_voters_keep_their_files() {
 fn single_server_names_its_damaged_file() {
     let settings = format!("{SCRUB}[metadata]\nengine = \"local\"\n");
     let server = TestServer::start_with(&["ann"], &Options { settings, ..Options::default() });
-    let name = "metadata/log/00000000000000000001.log";
-    flip(&server.data().join(name), EARLY_OFFSET);
-    wait_for("the finding", || findings(&server).contains(name).then_some(()));
-    assert!(server.log().contains(name));
+    flip(&server.data().join(SINGLE_LOG), EARLY_OFFSET);
+    wait_for("the finding", || findings(&server).contains(SINGLE_LOG).then_some(()));
+    assert!(server.log().contains(SINGLE_LOG));
     mail::deliver(&server, "ann", "first");
     assert_eq!(mail::wait_for_messages(&server, "ann", 1).len(), 1);
-    flip(&server.data().join(name), EARLY_OFFSET);
-    wait_for("the end of the finding", || (!findings(&server).contains(name)).then_some(()));
+    flip(&server.data().join(SINGLE_LOG), EARLY_OFFSET);
+    wait_for("the end of the finding", || (!findings(&server).contains(SINGLE_LOG)).then_some(()));
+}
+
+#[test]
+fn backup_finds_damaged_file_without_scrub() {
+    let backups = tempfile::tempdir().expect("a folder");
+    let settings = format!(
+        "[scrub]\nmetadata = false\n[metadata]\nengine = \"local\"\n\
+         [backup]\nstore = \"folder\"\nfolder = {:?}\ninterval_seconds = 0\n",
+        backups.path()
+    );
+    let server = TestServer::start_with(&["ann"], &Options { settings, ..Options::default() });
+    let text = incompressible(50_000);
+    mail::send_text(server.port(Service::Mx), &address("ann"), "long", &text).expect("accepted");
+    // The longest record has the body, which stays in the log until it is packed.
+    let path = server.data().join(SINGLE_LOG);
+    let bounds = record_bounds(&fs::read(&path).expect("a log"));
+    let longest = bounds.windows(2).max_by_key(|record| record[1] - record[0]).expect("a record");
+    flip(&path, longest[0].midpoint(longest[1]) as u64);
+    programs::run(&mut server.command(&["backup", "run"]));
+    wait_for("the finding", || findings(&server).contains("damaged record at offset").then_some(()));
+}
+
+#[test]
+fn damaged_learner_is_rebuilt_as_learner() {
+    let bodies = tempfile::tempdir().expect("a folder");
+    let cluster = start_cluster(&bodies);
+    let mut learner = cluster::node(&options(&bodies));
+    learner.cli(&cluster::join_command(&cluster.nodes[0], 1).iter().map(String::as_str).collect::<Vec<_>>());
+    learner.run();
+    cluster.nodes[0].cli(&["cluster", "add", "4", "--copy"]);
+    let damaged = learner.data().join("groups/config/log/00000000000000000001.log");
+    wait_for("the first entry", || (record_bounds(&fs::read(&damaged).ok()?).len() > 1).then_some(()));
+    flip(&damaged, EARLY_OFFSET);
+    wait_for_rebuild(&learner, &damaged);
+    assert!(learner.log().contains("place=Learner"), "{}", learner.log());
+    assert_eq!(mail::wait_for_messages(&learner, "ann", 1).len(), 1);
 }
