@@ -5,8 +5,8 @@ use std::path::Path;
 
 use sterna_storage_types::Error;
 
-/// Part of the error for a table that does not open.
-pub(crate) const DAMAGED_TABLE: &str = "the table is damaged";
+/// Part of the error for a table with a wrong checksum.
+pub(crate) const DAMAGED_TABLE: &str = "table is damaged";
 /// Part of the error for a record of the log with a wrong checksum.
 pub(crate) const DAMAGED_RECORD: &str = "damaged record";
 

@@ -70,12 +70,14 @@ impl Read for DiskReader {
 
 /// Returns what is wrong with a file whose read has failed, or `None` if the error says nothing about the file.
 pub(crate) fn finding_of(error: &io::Error) -> Option<String> {
-    // File systems with checksums of their own report a mismatch as `EIO` or `EBADMSG`.
-    let is_unreadable = matches!(Errno::from_io_error(error), Some(Errno::IO | Errno::BADMSG));
-    match error.kind() {
-        ErrorKind::NotFound => Some("the file is missing".to_owned()),
-        ErrorKind::UnexpectedEof => Some("the file ends early".to_owned()),
-        ErrorKind::InvalidData => Some(error.to_string()),
-        _ => is_unreadable.then(|| format!("the file cannot be read: {error}")),
+    let lacks_resources = [Errno::MFILE, Errno::NFILE, Errno::NOMEM, Errno::AGAIN];
+    if Errno::from_io_error(error).is_some_and(|errno| lacks_resources.contains(&errno)) {
+        return None;
     }
+    Some(match error.kind() {
+        ErrorKind::NotFound => "the file is missing".to_owned(),
+        ErrorKind::UnexpectedEof => "the file ends early".to_owned(),
+        ErrorKind::InvalidData => error.to_string(),
+        _ => format!("the file cannot be read: {error}"),
+    })
 }

@@ -39,6 +39,9 @@ pub trait StoreFiles: Send + Sync {
 
     /// Returns the damaged files that are still in use, each with what is wrong.
     fn damaged(&self) -> BTreeMap<PathBuf, String>;
+
+    /// Like [`Self::list`], with only the damaged files.
+    fn list_damaged(&self) -> Vec<StoreFile>;
 }
 
 /// Reads one file from the disk, past all caches, and compares its checksums.

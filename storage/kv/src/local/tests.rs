@@ -348,7 +348,9 @@ async fn failed_read_is_suspect_until_checked() {
     let path = wal::segment::path(&folder.path().join("log"), 1);
     let sound = std::fs::read(&path).expect("a file");
     std::fs::write(&path, [&sound[..1000], &[!sound[1000]], &sound[1001..]].concat()).expect("writes");
-    let error = database.begin().get(b"k00000").await.expect_err("damaged").to_string();
+    let error = database.begin().get(b"k00000").await.expect_err("damaged");
+    assert!(crate::damage::is_damaged_content(&error), "{error}");
+    let error = error.to_string();
     assert!(error.contains(&wal::segment::name(1)) && error.contains("damaged-files.md"), "{error}");
     let health = engine.store().log.health().clone();
     assert!(health.has_unexplained_failure());
@@ -382,11 +384,30 @@ async fn damaged_table_fails_only_commits_that_need_it() {
     let mut octets = std::fs::read(&table).expect("a file");
     octets[100] ^= 4;
     std::fs::write(&table, octets).expect("writes");
-    let error = database.begin().get(b"a00000").await.expect_err("damaged").to_string();
+    let error = database.begin().get(b"a00000").await.expect_err("damaged");
+    assert!(crate::damage::is_damaged_content(&error), "{error}");
+    let error = error.to_string();
     assert!(error.contains("tree/tables") && error.contains("damaged-files.md"), "{error}");
     let mut tx = database.begin();
     tx.add("a00000", 1);
     assert!(matches!(tx.commit().await, Err(Error::Corrupt(_))), "applying it would abort the process");
     fill(&database, 0..3, 100).await;
     assert_eq!(scrub(&engine), [table]);
+    assert!(matches!(engine.files().expect("files").list_damaged()[..], [StoreFile::Table(_)]));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn one_failed_read_condemns_no_file() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let (engine, _database) = store_with_table(folder.path()).await;
+    let files = engine.files().expect("a store on the disk");
+    let path = wal::segment::path(&folder.path().join("log"), 1);
+    let sound = std::fs::read(&path).expect("a file");
+    let mut check = files.check(StoreFile::Log(1)).expect("in use");
+    std::fs::write(&path, &sound[..100]).expect("writes");
+    assert_eq!(check.step().expect("reads"), Some(0));
+    assert!(!files.health().is_suspect());
+    std::fs::write(&path, sound).expect("writes");
+    while check.step().expect("reads").is_some() {}
+    assert!(!files.health().is_suspect());
 }

@@ -8,6 +8,7 @@ use sterna_storage_types::{Error, Result};
 
 use super::store::{LsmStore, snapshot_seqno};
 use super::values::{self, StoredValue, ValuePointer};
+use crate::damage::DAMAGED_RECORD;
 use crate::engine::{Chunk, ChunkLimit, CommitRequest, Mutation, Version};
 use crate::range::KeyRange;
 use crate::wal::{Position, segment};
@@ -154,7 +155,7 @@ impl LsmStore {
         let value = self.log.read_at(place.position, place.length as usize)?;
         if crc32c::crc32c(&value) != place.crc {
             let Position { segment: first_index, offset } = place.position;
-            let text = format!("log file {}, offset {offset}: damaged value", segment::name(first_index));
+            let text = format!("log file {}, offset {offset}: {DAMAGED_RECORD}", segment::name(first_index));
             return Err(Error::Corrupt(text.into()));
         }
         Ok(value)

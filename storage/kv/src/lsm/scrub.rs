@@ -1,7 +1,7 @@
 //! Checks the tables and the log of an open store against their checksums.
 //!
 //! A check holds no file back. Compaction, a purge or a truncation may therefore remove what it reads, so a
-//! failure counts as damage only if the store still uses the same file afterwards.
+//! failure counts as damage only if the store still uses the same file afterwards, and a second read fails too.
 
 use std::collections::BTreeMap;
 use std::io::{self, ErrorKind, Read};
@@ -37,6 +37,22 @@ impl TreeFiles {
         (self.current)().filter(|store| store.log.is_open())
     }
 
+    fn begin(&self, file: StoreFile) -> Option<Check> {
+        let (path, content) = match file {
+            StoreFile::Log(first_index) => {
+                let log = self.store()?.log.clone();
+                (log.segment_path(first_index), Content::Log(log.segment_check(first_index)?))
+            }
+            StoreFile::Table(id) => {
+                let (path, expected) = self.table(id)?;
+                let hasher = Box::new(ChecksummedWriter::new(io::sink()));
+                (path, Content::Table { id, expected, hasher })
+            }
+        };
+        let reader = DiskReader::new(&path);
+        Some(Check { files: self.clone(), file, path, reader, content, has_failed: false })
+    }
+
     /// Returns the path and the checksum of a table that is in use.
     fn table(&self, id: u64) -> Option<(PathBuf, Checksum)> {
         let version = self.store()?.tree.current_version();
@@ -59,18 +75,13 @@ impl StoreFiles for TreeFiles {
     }
 
     fn check(&self, file: StoreFile) -> Option<Box<dyn FileCheck>> {
-        let (path, content) = match file {
-            StoreFile::Log(first_index) => {
-                let log = self.store()?.log.clone();
-                (log.segment_path(first_index), Content::Log(log.segment_check(first_index)?))
-            }
-            StoreFile::Table(id) => {
-                let (path, expected) = self.table(id)?;
-                let hasher = Box::new(ChecksummedWriter::new(io::sink()));
-                (path, Content::Table { id, expected, hasher })
-            }
-        };
-        Some(Box::new(Check { files: self.clone(), reader: DiskReader::new(&path), path, content }))
+        Some(Box::new(self.begin(file)?))
+    }
+
+    fn list_damaged(&self) -> Vec<StoreFile> {
+        let damaged = self.damaged();
+        let all = self.store().map(|store| paths(&store)).unwrap_or_default();
+        all.into_iter().filter(|(_, path)| damaged.contains_key(path)).map(|(file, _)| file).collect()
     }
 
     fn damaged(&self) -> BTreeMap<PathBuf, String> {
@@ -92,9 +103,12 @@ fn paths(store: &LsmStore) -> BTreeMap<StoreFile, PathBuf> {
 
 struct Check {
     files: TreeFiles,
+    file: StoreFile,
     path: PathBuf,
     reader: DiskReader,
     content: Content,
+    /// Whether this is the second read.
+    has_failed: bool,
 }
 
 enum Content {
@@ -137,6 +151,11 @@ impl FileCheck for Check {
             Ok(Some(octets)) => return Ok(Some(octets)),
             Ok(None) => self.files.health.note(&self.path, None),
             Err(_) if !self.is_current() => {}
+            Err(_) if !self.has_failed => {
+                let Some(again) = self.files.begin(self.file) else { return Ok(None) };
+                *self = Self { has_failed: true, ..again };
+                return Ok(Some(0));
+            }
             Err(error) => {
                 let failure = || Error::device_error(&self.path.display().to_string(), &error);
                 self.files.health.note(&self.path, Some(finding_of(&error).ok_or_else(failure)?));

@@ -36,6 +36,7 @@ use super::values::{self, ValuePointer};
 use super::write_batch::{WriteBatch, WriteOp};
 use super::{manifest, resources};
 use crate::bookmark::Bookmark;
+use crate::damage::DAMAGED_TABLE;
 use crate::durable_fs;
 use crate::table::Value;
 use crate::wal::{Entry, Log, OnFatal, Position};
@@ -437,7 +438,7 @@ impl LsmStore {
             lsm_tree::Error::Io(error) if error.kind() != io::ErrorKind::UnexpectedEof => {
                 Error::device_error("tree", &error)
             }
-            error => self.log.health().suspect(&self.tables(), format!("a table is damaged ({error:?})")),
+            error => self.log.health().suspect(&self.tables(), format!("a {DAMAGED_TABLE} ({error:?})")),
         }
     }
 

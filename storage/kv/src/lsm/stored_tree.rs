@@ -160,7 +160,7 @@ impl StoredTree {
             lsm_tree::Error::Io(error) if !is_cut(error.kind()) => {
                 Error::device_error(&path.display().to_string(), &error)
             }
-            error => damage::refusal(&path, format!("{} ({error:?})", damage::DAMAGED_TABLE)),
+            error => damage::refusal(&path, format!("the {} ({error:?})", damage::DAMAGED_TABLE)),
         }
     }
 }

@@ -8,6 +8,7 @@ use sterna_storage_types::{Error, Result};
 use super::file_system::File;
 use super::record::{Entry, HEADER_OCTETS, Header};
 use super::segment::name;
+use crate::damage::DAMAGED_RECORD;
 
 /// The log's files, shared with readers.
 pub(super) struct SegmentList {
@@ -101,7 +102,9 @@ impl RecordLocation {
                 octets.truncate(HEADER_OCTETS + length);
                 Ok(Entry { index, term, payload: Bytes::from(octets).slice(HEADER_OCTETS..) })
             }
-            _ => Err(Error::Corrupt(format!("log entry {index} in {}", name(self.segment)).into())),
+            _ => Err(Error::Corrupt(
+                format!("{DAMAGED_RECORD} of log entry {index} in {}", name(self.segment)).into(),
+            )),
         }
     }
 }
