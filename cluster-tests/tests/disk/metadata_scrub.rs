@@ -25,6 +25,7 @@ use crate::support::mail;
 
 const SCRUB: &str = "[scrub]\ninterval_seconds = 1\n";
 const SINGLE_LOG: &str = "metadata/log/00000000000000000001.log";
+const CONFIG_LOG: &str = "groups/config/log/00000000000000000001.log";
 const MAIL_LOG: &str = "groups/mail/log/00000000000000000001.log";
 /// An offset in the first block of a table, and in the first record of a log.
 const EARLY_OFFSET: u64 = 70;
@@ -98,7 +99,7 @@ fn findings(server: &TestServer) -> String {
 
 fn wait_for_rebuild(node: &TestServer, file: &Path) {
     wait_for("the rebuild", || {
-        let is_copied = node.log().contains("the group has copied its state to this node");
+        let is_copied = node.log().contains("copied its state to this node group=");
         let has_old_copy = |group| node.data().join(format!("groups/{group}.old-copy")).exists();
         (is_copied && !has_old_copy("mail") && !has_old_copy("config") && node.is_ready()).then_some(())
     });
@@ -208,10 +209,29 @@ fn damaged_learner_is_rebuilt_as_learner() {
     learner.cli(&cluster::join_command(&cluster.nodes[0], 1).iter().map(String::as_str).collect::<Vec<_>>());
     learner.run();
     cluster.nodes[0].cli(&["cluster", "add", "4", "--copy"]);
-    let damaged = learner.data().join("groups/config/log/00000000000000000001.log");
+    let damaged = learner.data().join(CONFIG_LOG);
     wait_for("the first entry", || (record_bounds(&fs::read(&damaged).ok()?).len() > 1).then_some(()));
     flip(&damaged, EARLY_OFFSET);
     wait_for_rebuild(&learner, &damaged);
     assert!(learner.log().contains("place=Learner"), "{}", learner.log());
     assert_eq!(mail::wait_for_messages(&learner, "ann", 1).len(), 1);
+}
+
+#[test]
+fn rebuild_of_both_groups_awaits_stopped_voter() {
+    let bodies = tempfile::tempdir().expect("a folder");
+    let mut cluster = start_cluster(&bodies);
+    let [sound, damaged, stopped] = &mut cluster.nodes;
+    stopped.stop();
+    let files = [MAIL_LOG, CONFIG_LOG].map(|name| damaged.data().join(name));
+    files.iter().for_each(|file| flip(file, EARLY_OFFSET));
+    wait_for("both reasons", || {
+        (findings(sound).matches("node 3 does not answer").count() == 2).then_some(())
+    });
+    mail::deliver(sound, "ann", "second");
+    assert!(!damaged.log().contains("moved aside"), "{}", damaged.log());
+    stopped.run();
+    wait_for("both groups", || (damaged.log().matches("moved aside").count() == 2).then_some(()));
+    files.iter().for_each(|file| wait_for_rebuild(damaged, file));
+    assert_eq!(mail::wait_for_messages(damaged, "ann", 2).len(), 2);
 }

@@ -12,7 +12,7 @@ use sterna_storage_raft::{Group, GroupConfig, GroupRegistry, NodeId, ReplicaFold
 use super::rpc::client::RpcClient;
 use crate::machine::memory_octets;
 use crate::readiness;
-use crate::replica_health::{self, has_sound_majority};
+use crate::replica_health::{self, Demands, has_sound_majority};
 
 /// Raft group of domains, accounts and the node list.
 pub const CONFIG_GROUP: &str = "config";
@@ -102,7 +102,8 @@ async fn open_group(
 async fn is_dispensable(group: &GroupConfig, transport: &RpcClient) -> bool {
     let folder = ReplicaFolder::of(group);
     let Some(voters) = folder.voters().filter(|_| folder.is_rebuildable()) else { return false };
-    let others = replica_health::ask(transport, &transport.other_nodes(group.node), &group.name, None).await;
+    let nodes = transport.other_nodes(group.node);
+    let others = replica_health::ask(transport, &nodes, &group.name, Demands::default()).await;
     has_sound_majority(&others, voters as usize)
 }
 

@@ -11,10 +11,19 @@ pub(crate) const REPLICA_HEALTH_CALL: u8 = b'H';
 /// Timeout of the question.
 const REPLICA_HEALTH_TIMEOUT: Duration = Duration::from_secs(2);
 
+/// What a replica must meet to count as sound.
+#[derive(Debug, Clone, Copy, Default, Serialize, Deserialize)]
+pub(crate) struct Demands {
+    /// It has applied this version.
+    pub(crate) version: u64,
+    /// A complete check of its files has begun within this time. The question starts one.
+    pub(crate) checked_within: Option<Duration>,
+}
+
 #[derive(Serialize, Deserialize)]
 struct Question {
     group: String,
-    checked_within: Option<Duration>,
+    demands: Demands,
 }
 
 /// The state of a node's replica.
@@ -24,11 +33,13 @@ pub(crate) enum ReplicaHealth {
     Sound,
     /// Likewise, but the check of its files is still running.
     Checking,
+    /// It has not caught up with the group.
+    Lagging,
     /// It has a damaged file, or a read has failed a checksum.
     Damaged,
     /// The node is replacing this replica or its other one.
     Rebuilding,
-    /// It does not vote, or has stopped.
+    /// This replica or the node's other one does not vote. A restart of the asking node takes a vote from both groups.
     NotVoting,
     /// The node has given no answer that this release understands.
     Unknown,
@@ -40,6 +51,7 @@ impl ReplicaHealth {
         match self {
             Self::Sound => "is sound",
             Self::Checking => "is checking its files",
+            Self::Lagging => "is catching up",
             Self::Damaged => "is damaged too",
             Self::Rebuilding => "is being rebuilt",
             Self::NotVoting => "has stopped voting",
@@ -48,15 +60,14 @@ impl ReplicaHealth {
     }
 }
 
-/// Asks these nodes. With `checked_within`, a replica is sound only after a check of all its files that has begun
-/// within that time. The question starts such a check.
+/// Asks these nodes.
 pub(crate) async fn ask(
     transport: &dyn Transport,
     nodes: &[NodeId],
     group: &str,
-    checked_within: Option<Duration>,
+    demands: Demands,
 ) -> Vec<(NodeId, ReplicaHealth)> {
-    let question = serde_json::to_vec(&Question { group: group.to_owned(), checked_within });
+    let question = serde_json::to_vec(&Question { group: group.to_owned(), demands });
     let request = Bytes::from([vec![REPLICA_HEALTH_CALL], question.unwrap_or_default()].concat());
     let mut calls = Vec::new();
     for node in nodes {
@@ -70,16 +81,18 @@ pub(crate) async fn ask(
 /// Answers the question.
 pub(crate) fn answer(groups: &GroupRegistry, request: &[u8]) -> Bytes {
     let question = request.get(1..).and_then(|json| serde_json::from_slice::<Question>(json).ok());
-    let Some(Question { group: name, checked_within }) = question else { return Bytes::new() };
+    let Some(Question { group: name, demands }) = question else { return Bytes::new() };
     let groups = groups.all();
     let is_replaced = |group: &Group| ReplicaFolder::of(group.config()).old_copy().exists();
     let is_rebuilding = groups.iter().any(|group| group.is_absent() || is_replaced(group));
+    let is_voting = groups.iter().all(|group| group.is_serving() && group.is_voter());
     let health = match groups.iter().find(|group| group.name() == name) {
         _ if is_rebuilding => ReplicaHealth::Rebuilding,
         Some(group) if group.health().is_suspect() => ReplicaHealth::Damaged,
-        Some(group) if group.is_serving() && group.is_voter() => {
+        Some(group) if is_voting && group.status().version.0 < demands.version => ReplicaHealth::Lagging,
+        Some(group) if is_voting => {
             // The check may have found damage and ended since the line above.
-            let is_checked = checked_within.is_none_or(|age| group.health().ensure_checked(age));
+            let is_checked = demands.checked_within.is_none_or(|age| group.health().ensure_checked(age));
             if is_checked && !group.health().is_suspect() {
                 ReplicaHealth::Sound
             } else {

@@ -8,70 +8,104 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use sterna_storage_kv::checked_file;
-use sterna_storage_raft::{Group, NodeId, Role, Status};
-use sterna_storage_types::{Error, Result, Timestamp, spawn_blocking};
+use sterna_storage_kv::{Engine, checked_file};
+use sterna_storage_raft::{Group, NodeId, Role};
+use sterna_storage_types::{Backoff, Error, Result, Timestamp, spawn_blocking};
 use tokio::time::Instant;
 
 use crate::copies::old_copies;
 use crate::node::ClusterNode;
-use crate::replica_health::{self, ReplicaHealth, has_sound_majority};
+use crate::replica_health::{self, Demands, ReplicaHealth, has_sound_majority};
 
 /// Shortest time between two rebuilds of one replica, so that a failing disk does not restart its node in a loop.
 ///
 /// Past the limit: the replica keeps its damaged files and its vote until the time is over.
 /// Test: `damaged_voters_are_rebuilt_in_turn`.
 const REBUILD_INTERVAL: Duration = Duration::from_secs(3600);
-/// Pause after a withdrawal or a transfer of the leadership has failed. Each attempt can delay commits.
-const RETRY_PAUSE: Duration = Duration::from_secs(10);
+/// First and longest pause after a withdrawal or a transfer of the leadership has failed. Each attempt can delay
+/// commits.
+const RETRY_PAUSES: [Duration; 2] = [Duration::from_secs(10), Duration::from_secs(600)];
+/// The voters check their files anew if the rebuild has been impossible for this long.
+const CHECK_VALIDITY: Duration = Duration::from_secs(600);
+/// Maximum entries that a voter may lag when it is given the leadership. Commits wait until it has them.
+const SUCCESSOR_LAG_ENTRIES: u64 = 64;
 
 /// Rebuilds the replicas of a node.
 pub(super) struct Rebuild {
     pub(super) node: Arc<ClusterNode>,
-    /// When this process has found the damage of each group.
-    found: BTreeMap<String, Instant>,
+    damaged: BTreeMap<String, Preparation>,
+    backoff: Backoff,
     not_before: Instant,
+}
+
+/// What the earlier rounds have left for a damaged group.
+#[derive(Default)]
+struct Preparation {
+    /// The group's version in the previous round. A voter that lacks it lags.
+    version: u64,
+    /// When the voters were first and last asked to check their files.
+    asked: Option<(Instant, Instant)>,
 }
 
 impl Rebuild {
     pub(super) fn new(node: Arc<ClusterNode>) -> Self {
-        Self { node, found: BTreeMap::new(), not_before: Instant::now() }
+        let backoff = Backoff::new(RETRY_PAUSES[0], RETRY_PAUSES[1]).with_jitter(0.5);
+        Self { node, damaged: BTreeMap::new(), backoff, not_before: Instant::now() }
     }
 
     /// Notes that a group has no damage.
     pub(super) fn forget(&mut self, group: &Group) {
-        self.found.remove(group.name());
+        self.damaged.remove(group.name());
+        if self.damaged.is_empty() {
+            self.backoff.reset();
+        }
     }
 
     /// Gives up the leadership of a damaged group. Returns why its replica must be kept for now, if it must.
     pub(super) async fn prepare(&mut self, group: &Group) -> Option<String> {
-        let age = self.found.entry(group.name().to_owned()).or_insert_with(Instant::now).elapsed();
+        let latest = group.read_version().await.ok().map(|version| version.0);
+        let preparation = self.damaged.entry(group.name().to_owned()).or_default();
+        let version = preparation.version;
+        preparation.version = latest.unwrap_or(version);
+        let (others, obstacle) = self.ask_voters(group, Demands { version, checked_within: None }).await;
+        self.hand_over(group, &others).await;
+        if let Some(obstacle) = self.own_obstacle(group).await.map(str::to_owned).or(obstacle) {
+            return Some(obstacle);
+        }
+        // Only a rebuild that nothing else prevents is worth a read of all files on each voter.
+        let now = Instant::now();
+        let asked = &mut self.damaged.entry(group.name().to_owned()).or_default().asked;
+        let first = asked.filter(|(_, last)| now < *last + CHECK_VALIDITY).map_or(now, |(first, _)| first);
+        *asked = Some((first, now));
+        let (_, obstacle) =
+            self.ask_voters(group, Demands { version, checked_within: Some(now - first) }).await;
+        obstacle.or_else(|| (group.status().role == Role::Leader).then(|| "it still leads".to_owned()))
+    }
+
+    /// Returns the answers of the other voters, and why these cannot do without this replica.
+    async fn ask_voters(
+        &self,
+        group: &Group,
+        demands: Demands,
+    ) -> (Vec<(NodeId, ReplicaHealth)>, Option<String>) {
         let status = group.status();
         let voters: Vec<NodeId> = status.members.iter().filter(|it| it.is_voter).map(|it| it.node).collect();
         let others: Vec<NodeId> = voters.iter().copied().filter(|voter| *voter != status.node).collect();
-        let others = replica_health::ask(&*self.node.caller, &others, group.name(), Some(age)).await;
-        if status.role == Role::Leader {
-            self.hand_over(group, &status, &others).await;
-        }
-        if let Some(obstacle) = self.own_obstacle(group).await {
-            return Some(obstacle.to_owned());
-        }
-        let is_leader = group.status().role == Role::Leader;
-        group_obstacle(status.node, &voters, &others)
-            .or_else(|| is_leader.then(|| "it still leads".to_owned()))
+        let others = replica_health::ask(&*self.node.caller, &others, group.name(), demands).await;
+        let obstacle = group_obstacle(status.node, &voters, &others);
+        (others, obstacle)
     }
 
-    async fn hand_over(&mut self, group: &Group, status: &Status, others: &[(NodeId, ReplicaHealth)]) {
-        let is_fit = |node: NodeId| {
-            others.contains(&(node, ReplicaHealth::Sound))
-                || others.contains(&(node, ReplicaHealth::Checking))
-        };
-        let fit = status.members.iter().filter(|member| is_fit(member.node));
-        let best = fit.filter_map(|member| Some((member.lag_entries?, member.node))).min();
-        let Some((_, next)) = best.filter(|_| Instant::now() >= self.not_before) else { return };
+    /// Transfers the leadership to a sound voter that has nearly all entries. Only a leader knows of such a voter.
+    async fn hand_over(&mut self, group: &Group, others: &[(NodeId, ReplicaHealth)]) {
+        let members = group.status().members;
+        let sound = members.iter().filter(|member| others.contains(&(member.node, ReplicaHealth::Sound)));
+        let best = sound.filter_map(|member| Some((member.lag_entries?, member.node))).min();
+        let best = best.filter(|(lag, _)| *lag <= SUCCESSOR_LAG_ENTRIES && Instant::now() >= self.not_before);
+        let Some((_, next)) = best else { return };
         tracing::info!(group = group.name(), to = %next, "replica damaged, transferring the leadership");
         if let Err(error) = group.transfer(next).await {
-            self.not_before = Instant::now() + RETRY_PAUSE;
+            self.not_before = Instant::now() + self.backoff.next_delay();
             tracing::debug!(%error, "cannot transfer the leadership of a damaged replica");
         }
     }
@@ -113,13 +147,17 @@ impl Rebuild {
             return Ok(());
         }
         let begun = self.withdraw(group).await;
-        self.not_before = Instant::now() + RETRY_PAUSE;
+        self.not_before = Instant::now() + self.backoff.next_delay();
         begun
     }
 
     async fn withdraw(&self, group: &Group) -> Result<()> {
         let now = self.node.mail_database().now().await?;
         let withdrawal = group.withdraw().await?;
+        // Another node may have decided at the same time, perhaps for the other group. At least one sees the other.
+        if let (_, Some(obstacle)) = self.ask_voters(group, Demands::default()).await {
+            return Err(Error::Unavailable(obstacle.into()));
+        }
         let path = time_file(group);
         let saved = spawn_blocking(move || checked_file::write(&path, &now.as_millis().to_le_bytes())).await;
         saved.unwrap_or(Err(Error::Closed))?;
@@ -156,7 +194,7 @@ fn group_obstacle(own: NodeId, voters: &[NodeId], others: &[(NodeId, ReplicaHeal
 
 #[cfg(test)]
 mod tests {
-    use super::ReplicaHealth::{Checking, Damaged, NotVoting, Rebuilding, Sound, Unknown};
+    use super::ReplicaHealth::{Checking, Damaged, Lagging, NotVoting, Rebuilding, Sound, Unknown};
     use super::*;
 
     /// Decides for the node `own` in a group whose voters have the numbers from 1 on.
@@ -171,7 +209,7 @@ mod tests {
     fn rebuild_needs_sound_majority_of_others() {
         assert!(may_rebuild(1, &[Damaged, Sound, Sound]));
         assert!(!may_rebuild(1, &[Damaged]) && !may_rebuild(1, &[Damaged, Sound]));
-        for other in [Checking, Damaged, Rebuilding, NotVoting, Unknown] {
+        for other in [Checking, Lagging, Damaged, Rebuilding, NotVoting, Unknown] {
             assert!(!may_rebuild(1, &[Damaged, Sound, other]), "{other:?}");
         }
         let five = [Damaged, Damaged, Sound, Sound, Sound];

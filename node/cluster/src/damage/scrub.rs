@@ -20,6 +20,10 @@ use crate::local_stores::LocalStores;
 const URGENT_RATE_FACTOR: u64 = 20;
 /// Pause between two checks for failed reads. If the first one has found nothing, the fault is not on the disk.
 const UNEXPLAINED_PAUSE: Duration = Duration::from_secs(60);
+/// Interval at which damaged files are read again, because the fault may have been in the path to the disk.
+const RECHECK_INTERVAL: Duration = Duration::from_secs(300);
+/// Pause before an urgent check goes on after the process has lacked memory or file descriptors.
+const RESOURCES_PAUSE: Duration = Duration::from_secs(5);
 /// The regular scrub leaves the disk to a starting node for this long.
 const START_DELAY: Duration = Duration::from_secs(60);
 /// Longest time between two questions whether the regular scrub is due.
@@ -70,6 +74,20 @@ impl Pass {
         self.files.pop_front();
         Ok(true)
     }
+
+    /// Reads all that is left.
+    async fn finish(mut self, rate: &TransferRate) {
+        loop {
+            match self.step(rate).await {
+                Ok(true) => {}
+                Ok(false) => return,
+                Err(error) => {
+                    tracing::debug!(%error, "cannot check a file, retrying");
+                    tokio::time::sleep(RESOURCES_PAUSE).await;
+                }
+            }
+        }
+    }
 }
 
 /// The scrub of the metadata on this disk.
@@ -84,6 +102,7 @@ pub(super) struct Scrub {
     next_due_check: Instant,
     next_save: Instant,
     next_unexplained: Instant,
+    next_recheck: Instant,
 }
 
 impl Scrub {
@@ -101,21 +120,34 @@ impl Scrub {
             next_due_check: now + START_DELAY.min(config.scrub.interval()),
             next_save: now,
             next_unexplained: now,
+            next_recheck: now + RECHECK_INTERVAL,
         }
     }
 
-    async fn run_urgent_checks(&mut self) -> Result<()> {
+    fn urgent_rate(&self) -> TransferRate {
+        TransferRate::new(Some(self.settings.octets_per_second.saturating_mul(URGENT_RATE_FACTOR)))
+    }
+
+    async fn recheck_damaged(&mut self) {
+        if Instant::now() < self.next_recheck {
+            return;
+        }
+        for store in self.stores.open().into_iter().filter(|store| store.health().is_damaged()) {
+            let files = store.list_damaged().into_iter().map(|file| (store.clone(), file)).collect();
+            Pass { files, check: None, position: None }.finish(&self.urgent_rate()).await;
+        }
+        self.next_recheck = Instant::now() + RECHECK_INTERVAL;
+    }
+
+    async fn run_urgent_checks(&mut self) {
         for store in self.stores.open() {
             let health = store.health();
             let is_unexplained = health.has_unexplained_failure() && Instant::now() >= self.next_unexplained;
             if !is_unexplained && !health.is_check_requested() {
                 continue;
             }
-            let rate = self.settings.octets_per_second.saturating_mul(URGENT_RATE_FACTOR);
-            let rate = TransferRate::new(Some(rate));
             health.begin_check();
-            let mut pass = Pass::new(std::slice::from_ref(&store), None);
-            while pass.step(&rate).await? {}
+            Pass::new(std::slice::from_ref(&store), None).finish(&self.urgent_rate()).await;
             health.end_check();
             if is_unexplained && !health.is_damaged() {
                 self.next_unexplained = Instant::now() + UNEXPLAINED_PAUSE;
@@ -124,7 +156,6 @@ impl Scrub {
                 tracing::warn!(store = %health.folder().display(), "no damaged file explains a failed read");
             }
         }
-        Ok(())
     }
 
     /// Returns the regular scrub if it is due, or was interrupted by a restart.
@@ -182,7 +213,8 @@ impl Scrub {
 #[boxed]
 impl Work for Scrub {
     async fn round(&mut self, _: &Shards) -> Result<Outcome> {
-        self.run_urgent_checks().await?;
+        self.run_urgent_checks().await;
+        self.recheck_damaged().await;
         if self.regular.is_none() {
             self.regular = self.due_pass().await?;
         }
