@@ -4,8 +4,10 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use serde_json::{Value, json};
+use sterna_cluster_tests::admin_api::ApiCaller;
 use sterna_cluster_tests::dns::NameServer;
 use sterna_cluster_tests::host::wait_for;
+use sterna_cluster_tests::programs::run;
 use sterna_cluster_tests::server::{Options, Service, TestServer};
 
 use crate::support::many_accounts::random_text;
@@ -68,7 +70,9 @@ fn complete_scrub(server: &TestServer) -> Value {
 #[track_caller]
 fn assert_open(server: &TestServer, count: u64) {
     wait_for("the metric", || metric(server, OPEN).filter(|open| *open == count));
-    let run = incoming::json(server, &["doctor", "--store"]);
+    // Other checks fail too, because the domain has no records.
+    let printed = run(&mut server.command(&["doctor", "--store", "--json"])).stdout;
+    let run: Value = serde_json::from_str(&printed).expect("JSON");
     let found = run["findings"].as_array().into_iter().flatten().find(|one| one["check"] == "damage");
     assert_eq!(found.expect("the check")["state"], if count == 0 { "ok" } else { "problem" }, "{run:#}");
 }
@@ -92,25 +96,29 @@ fn damage_that_client_meets_is_shown_until_accepted() {
     assert_eq!(finding["messages"], json!(["ann@example.test, Work, UID 2"]), "{finding:#}");
     assert_open(&server, 1);
     let id = finding["id"].as_str().expect("an id");
-    let text = server.cli(&["damage", "list"]).succeeded().stdout;
+    let text = server.cli(&["damage", "list"]).stdout;
     assert!(text.contains(id) && text.contains("- ann@example.test, Work, UID 2\n"), "{text}");
-    let verified = server.cli(&["bodies", "verify", "--read"]).failed().stdout;
+    let verified = run(&mut server.command(&["bodies", "verify", "--read"])).failed().stdout;
     assert!(verified.contains("ann@example.test, Work, UID 2") && !verified.contains("UID 1"), "{verified}");
+    server.add_account("bob");
+    server.cli(&["account", "role", "bob@example.test", "--whole-server", "--no-mail-access"]);
+    let shown = ApiCaller::log_in(&server, "bob@example.test").get("/damage").to_string();
+    assert!(shown.contains("ann@example.test, folder ") && !shown.contains("Work"), "{shown}");
 
-    server.cli(&["damage", "accept", id, "unknown"]).failed();
+    run(&mut server.command(&["damage", "accept", id, "unknown"])).failed();
     assert_eq!(list(&server)["findings"][0]["accepted"], false);
-    server.cli(&["damage", "accept", id]).succeeded();
+    server.cli(&["damage", "accept", id]);
     let mut wire = mail::log_in(&server, "ann");
     mail::command(&mut wire, "SELECT Work");
     for _ in 0..6 {
         mail::command(&mut wire, "UID COPY 2:* Work");
     }
-    server.cli(&["damage", "scrub"]).succeeded();
+    server.cli(&["damage", "scrub"]);
     let finding = complete_scrub(&server)["findings"][0].take();
     assert!(finding["accepted"] == true && finding["more_messages"] == true, "{finding:#}");
     assert_eq!(finding["messages"].as_array().map(Vec::len), Some(50));
     assert_open(&server, 0);
-    server.cli(&["damage", "reopen", id]).succeeded();
+    server.cli(&["damage", "reopen", id]);
     assert_eq!(list(&server)["findings"][0]["accepted"], false);
 }
 
@@ -142,6 +150,6 @@ fn scrub_finds_unread_damage_and_resumes_after_kill() {
     messages.sort();
     assert_eq!(messages, [1, 12].map(|uid| format!("[\"ann@example.test, Work, UID {uid}\"]")), "{list:#}");
     assert_open(&server, 2);
-    server.cli(&["damage", "accept", "--all"]).succeeded();
+    server.cli(&["damage", "accept", "--all"]);
     assert_open(&server, 0);
 }

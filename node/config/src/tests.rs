@@ -36,7 +36,7 @@ fn example_configuration_matches_defaults() {
 
 #[test]
 fn scrub_reads_no_bucket_unless_set() {
-    let bucket = "[bodies]\nstore = \"s3\"\nbucket = \"mail\"\n";
+    let bucket = "[bodies]\nstore = \"s3\"\nbucket = \"mail\"\nregion = \"eu-central-1\"\n";
     let scrubs = |text: &str| Config::parse(text).expect("valid").scrubs_bodies();
     assert!(scrubs("") && !scrubs(bucket) && scrubs(&format!("{bucket}[scrub]\nbodies = true\n")));
     assert_eq!(wrong("[scrub]\noctets_per_second = 0\n")[0].1, "scrub.octets_per_second");
