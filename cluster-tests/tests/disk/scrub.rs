@@ -87,12 +87,12 @@ fn damage_that_client_meets_is_shown_until_accepted() {
     flip(segments.iter().max_by_key(|file| file.metadata().expect("a file").len()).expect("a segment"));
     server.shorten_intervals("damage_metrics=1");
     server.run();
-    assert_eq!(list(&server)["findings"], json!([]));
+    assert_eq!(list(&server)["items"], json!([]));
 
     let mut wire = mail::log_in(&server, "ann");
     mail::command(&mut wire, "SELECT Work");
     wire.send_line("f UID FETCH 2 BODY.PEEK[]");
-    let finding = wait_for("the finding", || list(&server)["findings"].get(0).cloned());
+    let finding = wait_for("the finding", || list(&server)["items"].get(0).cloned());
     assert_eq!(finding["messages"], json!(["ann@example.test, Work, UID 2"]), "{finding:#}");
     assert_open(&server, 1);
     let id = finding["id"].as_str().expect("an id");
@@ -106,7 +106,7 @@ fn damage_that_client_meets_is_shown_until_accepted() {
     assert!(shown.contains("ann@example.test, folder ") && !shown.contains("Work"), "{shown}");
 
     run(&mut server.command(&["damage", "accept", id, "unknown"])).failed();
-    assert_eq!(list(&server)["findings"][0]["accepted"], false);
+    assert_eq!(list(&server)["items"][0]["accepted"], false);
     server.cli(&["damage", "accept", id]);
     let mut wire = mail::log_in(&server, "ann");
     mail::command(&mut wire, "SELECT Work");
@@ -114,12 +114,12 @@ fn damage_that_client_meets_is_shown_until_accepted() {
         mail::command(&mut wire, "UID COPY 2:* Work");
     }
     server.cli(&["damage", "scrub"]);
-    let finding = complete_scrub(&server)["findings"][0].take();
+    let finding = complete_scrub(&server)["items"][0].take();
     assert!(finding["accepted"] == true && finding["more_messages"] == true, "{finding:#}");
     assert_eq!(finding["messages"].as_array().map(Vec::len), Some(50));
     assert_open(&server, 0);
     server.cli(&["damage", "reopen", id]);
-    assert_eq!(list(&server)["findings"][0]["accepted"], false);
+    assert_eq!(list(&server)["items"][0]["accepted"], false);
 }
 
 #[test]
@@ -145,7 +145,7 @@ fn scrub_finds_unread_damage_and_resumes_after_kill() {
     let list = complete_scrub(&server);
     let scrubbed = metric(&server, SCRUBBED).expect("the metric");
     assert!((1..OBJECTS).contains(&scrubbed), "{scrubbed} objects were read after the restart");
-    let findings = list["findings"].as_array().expect("a list");
+    let findings = list["items"].as_array().expect("a list");
     let mut messages: Vec<_> = findings.iter().map(|finding| finding["messages"].to_string()).collect();
     messages.sort();
     assert_eq!(messages, [1, 12].map(|uid| format!("[\"ann@example.test, Work, UID {uid}\"]")), "{list:#}");

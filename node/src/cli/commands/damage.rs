@@ -52,7 +52,7 @@ impl ApiCommands {
         let scrubs = self.client.send(&requests::scrubs()).await?;
         let findings = self.client.list(&requests::damage()).await?;
         if self.output.json {
-            return Ok(self.output.value(&json!({ "findings": findings, "scrubs": scrubs }))?);
+            return Ok(self.output.value(&json!({ "items": findings, "scrubs": scrubs }))?);
         }
         if findings.is_empty() {
             self.output.say("No damage is known.")?;
