@@ -1,13 +1,14 @@
 //! Records damaged bodies and objects. A failed read is only a suspicion: the original is read again, and a finding
 //! needs an object store that answers and metadata that still refers to what was read.
 
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use sterna_storage_kv::damage_record::{DamageRecord, FINDINGS_PER_PLACE, Finding, Place};
 use sterna_storage_kv::shards::{Duty, Outcome, Shard, Shards, Work, Worker};
-use sterna_storage_types::{BodyId, Error, Result, boxed};
+use sterna_storage_types::{BodyId, Error, Result, Timestamp, boxed};
+use tokio::time::Instant;
 
 use crate::named_objects::{bodies_in, naming_key, object_named_by};
 use crate::objects::TransferRate;
@@ -18,10 +19,15 @@ use crate::store::BodyStore;
 
 /// Interval at which findings are reviewed, and at which a failed check of a suspected body is retried.
 const REVIEW_INTERVAL: Duration = Duration::from_secs(60);
+/// Pause after the review of a finding has read from the object store, which may cost money.
+const REREAD_PAUSE: Duration = Duration::from_secs(24 * 60 * 60);
 /// Time for which suspected bodies are collected, so that repeated reads of one cause one check.
 const COLLECTING_TIME: Duration = Duration::from_secs(1);
 /// Start of the name of a finding about a body's record or its staged octets. The body's id follows.
 const IN_METADATA: &str = "metadata/";
+
+/// When the review last read an object for a finding, by the finding's name and time.
+pub(crate) type Rereads = HashMap<(String, Timestamp), Instant>;
 
 /// Checks the bodies that readers have suspected.
 struct Reporter(BodyStore);
@@ -64,9 +70,12 @@ impl BodyStore {
         vec![
             Worker::new("damage_reports", REVIEW_INTERVAL, Box::new(Reporter(self.clone())))
                 .with_wake_delay(COLLECTING_TIME),
-            Worker::calling("damage_review", REVIEW_INTERVAL, self.clone(), |store, shards| {
-                Box::pin(store.review_findings(shards))
-            })
+            Worker::calling(
+                "damage_review",
+                REVIEW_INTERVAL,
+                (self.clone(), Rereads::new()),
+                |(store, rereads), shards| Box::pin(store.review_findings(rereads, shards)),
+            )
             .on_duty(Duty::Scrub)
             .in_background()
             .waiting_first(),
@@ -91,7 +100,8 @@ impl BodyStore {
         Ok((bodies, count))
     }
 
-    /// Checks a body that a reader could not read, unless a finding has it. Returns whether it has read anything.
+    /// Checks a body that a reader could not read, unless a finding has it. Returns `false` if one has, or
+    /// if the body was deleted.
     pub(crate) async fn check_suspect(&self, id: BodyId) -> Result<bool> {
         let record = self.damage_record();
         let Some(value) = self.inner.db.begin().get_snapshot(&BODIES.key(id)).await? else {
@@ -105,8 +115,13 @@ impl BodyStore {
             Ok(BodyLocation::Object) => Some(ObjectName::Body(id)),
             _ => None,
         };
+        let path = object.map_or_else(|| in_metadata(id), |name| name.path().to_string());
+        if record.overflows(Place::Bodies, &path).await? {
+            // No finding would remember the check, so each read by a client would repeat it.
+            return record.report(Place::Bodies, &path, "a body cannot be read").await.map(|()| true);
+        }
         if let Some(name) = object {
-            let known = record.extent(Place::Bodies, name.path().as_ref()).await?;
+            let known = record.extent(Place::Bodies, &path).await?;
             if known.is_some_and(|known| known.may_have(id)) {
                 return Ok(false);
             }
@@ -188,32 +203,41 @@ impl BodyStore {
 
     /// Follows the findings about metadata, whose bodies may have been packed or deleted since. Also finds out which
     /// bodies are damaged in the objects that a backup or a standby has reported.
-    pub(crate) async fn review_findings(&self, shards: &Shards) -> Result<Outcome> {
+    pub(crate) async fn review_findings(&self, rereads: &mut Rereads, shards: &Shards) -> Result<Outcome> {
         if !shards.owned().contains(Shard::of_job("damage_review")) {
             return Ok(Outcome::CAUGHT_UP);
         }
         let record = self.damage_record();
         let mut outcome = Ok(Outcome::CAUGHT_UP);
-        for finding in record.list(Some(Place::Bodies), None, FINDINGS_PER_PLACE + 1).await? {
-            outcome = self.review(&finding).await.and(outcome);
+        let findings = record.list(Some(Place::Bodies), None, FINDINGS_PER_PLACE + 1).await?;
+        let mut former = std::mem::take(rereads);
+        for finding in findings {
+            let key = (finding.name.clone(), finding.found);
+            let mut reread = former.remove(&key).filter(|at| at.elapsed() < REREAD_PAUSE);
+            outcome = self.review(&finding, &mut reread).await.and(outcome);
+            rereads.extend(reread.map(|at| (key, at)));
         }
         outcome
     }
 
-    async fn review(&self, finding: &Finding) -> Result<()> {
+    /// Reads from the object store only if `reread` is `None`, and then sets it.
+    async fn review(&self, finding: &Finding, reread: &mut Option<Instant>) -> Result<()> {
         let record = self.damage_record();
+        let mut may_read = || reread.is_none() && reread.replace(Instant::now()).is_none();
         if let Some(name) = object_of(finding) {
-            if record.extent(Place::Bodies, &finding.name).await?.is_none() {
+            if record.extent(Place::Bodies, &finding.name).await?.is_none() && may_read() {
                 self.check_object(name, &TransferRate::default()).await?;
             }
             return Ok(());
         }
         let id = finding.name.strip_prefix(IN_METADATA).and_then(|id| u128::from_str_radix(id, 16).ok());
         let Some(id) = id.map(|id| BodyId(id.to_be_bytes())) else { return Ok(()) };
+        let place = self.record(&mut self.inner.db.begin(), id).await.map(|body| body.place);
+        if place.as_ref().is_ok_and(|place| !place.is_staged()) && !may_read() {
+            return Ok(());
+        }
         // Packing moves staged octets as they are, and the damage is then that of their segment.
-        if let Ok(body) = self.record(&mut self.inner.db.begin(), id).await
-            && let BodyLocation::Segment(segment, _) = body.place
-            && self.stored(id, body).await.is_ok()
+        if let Ok(BodyLocation::Segment(segment, _)) = place
             && self.check_object(ObjectName::Segment(segment), &TransferRate::default()).await?.contains(&id)
         {
             return record.resolve(Place::Bodies, &finding.name).await;

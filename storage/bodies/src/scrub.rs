@@ -50,8 +50,6 @@ pub(crate) struct Scrubber {
     store: BodyStore,
     config: ScrubConfig,
     rate: TransferRate,
-    /// The object that has failed last, and how often.
-    failures: Option<(ObjectName, u32)>,
 }
 
 #[boxed]
@@ -71,7 +69,7 @@ impl BodyStore {
     pub async fn start_scrub(&self) -> Result<()> {
         let start = async |tx: &mut Transaction| {
             let mut state = read_state(tx).await?;
-            state.start();
+            state.start(tx).await?;
             BODY_SCRUB.at().set(tx, &ScrubState { is_requested: true, ..state });
             Ok(())
         };
@@ -118,11 +116,13 @@ impl ScrubState {
         }
     }
 
-    fn start(&mut self) {
+    async fn start(&mut self, tx: &mut Transaction) -> Result<()> {
         if self.running.is_none() {
             self.running = Some(rand::random());
             self.cursors = Shard::all().map(|_| Vec::new()).collect();
+            DamageRecord::begin_scrub(tx, ScrubKind::Bodies).await?;
         }
+        Ok(())
     }
 
     fn end(&mut self, now: Timestamp) {
@@ -172,7 +172,7 @@ impl Work for Scrubber {
 #[boxed]
 impl Scrubber {
     pub(crate) fn new(store: BodyStore, config: ScrubConfig) -> Self {
-        Self { store, rate: TransferRate::new(Some(config.octets_per_second)), config, failures: None }
+        Self { store, rate: TransferRate::new(Some(config.octets_per_second)), config }
     }
 
     /// Starts a scrub if one is due. Returns the state.
@@ -183,7 +183,7 @@ impl Scrubber {
             state.region = state.region.or_else(|| self.config.region.clone());
             let now = tx.now().await?;
             if self.config.interval.is_some_and(|interval| state.is_due(interval, now)) {
-                state.start();
+                state.start(tx).await?;
             }
             if state != stored || !BODY_SCRUB.at().exists(tx).await? {
                 BODY_SCRUB.at().set(tx, &state);
@@ -195,7 +195,7 @@ impl Scrubber {
 
     /// Another region has become the primary one, so the findings and the last scrub may describe other buckets.
     /// Checks the objects of those findings in this region's bucket, and begins the schedule again.
-    async fn follow_region(&mut self) -> Result<()> {
+    async fn follow_region(&self) -> Result<()> {
         let record = self.store.damage_record();
         for place in [Place::Bodies, Place::Standby] {
             for finding in record.list(Some(place), None, FINDINGS_PER_PLACE + 1).await? {
@@ -215,7 +215,7 @@ impl Scrubber {
             }
             let mut state = ScrubState { region, is_requested, ..ScrubState::new(tx.now().await?) };
             if is_requested {
-                state.start();
+                state.start(tx).await?;
             }
             BODY_SCRUB.at().set(tx, &state);
             DamageRecord::forget_scrub(tx, ScrubKind::Bodies);
@@ -225,7 +225,7 @@ impl Scrubber {
     }
 
     /// Handles the records from `cursor` on until a checkpoint is due, and advances `cursor` past them.
-    async fn walk(&mut self, state: &ScrubState, owned: ShardSet, cursor: &mut Bytes) -> Result<()> {
+    async fn walk(&self, state: &ScrubState, owned: ShardSet, cursor: &mut Bytes) -> Result<()> {
         let begun = Instant::now();
         for table in [BODIES.all(), SEGMENTS.all()] {
             let mut left = KeyRange::new(table.begin.max(cursor.clone()), table.end);
@@ -250,7 +250,7 @@ impl Scrubber {
         Ok(())
     }
 
-    async fn scrub_record(&mut self, key: &[u8], value: &Bytes) -> Result<()> {
+    async fn scrub_record(&self, key: &[u8], value: &Bytes) -> Result<()> {
         if let Ok(Some((name, _))) = object_named_by(key, value) {
             return self.scrub_object(name).await;
         }
@@ -264,24 +264,25 @@ impl Scrubber {
     }
 
     /// Checks an object. One that always fails, as on a bad sector, must not hold up the scrub for ever.
-    async fn scrub_object(&mut self, name: ObjectName) -> Result<()> {
-        self.rate.wait_for(REQUEST_OCTETS).await;
-        let Err(error) = self.store.check_object(name, &self.rate).await else {
-            Duty::Scrub.count_done(1);
-            return Ok(());
-        };
-        let before = self.failures.take().filter(|(failed, _)| *failed == name).map_or(0, |(_, count)| count);
+    async fn scrub_object(&self, name: ObjectName) -> Result<()> {
         let objects = &self.store.inner.objects;
-        if !matches!(error, Error::Unavailable(_) | Error::Corrupt(_)) || objects.is_denied() {
-            return Err(error);
+        let mut attempts = 0;
+        loop {
+            self.rate.wait_for(REQUEST_OCTETS).await;
+            let Err(error) = self.store.check_object(name, &self.rate).await else { break };
+            if !matches!(error, Error::Unavailable(_) | Error::Corrupt(_)) || objects.is_denied() {
+                return Err(error);
+            }
+            objects.mark().await?;
+            objects.ensure_marked().await?;
+            attempts += 1;
+            if attempts == READ_ATTEMPTS {
+                self.store.report_object(name, &format!("it cannot be read: {error}"), None).await?;
+                break;
+            }
         }
-        objects.mark().await?;
-        objects.ensure_marked().await?;
-        if before + 1 < READ_ATTEMPTS {
-            self.failures = Some((name, before + 1));
-            return Err(error);
-        }
-        self.store.report_object(name, &format!("it cannot be read: {error}"), None).await.map(drop)
+        Duty::Scrub.count_done(1);
+        Ok(())
     }
 
     /// Advances the cursors of these shards, and ends the scrub once all shards are finished.
@@ -347,7 +348,7 @@ mod tests {
             std::fs::remove_file(segment(&fixture, uid).await).unwrap();
         }
         fixture.bodies.start_scrub().await.unwrap();
-        let mut scrubber = scrubber(&fixture, None, "north");
+        let scrubber = scrubber(&fixture, None, "north");
         let segments = fixture.pairs(SEGMENTS.all()).await;
         let mut expected = 0;
         for half in [0, 1] {
@@ -400,17 +401,21 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn unreadable_file_does_not_hold_up_scrub() {
+    async fn unreadable_files_do_not_hold_up_scrub() {
         let fixture = Fixture::new().await;
-        let file = segment(&fixture, 1).await;
-        // A link to itself fails with an error of the file system, as a bad sector does.
-        std::fs::remove_file(&file).unwrap();
-        std::os::unix::fs::symlink(&file, &file).unwrap();
-        let mut scrubber = scrubber(&fixture, Some(Duration::ZERO), "north");
-        for attempt in 1..=READ_ATTEMPTS {
-            assert_eq!(scrubber.round(&Shards::all()).await.is_ok(), attempt == READ_ATTEMPTS);
+        for file in [segment(&fixture, 1).await, segment(&fixture, 2).await] {
+            // A link to itself fails with an error of the file system, as a bad sector does.
+            std::fs::remove_file(&file).unwrap();
+            std::os::unix::fs::symlink(&file, &file).unwrap();
         }
-        assert!(places(&fixture).await == [Place::Bodies] && is_complete(&fixture).await);
+        for region in ["north", "south"] {
+            let mut scrubber = scrubber(&fixture, Some(Duration::ZERO), region);
+            scrubber.round(&Shards::all()).await.unwrap();
+            while !is_complete(&fixture).await {
+                scrubber.round(&Shards::all()).await.unwrap();
+            }
+            assert_eq!(places(&fixture).await, [Place::Bodies; 2]);
+        }
     }
 
     #[tokio::test]

@@ -13,8 +13,8 @@ use crate::{fates, tables};
 
 /// Maximum number of findings of damage in one place: the bodies, the backups, the standby, or one node.
 ///
-/// Past the limit: one more finding, named `*`, says that the list is incomplete. It stays until a whole scrub has
-/// found room for everything.
+/// Past the limit: one more finding, named `*`, says that the list is incomplete. Each further report undoes its
+/// acceptance. It stays until a whole scrub has found room for everything.
 /// Test: `full_record_notes_overflow_until_clean_scrub`.
 pub const FINDINGS_PER_PLACE: usize = 1000;
 /// The name of the finding that stands for those beyond [`FINDINGS_PER_PLACE`].
@@ -190,7 +190,7 @@ pub(crate) struct StoredFinding {
     what: String,
     found: Timestamp,
     is_accepted: bool,
-    /// Only for [`OVERFLOW_NAME`]: whether a report has found no room since the last scrub has ended.
+    /// Only for [`OVERFLOW_NAME`]: whether a report has found no room since the last scrub has begun or ended.
     is_recent: bool,
 }
 
@@ -255,6 +255,16 @@ impl DamageRecord {
         Ok(())
     }
 
+    /// Returns whether a report of this path would only count towards [`OVERFLOW_NAME`], which exists already.
+    pub async fn overflows(&self, place: Place, name: &str) -> Result<bool> {
+        let overflows = async |tx: &mut Transaction| {
+            Ok(place.row(OVERFLOW_NAME).exists(tx).await?
+                && !place.row(name).exists(tx).await?
+                && is_full(tx, place, true).await?)
+        };
+        self.database.run(overflows).await
+    }
+
     /// Returns what [`Self::report_bodies`] has stored.
     pub async fn extent(&self, place: Place, name: &str) -> Result<Option<Extent>> {
         self.database.run(async |tx| place.extent_row(name).get(tx).await).await
@@ -314,6 +324,15 @@ impl DamageRecord {
         self.database.run(async |tx| Self::complete_scrub(tx, kind).await).await
     }
 
+    /// Notes that a scrub begins, so that it can end an earlier overflow. Without this, only the next scrub can.
+    pub async fn begin_scrub(tx: &mut Transaction, kind: ScrubKind) -> Result<()> {
+        let row = kind.place().row(OVERFLOW_NAME);
+        if let Some(overflow) = row.get(tx).await? {
+            row.set(tx, &StoredFinding { is_recent: false, ..overflow });
+        }
+        Ok(())
+    }
+
     /// Like [`Self::scrub_completed`], as part of a transaction.
     pub async fn complete_scrub(tx: &mut Transaction, kind: ScrubKind) -> Result<()> {
         let ended = tx.now().await?;
@@ -357,16 +376,21 @@ async fn add(tx: &mut Transaction, place: Place, name: &str, what: &str) -> Resu
     let new =
         |what: &str| StoredFinding { what: cut(what).to_owned(), found, is_accepted: false, is_recent: true };
     let overflow = place.row(OVERFLOW_NAME).get(tx).await?;
-    let limit = FINDINGS_PER_PLACE + usize::from(overflow.is_some());
-    let known = tx.page(&place.range(), PageOptions::new(limit, usize::MAX).conflicting()).await?;
-    let has_room = known.pairs.len() < limit;
-    if has_room {
+    if !is_full(tx, place, overflow.is_some()).await? {
         place.row(name).set(tx, &new(what));
-    } else if !overflow.as_ref().is_some_and(|overflow| overflow.is_recent) {
-        let overflow = overflow.unwrap_or_else(|| new("more is damaged than this list can hold"));
-        place.row(OVERFLOW_NAME).set(tx, &StoredFinding { is_recent: true, ..overflow });
+        return Ok(true);
     }
-    Ok(has_room)
+    // Nothing tells whether this damage is new, so an earlier acceptance must not cover it.
+    if overflow.is_none_or(|overflow| overflow.is_accepted || !overflow.is_recent) {
+        place.row(OVERFLOW_NAME).set(tx, &new("more is damaged than this list can hold"));
+    }
+    Ok(false)
+}
+
+async fn is_full(tx: &mut Transaction, place: Place, has_overflow: bool) -> Result<bool> {
+    let limit = FINDINGS_PER_PLACE + usize::from(has_overflow);
+    let known = tx.page(&place.range(), PageOptions::new(limit, usize::MAX).conflicting()).await?;
+    Ok(known.pairs.len() == limit)
 }
 
 fn log_finding(place: Place, name: &str, what: &str) {
@@ -433,11 +457,18 @@ mod tests {
         }
         record.report(Place::Backup, "other", "missing").await.expect("commits");
         assert_eq!(names(&record, None, None).await.len(), FINDINGS_PER_PLACE + 2);
+        record.accept(Place::Bodies, OVERFLOW_NAME, true).await.expect("commits");
+        assert!(record.overflows(Place::Bodies, "new").await.expect("reads"));
+        record.report(Place::Bodies, "new", "missing").await.expect("commits");
+        assert!(!record.all().await.expect("reads")[0].is_accepted, "new damage is silenced");
         record.resolve(Place::Bodies, "0").await.expect("commits");
         record.report(Place::Bodies, "late", "missing").await.expect("commits");
         record.scrub_completed(ScrubKind::Bodies).await.expect("commits");
         let listed = names(&record, Some(Place::Bodies), None).await;
         assert_eq!([&listed[0], &listed[FINDINGS_PER_PLACE]], [OVERFLOW_NAME, "late"]);
+        record.report(Place::Bodies, "new", "missing").await.expect("commits");
+        let begin = record.database.run(async |tx| DamageRecord::begin_scrub(tx, ScrubKind::Bodies).await);
+        begin.await.expect("commits");
         record.scrub_completed(ScrubKind::Bodies).await.expect("commits");
         assert_eq!(names(&record, Some(Place::Bodies), None).await, listed[1..]);
     }

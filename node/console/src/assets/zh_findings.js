@@ -60,6 +60,7 @@ export const chinesePhrases = {
   "{code} is not among the answers in `listed`": "{code} 不在 `listed` 所列的应答中",
   "the lookup failed": "查询失败",
   "damage": "数据损坏",
+  "the metadata did not answer in time": "元数据未能及时响应",
   "none is known": "未发现损坏",
   "accepted findings: {count}": "已接受的损坏记录：{count}",
   "damaged or missing files and objects: {count}": "损坏或丢失的文件和对象：{count}",

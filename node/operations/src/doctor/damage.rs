@@ -2,6 +2,7 @@
 
 use sterna_node_api::finding::{Finding, SERVER, State};
 use sterna_node_api::{Text, text};
+use sterna_node_cluster::readiness::STORES_ANSWER_TIMEOUT;
 use sterna_storage_kv::damage_record::DamageRecord;
 use sterna_storage_types::boxed;
 
@@ -9,9 +10,10 @@ use sterna_storage_types::boxed;
 #[boxed]
 pub async fn check_damage(record: &DamageRecord) -> Finding {
     let finding = |state, text: Text| Finding::new(SERVER, &text!("damage"), state, text);
-    let all = match record.all().await {
-        Ok(all) => all,
-        Err(error) => return finding(State::Unknown, Text::verbatim(error)),
+    let all = match tokio::time::timeout(STORES_ANSWER_TIMEOUT, record.all()).await {
+        Ok(Ok(all)) => all,
+        Ok(Err(error)) => return finding(State::Unknown, Text::verbatim(error)),
+        Err(_) => return finding(State::Unknown, text!("the metadata did not answer in time")),
     };
     let open: Vec<String> = all.iter().filter(|one| !one.is_accepted).map(|one| one.id()).collect();
     match (open.len(), all.len()) {

@@ -86,6 +86,6 @@ async fn finding_follows_staged_body_into_segment() {
     assert!(read(&bodies, id).await.is_err());
     assert_eq!(recorded(&bodies).await, [("metadata".to_owned(), vec![id])]);
     bodies.pack_once().await.expect("packs");
-    bodies.review_findings(&Shards::all()).await.expect("reviews");
+    bodies.review_findings(&mut Default::default(), &Shards::all()).await.expect("reviews");
     assert_eq!(recorded(&bodies).await, [("segments".to_owned(), vec![id])]);
 }

@@ -68,9 +68,7 @@ async fn server_findings(
     };
     let mut findings = check_server(&counts, cluster.as_ref());
     findings.insert(1, Box::pin(check_bodies(&state.bodies)).await);
-    // Without a quorum the record cannot be read, and another finding says so.
-    let record = state.bodies.damage_record();
-    findings.extend(tokio::time::timeout(STORES_ANSWER_TIMEOUT, check_damage(&record)).await);
+    findings.push(check_damage(&state.bodies.damage_record()).await);
     if let Some(cluster) = &state.cluster
         && let Ok(Ok(nodes)) =
             tokio::time::timeout(STORES_ANSWER_TIMEOUT, cluster.registrar().roster().nodes()).await
