@@ -145,11 +145,16 @@ impl CopiedObjects {
         Ok(())
     }
 
-    /// Copies an object, and reports a damaged source. Returns `None` if the source no longer has it.
+    /// Copies an object, and reports a damaged source. Returns `None` if neither source nor target has it.
     async fn copy(&self, name: ObjectName, octets: Option<u64>) -> Result<Option<CopiedObject>> {
         match self.copier.copy(name, octets, &self.bodies).await? {
             CopyOutcome::Sound(copied) => Ok(Some(copied)),
-            CopyOutcome::Missing => Ok(None),
+            CopyOutcome::Missing(None) => Ok(None),
+            // The copy may have the last readable bodies, so it must stay in the list.
+            CopyOutcome::Missing(Some(octets)) => {
+                Findings::new(&self.db, Place::Bodies).report(&name.path(), "it is missing").await;
+                Ok(Some(CopiedObject::damaged(octets)))
+            }
             CopyOutcome::Damaged { octets, what, .. } => {
                 // Meaning: the backup has the readable bodies of `object`, and is `incomplete`.
                 // Remedy: see [a damaged original](docs/operate/backup-faults.md#a-damaged-original).

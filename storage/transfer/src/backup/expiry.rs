@@ -5,9 +5,12 @@ use std::collections::{HashMap, HashSet};
 use futures::{StreamExt, TryStreamExt, stream};
 use object_store::path::Path;
 use sterna_storage_bodies::ObjectName;
+use sterna_storage_kv::Database;
+use sterna_storage_kv::damage_record::Place;
 use sterna_storage_types::{Error, Result, Timestamp};
 
 use super::copied_objects::skip_damage;
+use super::findings::Findings;
 use super::keep_rule::KeepRule;
 use super::moment::Moment;
 use super::records::CopiedObject;
@@ -36,15 +39,38 @@ fn expired(moments: &[Moment], keep: KeepRule) -> Vec<Moment> {
     moments.iter().copied().filter(|moment| !is_kept(*moment)).collect()
 }
 
-/// Deletes the manifests that have expired, after a successful backup.
-pub(super) async fn expire(target: &BackupTarget, keep: KeepRule) -> Result<()> {
+/// Removes the newest complete backup from `old` while damage on the server is neither repaired nor accepted. It may
+/// have the only sound copy of that mail, in an object that was repacked since.
+async fn keep_last_complete(
+    target: &BackupTarget,
+    db: &Database,
+    moments: &[Moment],
+    old: &mut Vec<Moment>,
+) -> Result<()> {
+    if old.is_empty() || !Findings::new(db, Place::Bodies).has_open().await? {
+        return Ok(());
+    }
+    for moment in moments.iter().rev().filter(|moment| !moment.is_point) {
+        let manifest = skip_damage(target.manifest_of(*moment).await)?;
+        if manifest.is_some_and(|manifest| manifest.summary.missing_objects == 0) {
+            old.retain(|other| other != moment);
+            break;
+        }
+    }
+    Ok(())
+}
+
+/// Deletes the manifests that have expired, after a successful backup. `db` has the record of damage.
+pub(super) async fn expire(target: &BackupTarget, db: &Database, keep: KeepRule) -> Result<()> {
     let moments = target.moments().await?;
     if moments.iter().all(|moment| moment.is_point) {
         return Ok(());
     }
     // Without its manifest, a spare protects nothing from deletion, and must not count as the newest moment.
     let is_orphan = |spare: Moment| moments.binary_search(&spare).is_err();
-    delete_manifests(target, &expired(&moments, keep), &is_orphan).await
+    let mut old = expired(&moments, keep);
+    keep_last_complete(target, db, &moments, &mut old).await?;
+    delete_manifests(target, &old, &is_orphan).await
 }
 
 /// Deletes the manifests that have expired, before a backup, and returns whether there were any. Counts only up to
@@ -52,6 +78,7 @@ pub(super) async fn expire(target: &BackupTarget, keep: KeepRule) -> Result<()> 
 /// known to be damaged: an older one may be the last sound one.
 pub(super) async fn expire_ahead(
     target: &BackupTarget,
+    db: &Database,
     keep: KeepRule,
     last_success: Option<Timestamp>,
 ) -> Result<bool> {
@@ -59,7 +86,8 @@ pub(super) async fn expire_ahead(
     if let Some(place) = moments.iter().position(|moment| Some(moment.at) == last_success) {
         moments.truncate(place + 1);
     }
-    let old = expired(&moments, keep);
+    let mut old = expired(&moments, keep);
+    keep_last_complete(target, db, &moments, &mut old).await?;
     let newest = moments.iter().copied().rfind(|moment| !moment.is_point);
     let Some(newest) = newest.filter(|_| !old.is_empty()) else { return Ok(false) };
     check_intact(target, newest).await?;

@@ -60,6 +60,8 @@ pub(super) struct Plan {
     target: BackupTarget,
     rate: TransferRate,
     after: Vec<u8>,
+    /// Whether metadata that gives read errors counts as damaged.
+    pub(super) accepts_read_errors: bool,
     /// Number of backups, without restore points.
     pub(super) backups: u64,
     /// Number of pieces of all tables.
@@ -74,11 +76,17 @@ pub(super) struct Plan {
 
 impl Plan {
     /// Reads all manifests and the indexes of their tables.
-    pub(super) async fn read(target: &BackupTarget, rate: &TransferRate, after: &[u8]) -> Result<Self> {
+    pub(super) async fn read(
+        target: &BackupTarget,
+        rate: &TransferRate,
+        after: &[u8],
+        accepts_read_errors: bool,
+    ) -> Result<Self> {
         let mut plan = Self {
             target: target.clone(),
             rate: rate.clone(),
             after: after.to_vec(),
+            accepts_read_errors,
             backups: 0,
             pieces: 0,
             doubted: Vec::new(),
@@ -135,7 +143,7 @@ impl Plan {
                     self.rate.wait_for(content.len() as u64).await;
                     return Ok(Some(content));
                 }
-                Err(error) if is_damage(&error) => {}
+                Err(error) if is_damage(&error) || self.accepts_read_errors => {}
                 Err(error) => outcome = Err(error),
             }
         }

@@ -36,8 +36,8 @@ pub(crate) enum CopyOutcome {
         /// What is wrong with the source.
         what: String,
     },
-    /// No sound copy, and the source lacks the object.
-    Missing,
+    /// No sound copy, and the source lacks the object. Has the length of the damaged copy, if there is one.
+    Missing(Option<u64>),
 }
 
 /// Copies objects to one target. Only one copier may exist for each target and database.
@@ -69,7 +69,8 @@ impl RecordedCopier {
     }
 
     /// Copies an object unless the target has it intact, and authenticates the copy with the keys of `keys`. `octets`
-    /// is the object's length, if known. A damaged source replaces only a shorter copy that is damaged too.
+    /// is the object's length, if known. A damaged source replaces only a shorter copy, and only if no readable body
+    /// is lost by that.
     pub(crate) async fn copy(
         &self,
         name: ObjectName,
@@ -87,7 +88,7 @@ impl RecordedCopier {
         };
         if copy.is_none() {
             let octets = if octets.is_some() { octets } else { self.copier.source.size(name).await? };
-            let Some(octets) = octets else { return Ok(CopyOutcome::Missing) };
+            let Some(octets) = octets else { return Ok(CopyOutcome::Missing(None)) };
             // Nothing can be overwritten, so it suffices to authenticate the source through its copy.
             copy = self.write(name, octets, keys).await?;
         }
@@ -95,17 +96,21 @@ impl RecordedCopier {
             return Ok(CopyOutcome::Sound(copied));
         }
         let Some(source) = self.health(CopySide::Source, name, keys).await? else {
-            return Ok(CopyOutcome::Missing);
+            return Ok(CopyOutcome::Missing(copy.map(|copy| copy.octets)));
         };
         let Some(damage) = &source.damage else {
             return self.replace(name, &source, keys).await.map(CopyOutcome::Sound);
         };
-        let mut octets = copy.map(|copy| copy.octets);
-        if octets < Some(source.octets) {
-            octets = Some(self.replace(name, &source, keys).await?.octets);
-        }
+        let has_more = |copy: &ObjectHealth| {
+            let lacks = |body| copy.damage.as_ref().is_some_and(|its| its.bodies.contains(body));
+            copy.octets >= source.octets || !damage.bodies.iter().all(lacks)
+        };
+        let octets = match copy.filter(has_more) {
+            Some(copy) => copy.octets,
+            None => self.replace(name, &source, keys).await?.octets,
+        };
         let what = damage.what.clone();
-        Ok(CopyOutcome::Damaged { source_octets: source.octets, octets: octets.unwrap_or(0), what })
+        Ok(CopyOutcome::Damaged { source_octets: source.octets, octets, what })
     }
 
     /// Authenticates an object. Returns `None` if it is missing.

@@ -68,7 +68,8 @@ impl BackupRun<'_> {
     pub async fn run(&self) -> Result<BackupSummary> {
         let state = BackupState::load(&self.source.databases.mail).await?;
         self.claim(&state).await?;
-        match expire_ahead(self.target, self.keep, state.last.map(|last| last.at)).await {
+        let db = &self.source.databases.mail;
+        match expire_ahead(self.target, db, self.keep, state.last.map(|last| last.at)).await {
             Ok(true) => {
                 // An error ends the run: a deletion that is still under way could remove a reused object.
                 skip_damage(delete_unneeded(self.target).await)?;
@@ -104,7 +105,7 @@ impl BackupRun<'_> {
         let last = skip_damage(last_snapshot(&copier).await)?.flatten();
         let summary = self.complete(&mut copier, last).await?.ok_or(Error::Closed)?;
         BackupState::succeeded(db, summary, began_in_store, target.name()).await?;
-        let mut needed = expire(target, self.keep).await.map(|()| None);
+        let mut needed = expire(target, db, self.keep).await.map(|()| None);
         if needed.is_ok() && copier.has_listed {
             needed = delete_unneeded(target).await.map(Some);
         }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use sterna_storage_bodies::objects::{ObjectClient, TransferRate};
 use sterna_storage_kv::damage_record::{DamageRecord, ScrubKind};
-use sterna_storage_kv::lease::Lease;
+use sterna_storage_kv::lease::{Lease, RENEW_INTERVAL};
 use sterna_storage_types::{Error, Result, boxed};
 use tokio::time::Instant;
 
@@ -19,7 +19,7 @@ use crate::migrate::retry::MIGRATION_TIMEOUT;
 
 /// Longest time before the first scrub.
 const FIRST_SCRUB_DELAY: Duration = Duration::from_secs(24 * 60 * 60);
-/// A step reads for about this many seconds, well within the lease. Then it saves its position.
+/// A step reads for about this many seconds. Then it saves its position.
 const STEP_SECONDS: u64 = 4;
 /// After a step has failed this often in a row, an object that gives read errors counts as damaged.
 const STEP_ATTEMPTS: u32 = 3;
@@ -71,7 +71,17 @@ impl BackupScrub {
         }
         self.verifier.seek(Some(&position[..]));
         self.verifier.accepts_read_errors = self.failures >= STEP_ATTEMPTS;
-        let step = self.verifier.step(self.config.octets_per_second.saturating_mul(STEP_SECONDS)).await;
+        let step = {
+            let mut work =
+                Box::pin(self.verifier.step(self.config.octets_per_second.saturating_mul(STEP_SECONDS)));
+            loop {
+                match tokio::time::timeout(RENEW_INTERVAL, &mut work).await {
+                    Ok(step) => break step,
+                    Err(_) if self.lease.acquire(Instant::now).await? => {}
+                    Err(_) => return Ok(false),
+                }
+            }
+        };
         self.failures = if step.is_ok() { 0 } else { self.failures.saturating_add(1) };
         let step = step?;
         self.damaged = step.checked.into_iter().filter_map(|(item, problem)| problem.map(|_| item)).collect();

@@ -623,6 +623,31 @@ async fn damaged_source_counts_until_it_is_repaired() {
 }
 
 #[tokio::test]
+async fn incomplete_backups_keep_what_is_left() {
+    let home = Installation::new().await;
+    let ann = home.account("ann@a.example").await;
+    let complete = home.back_up().await.at;
+    home.append(ann, "INBOX", &texts(1, 300_000)).await;
+    let source = home.only_file("bodies/bodies");
+    let sound = std::fs::read(&source).expect("reads");
+    let readable = &sound[..sound.len() - 1];
+    std::fs::write(&source, readable).expect("truncated");
+    let back_up = async || home.run_with(KeepRule { last: 1, ..KEEP_ALL }, &|_| {}).await.expect("a backup");
+    back_up().await;
+    std::fs::write(&source, vec![0; sound.len()]).expect("zeroed");
+    back_up().await;
+    std::fs::remove_file(&source).expect("removed");
+    assert_eq!(back_up().await.missing_objects, 1);
+    assert!(std::fs::read(home.only_file("backup/bodies")).expect("reads") == readable);
+    assert_eq!(home.target.backups().await.expect("lists")[0].at, complete);
+
+    let name = home.findings(Place::Bodies).await.remove(0);
+    DamageRecord::new(home.db.clone()).accept(Place::Bodies, &name, true).await.expect("accepted");
+    back_up().await;
+    assert_eq!(home.target.backups().await.expect("lists").len(), 1);
+}
+
+#[tokio::test]
 async fn unlisted_sound_copy_outlasts_damaged_source() {
     let home = Installation::new().await;
     let ann = home.account("ann@a.example").await;
@@ -768,18 +793,18 @@ async fn early_expiry_keeps_last_good_backup() {
     let second = home.back_up().await.at;
     let keep = KeepRule { last: 1, ..KEEP_ALL };
     // As if the second run had failed after it wrote its manifest.
-    assert!(!super::expiry::expire_ahead(&home.target, keep, Some(first)).await.expect("reads"));
+    assert!(!super::expiry::expire_ahead(&home.target, &home.db, keep, Some(first)).await.expect("reads"));
     let body = walk(&home.folder.path().join("backup/bodies")).remove(0);
     flip_bit(std::path::Path::new(&body), 1000);
     assert_eq!(home.problems(false).await.len(), 1);
-    let refused = super::expiry::expire_ahead(&home.target, keep, Some(second)).await;
+    let refused = super::expiry::expire_ahead(&home.target, &home.db, keep, Some(second)).await;
     assert!(matches!(refused, Err(Error::Corrupt(_))));
     // A failed run has removed the marker of a truncated object.
     std::fs::write(&body, b"short").expect("written");
     for path in home.target.damaged().await.expect("lists") {
         home.target.unmark_damaged(&path).await.expect("deleted");
     }
-    let refused = super::expiry::expire_ahead(&home.target, keep, Some(second)).await;
+    let refused = super::expiry::expire_ahead(&home.target, &home.db, keep, Some(second)).await;
     assert!(matches!(refused, Err(Error::Corrupt(_))));
     assert_eq!(home.target.backups().await.expect("lists").len(), 2);
 }

@@ -168,8 +168,11 @@ impl Verifier {
         loop {
             let mut plan = match self.plan.take() {
                 Some(plan) => plan,
-                None => Plan::read(&self.target, &self.rate, &self.position).await?,
+                None => {
+                    Plan::read(&self.target, &self.rate, &self.position, self.accepts_read_errors).await?
+                }
             };
+            plan.accepts_read_errors = self.accepts_read_errors;
             if plan.backups == 0 {
                 return Err(Error::Invalid("there is no backup to verify: run `sterna backup run`".into()));
             }

@@ -55,8 +55,10 @@ pub(super) const STANDBY_PAGE: PageOptions = PageOptions::pairs(BODIES_BATCH);
 enum Found {
     /// Its own record of a finished copy.
     Copied,
-    /// Its own record of an unfinished or damaged copy.
+    /// Its own record of an unfinished copy.
     Begun,
+    /// Its own record that the object was damaged in the primary region's bucket.
+    Damaged,
     /// Its own record that the object is lost, and still no object in the primary region's bucket.
     Lost,
     /// Neither a record nor the object.
@@ -326,7 +328,7 @@ impl BodyCopy {
             self.delete_dropped(),
             self.look_for_lost(),
             self.scrub_at_intervals(),
-            self.resolve_findings(),
+            self.follow_findings(),
             self.announce()
         );
     }
@@ -373,6 +375,9 @@ impl BodyCopy {
             // A bucket that does not answer must not make the object wait again. A switch asks once more.
             if record == LOST && !self.is_back(name).await.unwrap_or(false) {
                 return Ok(Found::Lost);
+            }
+            if record == DAMAGED {
+                return Ok(Found::Damaged);
             }
             return Ok(if record.hash == BEGUN { Found::Begun } else { Found::Copied });
         }
@@ -422,6 +427,7 @@ impl BodyCopy {
         {
             return;
         }
+        let was_damaged = matches!(found, Ok(Found::Damaged));
         let copied = async {
             let attempt = Box::pin(self.copy_once(Wanted { name, octets, origin }, found?)).await?;
             if let (Attempt::Done, Origin::Uploading, ObjectName::Segment(segment)) = (&attempt, origin, name)
@@ -439,6 +445,11 @@ impl BodyCopy {
                     self.note_problem(&error);
                     self.queue.retry(name);
                 }
+            }
+            // A bucket that does not answer must not make the object wait again.
+            Err(error) if was_damaged => {
+                tracing::debug!(%error, object = %name.path(), "cannot try a damaged object again");
+                self.queue.set_lost(name);
             }
             Err(error) => {
                 self.note_problem(&error);
@@ -532,9 +543,10 @@ impl BodyCopy {
             (ObjectName::Segment(_), None, Ok(replica)) => recorded_octets(&replica, name).await?,
             _ => octets,
         };
+        let was_damaged = matches!(found, Found::Damaged);
         let adopted = match found {
             Found::Copied => return Ok(Attempt::Done),
-            Found::Begun | Found::Lost | Found::Nothing | Found::Unchecked => None,
+            Found::Begun | Found::Damaged | Found::Lost | Found::Nothing | Found::Unchecked => None,
             Found::Sound(present) => {
                 let expected = if octets.is_some() { octets } else { self.source.objects.size(name).await? };
                 // If the primary region has lost the object, this one is its last copy.
@@ -545,7 +557,9 @@ impl BodyCopy {
             Some(adopted) => CopyOutcome::Sound(adopted),
             None => {
                 let keys = self.keys().await?;
-                self.record(name, CopiedObject { octets: 0, hash: BEGUN }).await?;
+                if !was_damaged {
+                    self.record(name, CopiedObject { octets: 0, hash: BEGUN }).await?;
+                }
                 self.copier.copy(name, octets, &keys).await?
             }
         };
@@ -558,6 +572,9 @@ impl BodyCopy {
         let replica = self.replica()?;
         if !is_known(&mut replica.begin(), name).await? {
             return Ok(Attempt::Done);
+        }
+        if was_damaged {
+            return Ok(Attempt::Damaged);
         }
         if origin == Origin::Uploading {
             return Ok(Attempt::Missing);

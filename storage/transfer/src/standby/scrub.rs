@@ -33,22 +33,30 @@ impl BodyCopy {
         }
     }
 
-    /// Resolves the findings of objects that were copied again or deleted, forever.
-    pub(super) async fn resolve_findings(&self) {
+    /// Follows the findings in the standbys' buckets, forever.
+    pub(super) async fn follow_findings(&self) {
         let findings = Findings::new(&self.metadata, Place::Standby);
+        let rate = TransferRate::new(Some(self.scrub_octets_per_second));
         loop {
             tokio::time::sleep(SCRUB_CHECK_INTERVAL).await;
             for path in findings.paths().await.unwrap_or_default() {
-                let Some(name) = ObjectName::from_path(&path).filter(|name| self.owns(*name)) else {
-                    continue;
-                };
-                if is_copied(&self.records, name).await.unwrap_or(false)
-                    || !is_needed(&self.metadata, name).await.unwrap_or(true)
-                {
-                    findings.resolve(&path).await;
+                let Some(name) = ObjectName::from_path(&path) else { continue };
+                match Box::pin(self.is_settled(name, &rate)).await {
+                    Ok(true) if self.owns(name) => findings.resolve(&path).await,
+                    Ok(_) => {}
+                    Err(error) => tracing::debug!(%error, object = %path, "cannot check a damaged copy"),
                 }
             }
         }
+    }
+
+    /// Returns whether an object with a finding is sound again or deleted. Reads it if it counts as copied, because
+    /// another standby with the same bucket may have found the damage.
+    async fn is_settled(&self, name: ObjectName, rate: &TransferRate) -> Result<bool> {
+        if is_copied(&self.records, name).await? {
+            self.scrub_object(name, rate, &mut 0).await?;
+        }
+        Ok(is_copied(&self.records, name).await? || !is_needed(&self.metadata, name).await?)
     }
 
     /// Begins or continues a scrub. The first one is due an interval after the first call.

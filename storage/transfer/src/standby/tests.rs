@@ -540,6 +540,21 @@ async fn damaged_object_is_not_copied_until_repaired() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn damaged_object_waits_for_no_failing_bucket() {
+    let region = Region::new().await;
+    region.append(LONG, 1).await;
+    let file =
+        region.folder.path().join("south").join(region.objects("south").pop_first().expect("an object"));
+    std::fs::write(&file, b"noise").expect("damaged");
+    let is_complete = |status: BodyCopyStatus| status.age == Some(Duration::ZERO) && status.lost_objects == 1;
+    run_until(&*region.copy().await, is_complete).await;
+    // Each read of a link to itself fails.
+    std::fs::remove_file(&file).expect("removed");
+    std::os::unix::fs::symlink(&file, &file).expect("a link");
+    run_until(&*region.copy().await, is_complete).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn object_in_own_bucket_is_not_lost() {
     let region = Region::new().await;
     region.append(LONG, 1).await;
