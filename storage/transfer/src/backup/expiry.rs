@@ -39,21 +39,26 @@ fn expired(moments: &[Moment], keep: KeepRule) -> Vec<Moment> {
     moments.iter().copied().filter(|moment| !is_kept(*moment)).collect()
 }
 
-/// Removes the newest complete backup from `old` while damage on the server is neither repaired nor accepted. It may
-/// have the only sound copy of that mail, in an object that was repacked since.
-async fn keep_last_complete(
+/// Removes from `old` each backup that lacks fewer objects than all later ones. It may have the only sound copy of
+/// some mail, in an object that was repacked since. Only the acceptance of all losses ends that, not an empty record
+/// of damage, which a restore leaves too.
+async fn keep_more_complete(
     target: &BackupTarget,
     db: &Database,
     moments: &[Moment],
     old: &mut Vec<Moment>,
 ) -> Result<()> {
-    if old.is_empty() || !Findings::new(db, Place::Bodies).has_open().await? {
+    if old.is_empty() || Findings::new(db, Place::Bodies).has_only_accepted().await? {
         return Ok(());
     }
+    let mut fewest = u64::MAX;
     for moment in moments.iter().rev().filter(|moment| !moment.is_point) {
-        let manifest = skip_damage(target.manifest_of(*moment).await)?;
-        if manifest.is_some_and(|manifest| manifest.summary.missing_objects == 0) {
+        let Some(manifest) = skip_damage(target.manifest_of(*moment).await)? else { continue };
+        if manifest.summary.missing_objects < fewest {
+            fewest = manifest.summary.missing_objects;
             old.retain(|other| other != moment);
+        }
+        if fewest == 0 {
             break;
         }
     }
@@ -69,7 +74,7 @@ pub(super) async fn expire(target: &BackupTarget, db: &Database, keep: KeepRule)
     // Without its manifest, a spare protects nothing from deletion, and must not count as the newest moment.
     let is_orphan = |spare: Moment| moments.binary_search(&spare).is_err();
     let mut old = expired(&moments, keep);
-    keep_last_complete(target, db, &moments, &mut old).await?;
+    keep_more_complete(target, db, &moments, &mut old).await?;
     delete_manifests(target, &old, &is_orphan).await
 }
 
@@ -87,7 +92,7 @@ pub(super) async fn expire_ahead(
         moments.truncate(place + 1);
     }
     let mut old = expired(&moments, keep);
-    keep_last_complete(target, db, &moments, &mut old).await?;
+    keep_more_complete(target, db, &moments, &mut old).await?;
     let newest = moments.iter().copied().rfind(|moment| !moment.is_point);
     let Some(newest) = newest.filter(|_| !old.is_empty()) else { return Ok(false) };
     check_intact(target, newest).await?;

@@ -33,10 +33,10 @@ impl Findings {
         Ok(is_full || findings.iter().any(|finding| finding.name == object.as_ref()))
     }
 
-    /// Returns whether a finding is neither repaired nor accepted.
-    pub(super) async fn has_open(&self) -> Result<bool> {
-        let findings = self.record.list(Some(self.place), None, FINDINGS_PER_PLACE + 1).await?;
-        Ok(findings.iter().any(|finding| !finding.is_accepted))
+    /// Returns whether there are findings, and all of them are accepted.
+    pub(super) async fn has_only_accepted(&self) -> Result<bool> {
+        let findings = self.record.list(Some(self.place), None, usize::MAX).await?;
+        Ok(!findings.is_empty() && findings.iter().all(|finding| finding.is_accepted))
     }
 
     /// Returns the objects that have a finding.

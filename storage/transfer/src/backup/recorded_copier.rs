@@ -69,8 +69,8 @@ impl RecordedCopier {
     }
 
     /// Copies an object unless the target has it intact, and authenticates the copy with the keys of `keys`. `octets`
-    /// is the object's length, if known. A damaged source replaces only a shorter copy, and only if no readable body
-    /// is lost by that.
+    /// is the object's length, if known. A damaged source replaces only a shorter copy, and only if that gains a
+    /// readable body and loses none.
     pub(crate) async fn copy(
         &self,
         name: ObjectName,
@@ -102,8 +102,10 @@ impl RecordedCopier {
             return self.replace(name, &source, keys).await.map(CopyOutcome::Sound);
         };
         let has_more = |copy: &ObjectHealth| {
-            let lacks = |body| copy.damage.as_ref().is_some_and(|its| its.bodies.contains(body));
-            copy.octets >= source.octets || !damage.bodies.iter().all(lacks)
+            let lacked = copy.damage.as_ref().map_or(&[][..], |its| &its.bodies);
+            copy.octets >= source.octets
+                || damage.bodies.len() >= lacked.len()
+                || !damage.bodies.iter().all(|body| lacked.contains(body))
         };
         let octets = match copy.filter(has_more) {
             Some(copy) => copy.octets,

@@ -69,6 +69,9 @@ impl BackupScrub {
             self.verifier.seek(None);
             return Ok(false);
         }
+        if position.is_empty() {
+            db.run_idempotent(async |tx| DamageRecord::begin_scrub(tx, ScrubKind::Backups).await).await?;
+        }
         self.verifier.seek(Some(&position[..]));
         self.verifier.accepts_read_errors = self.failures >= STEP_ATTEMPTS;
         let step = {

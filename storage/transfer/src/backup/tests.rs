@@ -642,9 +642,20 @@ async fn incomplete_backups_keep_what_is_left() {
     assert_eq!(home.target.backups().await.expect("lists")[0].at, complete);
 
     let name = home.findings(Place::Bodies).await.remove(0);
-    DamageRecord::new(home.db.clone()).accept(Place::Bodies, &name, true).await.expect("accepted");
+    let record = DamageRecord::new(home.db.clone());
+    // A restored installation begins with an empty record.
+    record.resolve(Place::Bodies, &name).await.expect("removed");
     back_up().await;
+    assert_eq!(home.target.backups().await.expect("lists")[0].at, complete);
+
+    record.accept(Place::Bodies, &name, true).await.expect("accepted");
+    let accepted = back_up().await.at;
     assert_eq!(home.target.backups().await.expect("lists").len(), 1);
+
+    home.append(ann, "INBOX", &texts(1, 400_000)).await;
+    std::fs::write(home.only_file("bodies/bodies"), b"truncated").expect("written");
+    assert_eq!(back_up().await.missing_objects, 2);
+    assert_eq!(home.target.backups().await.expect("lists")[0].at, accepted);
 }
 
 #[tokio::test]

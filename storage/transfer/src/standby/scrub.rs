@@ -54,7 +54,9 @@ impl BodyCopy {
     /// another standby with the same bucket may have found the damage.
     async fn is_settled(&self, name: ObjectName, rate: &TransferRate) -> Result<bool> {
         if is_copied(&self.records, name).await? {
-            self.scrub_object(name, rate, &mut 0).await?;
+            // The standby that has reported it has made the other attempts.
+            let mut failures = READ_ATTEMPTS;
+            self.scrub_object(name, rate, &mut failures).await?;
         }
         Ok(is_copied(&self.records, name).await? || !is_needed(&self.metadata, name).await?)
     }
