@@ -71,7 +71,12 @@ async fn open_group(
 ) -> anyhow::Result<Arc<Group>> {
     let settings = group_config(config, name, node);
     let folder = ReplicaFolder::of(&settings);
-    let group = match Group::open(settings.clone(), transport.clone()).await {
+    let mut opened = Group::open(settings.clone(), transport.clone()).await;
+    // The fault may have been in memory.
+    if opened.as_ref().is_err_and(damage::is_damaged_content) {
+        opened = Group::open(settings.clone(), transport.clone()).await;
+    }
+    let group = match opened {
         Err(error) if wal::is_lost_end(&error) && folder.is_rebuildable() => {
             // Meaning: a [file of the log](docs/operate/damaged-files.md) was cut off, emptied or deleted. The
             // node does not vote until it has the group's state again.
@@ -103,7 +108,8 @@ async fn is_dispensable(group: &GroupConfig, transport: &RpcClient) -> bool {
     let folder = ReplicaFolder::of(group);
     let Some(voters) = folder.voters().filter(|_| folder.is_rebuildable()) else { return false };
     let nodes = transport.other_nodes(group.node);
-    let others = replica_health::ask(transport, &nodes, &group.name, Demands::default()).await;
+    let demands = Demands { ignores_other_group: true, ..Demands::default() };
+    let others = replica_health::ask(transport, &nodes, &group.name, demands).await;
     has_sound_majority(&others, voters as usize)
 }
 

@@ -18,6 +18,8 @@ pub(crate) struct Demands {
     pub(crate) version: u64,
     /// A complete check of its files has begun within this time. The question starts one.
     pub(crate) checked_within: Option<Duration>,
+    /// The asking node is down already, so the state of the other group does not count.
+    pub(crate) ignores_other_group: bool,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -82,7 +84,8 @@ pub(crate) async fn ask(
 pub(crate) fn answer(groups: &GroupRegistry, request: &[u8]) -> Bytes {
     let question = request.get(1..).and_then(|json| serde_json::from_slice::<Question>(json).ok());
     let Some(Question { group: name, demands }) = question else { return Bytes::new() };
-    let groups = groups.all();
+    let mut groups = groups.all();
+    groups.retain(|group| !demands.ignores_other_group || group.name() == name);
     let is_replaced = |group: &Group| ReplicaFolder::of(group.config()).old_copy().exists();
     let is_rebuilding = groups.iter().any(|group| group.is_absent() || is_replaced(group));
     let is_voting = groups.iter().all(|group| group.is_serving() && group.is_voter());

@@ -67,7 +67,7 @@ impl Rebuild {
         let preparation = self.damaged.entry(group.name().to_owned()).or_default();
         let version = preparation.version;
         preparation.version = latest.unwrap_or(version);
-        let (others, obstacle) = self.ask_voters(group, Demands { version, checked_within: None }).await;
+        let (others, obstacle) = self.ask_voters(group, Demands { version, ..Demands::default() }).await;
         self.hand_over(group, &others).await;
         if let Some(obstacle) = self.own_obstacle(group).await.map(str::to_owned).or(obstacle) {
             return Some(obstacle);
@@ -77,8 +77,9 @@ impl Rebuild {
         let asked = &mut self.damaged.entry(group.name().to_owned()).or_default().asked;
         let first = asked.filter(|(_, last)| now < *last + CHECK_VALIDITY).map_or(now, |(first, _)| first);
         *asked = Some((first, now));
-        let (_, obstacle) =
-            self.ask_voters(group, Demands { version, checked_within: Some(now - first) }).await;
+        let (_, obstacle) = self
+            .ask_voters(group, Demands { version, checked_within: Some(now - first), ..Demands::default() })
+            .await;
         obstacle.or_else(|| (group.status().role == Role::Leader).then(|| "it still leads".to_owned()))
     }
 
