@@ -65,9 +65,10 @@ impl Repairer {
             }
             self.attempts.insert(key, attempts);
         }
-        if due.is_empty() {
-            return Ok(Outcome::CAUGHT_UP);
-        }
+        let Some(&(_, count)) = due.first() else { return Ok(Outcome::CAUGHT_UP) };
+        // An object whose lookup always fails would otherwise keep its source from the same later objects each time.
+        let first = count as usize % due.len();
+        due.rotate_left(first);
         let sources = self.sources().await?;
         for (key @ (name, _), count) in due {
             if is_sound_after(name, self.context.stores.bodies.repair(name, &sources).await) {
