@@ -152,6 +152,7 @@ export const chineseTemplates = {
   "is not UTF-8: save the file as \"CSV UTF-8\", or name its encoding, such as windows-1252": "不是 UTF-8：请将文件另存为“CSV UTF-8”，或指定其编码，例如 windows-1252 或 gbk",
   "it contains a control character": "它包含控制字符",
   "it does not begin with a header field": "它不是以邮件头字段开头",
+  "it does not match its checksum": "它与校验和不符",
   "it is in UTF-16: convert it with `iconv -f UTF-16 -t UTF-8`": "它是 UTF-16 编码：请用 `iconv -f UTF-16 -t UTF-8` 转换",
   "it is neither an mbox file nor an .eml file": "它既不是 mbox 文件，也不是 .eml 文件",
   "Dovecot has compressed or encrypted it: import from the IMAP server": "Dovecot 已将其压缩或加密：请从 IMAP 服务器导入",
