@@ -30,6 +30,7 @@ fn dropped_ranges(is_dropping: fn(&Fates) -> bool) -> Vec<KeyRange> {
 fn skipped_ranges(is_dropping: fn(&Fates) -> bool) -> Vec<KeyRange> {
     let mut ranges = dropped_ranges(is_dropping);
     // That installation makes backups of its own. Their tables are declared above this module.
+    ranges.retain(|range| !range.begin.starts_with(&[subspace::BACKUP]));
     ranges.push(KeyRange::prefix(&[subspace::BACKUP]));
     ranges
 }
