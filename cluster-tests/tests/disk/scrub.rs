@@ -75,6 +75,8 @@ fn assert_open(server: &TestServer, count: u64) {
     let run: Value = serde_json::from_str(&printed).expect("JSON");
     let found = run["findings"].as_array().into_iter().flatten().find(|one| one["check"] == "damage");
     assert_eq!(found.expect("the check")["state"], if count == 0 { "ok" } else { "problem" }, "{run:#}");
+    let sample = run["findings"].as_array().into_iter().flatten().find(|one| one["check"] == "bodies");
+    assert!(count > 0 || sample.expect("the check")["state"] == "ok", "{run:#}");
 }
 
 #[test]
@@ -108,6 +110,9 @@ fn damage_that_client_meets_is_shown_until_accepted() {
     run(&mut server.command(&["damage", "accept", id, "unknown"])).failed();
     assert_eq!(list(&server)["items"][0]["accepted"], false);
     server.cli(&["damage", "accept", id]);
+    server.stop();
+    server.run();
+    assert_eq!(list(&server)["items"][0]["at"], finding["at"]);
     let mut wire = mail::log_in(&server, "ann");
     mail::command(&mut wire, "SELECT Work");
     for _ in 0..6 {

@@ -292,7 +292,7 @@ const WALL_CLOCK: &[(&str, &str)] = &[
     ),
     ("node/operations/src/dkim/manager.rs", "when a DKIM key was made, and its age"),
     ("node/admin/src/http/api/flow/queue.rs", "store times converted for display"),
-    ("node/admin/src/http/api/installation/damage.rs", "store times converted for display"),
+    ("storage/kv/src/damage_record.rs", "when damage was found and a scrub has ended, for display"),
     ("node/imap/src/cmd/append.rs", "INTERNALDATE"),
     ("node/dav/src/reports/objects.rs", "DTSTAMP"),
     ("node/groupware/src/", "DTSTAMP, schedule tags, and which meetings have ended"),

@@ -5,6 +5,7 @@ use std::collections::{HashMap, HashSet};
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use bytes::Bytes;
 use sterna_storage_kv::damage_record::{DamageRecord, FINDINGS_PER_PLACE, Finding, Place};
 use sterna_storage_kv::shards::{Duty, Outcome, Shard, Shards, Work, Worker};
 use sterna_storage_types::{BodyId, Error, Result, Timestamp, boxed};
@@ -100,6 +101,20 @@ impl BodyStore {
         Ok((bodies, count))
     }
 
+    /// Returns whether an administrator has accepted the loss of the body with this record.
+    pub(crate) async fn is_accepted_loss(&self, id: BodyId, value: &Bytes) -> Result<bool> {
+        let record = self.damage_record();
+        for name in [location_of(id, value).1, in_metadata(id)] {
+            let extent = record.extent(Place::Bodies, &name).await?;
+            if extent.is_some_and(|extent| extent.may_have(id))
+                && record.is_accepted(Place::Bodies, &name).await?
+            {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
     /// Checks a body that a reader could not read, unless a finding has it. Returns `false` if one has, or
     /// if the body was deleted.
     pub(crate) async fn check_suspect(&self, id: BodyId) -> Result<bool> {
@@ -110,12 +125,7 @@ impl BodyStore {
         if record.extent(Place::Bodies, &in_metadata(id)).await?.is_some() {
             return Ok(false);
         }
-        let object = match BodyRecord::decode(&value).map(|record| record.place) {
-            Ok(BodyLocation::Segment(segment, _)) => Some(ObjectName::Segment(segment)),
-            Ok(BodyLocation::Object) => Some(ObjectName::Body(id)),
-            _ => None,
-        };
-        let path = object.map_or_else(|| in_metadata(id), |name| name.path().to_string());
+        let (object, path) = location_of(id, &value);
         if record.overflows(Place::Bodies, &path).await? {
             // No finding would remember the check, so each read by a client would repeat it.
             return record.report(Place::Bodies, &path, "a body cannot be read").await.map(|()| true);
@@ -244,6 +254,16 @@ impl BodyStore {
         }
         self.check_in_metadata(id).await
     }
+}
+
+/// Returns the object in which a record places its body, if there is one, and the name of a finding about that place.
+fn location_of(id: BodyId, record: &Bytes) -> (Option<ObjectName>, String) {
+    let object = match BodyRecord::decode(record).map(|record| record.place) {
+        Ok(BodyLocation::Segment(segment, _)) => Some(ObjectName::Segment(segment)),
+        Ok(BodyLocation::Object) => Some(ObjectName::Body(id)),
+        _ => None,
+    };
+    (object, object.map_or_else(|| in_metadata(id), |name| name.path().to_string()))
 }
 
 fn in_metadata(id: BodyId) -> String {

@@ -144,6 +144,7 @@ impl BodyStore {
 
     /// Reads and decrypts the oldest and the newest bodies, and one of the last segment, because the newest
     /// ones may not be in the object store yet. The cost does not depend on the size of the store.
+    /// Accepted losses count as deleted.
     pub async fn verify_sample(&self) -> Result<VerifyReport> {
         let mut tx = self.inner.db.begin();
         let mut sample = BTreeMap::new();
@@ -163,7 +164,14 @@ impl BodyStore {
         let check = BodyCheck { bodies: self, options: VerifyOptions { read_bodies: true }, sizes: &sizes };
         let mut report = VerifyReport::default();
         for (key, value) in sample {
-            report.count(check.body(key, value).await?);
+            match check.body(key, value.clone()).await? {
+                BodyCheckResult::Wrong(Problem::Damaged { body, .. })
+                    if self.is_accepted_loss(body, &value).await? =>
+                {
+                    report.count(BodyCheckResult::Gone)
+                }
+                result => report.count(result),
+            }
         }
         for problem in &report.problems {
             if let Problem::Damaged { body, .. } = problem {
@@ -241,6 +249,10 @@ impl VerifyRun<'_> {
                 Some(name) => match self.usage(name, size).await? {
                     ObjectUsage::Named => self.check_footer(name, size).await,
                     ObjectUsage::Pending => None,
+                    ObjectUsage::OtherLength(octets) => {
+                        let what = format!("it has {size} octets, expected {octets}");
+                        Some(Problem::Footer { object: path.to_string(), what })
+                    }
                     ObjectUsage::Damaged(what) => Some(Problem::Record { object: path.to_string(), what }),
                     // Garbage collection has deleted the object since it was listed.
                     ObjectUsage::Unknown if self.bodies.inner.objects.size(name).await?.is_none() => None,
@@ -301,7 +313,10 @@ impl VerifyRun<'_> {
             },
             ObjectName::Segment(id) => match tx.get_snapshot(&SEGMENTS.key(id)).await? {
                 Some(value) => match SegmentRecord::decode(&value) {
-                    Ok(record) => record.octets == size,
+                    Ok(record) if record.octets != size => {
+                        return Ok(ObjectUsage::OtherLength(record.octets));
+                    }
+                    Ok(_) => true,
                     Err(error) => return Ok(ObjectUsage::Damaged(error.to_string())),
                 },
                 None => false,
@@ -324,6 +339,8 @@ enum ObjectUsage {
     Named,
     /// It is being uploaded, or will be deleted.
     Pending,
+    /// A record refers to the object, but states this length.
+    OtherLength(u64),
     /// Its record is damaged.
     Damaged(String),
     Unknown,

@@ -1,5 +1,5 @@
 //! The record of damage (invariant I14): the damaged or missing files and objects that readers and scrubs have found,
-//! and the time at which each kind of scrub was last complete. All times are by the store clock.
+//! and the time at which each kind of scrub was last complete.
 
 use serde::{Deserialize, Serialize};
 use sterna_storage_types::{BodyId, Error, OperationId, Result, Timestamp, boxed};
@@ -152,7 +152,7 @@ pub struct Finding {
     pub name: String,
     /// What is wrong with it, as the first report of this damage has said.
     pub what: String,
-    /// When it was first reported, by the store clock.
+    /// When it was first reported, by the wall clock.
     pub found: Timestamp,
     /// Whether an administrator has accepted the loss.
     pub is_accepted: bool,
@@ -198,9 +198,13 @@ impl Record for StoredFinding {
     const VERSION: u8 = 1;
 }
 
+/// The end of a complete scrub.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub(crate) struct CompletedScrub {
-    ended: Timestamp,
+pub struct CompletedScrub {
+    /// By the store clock, which decides when the next scrub is due.
+    pub ended: Timestamp,
+    /// By the wall clock, for display.
+    pub date: Timestamp,
 }
 
 impl Record for CompletedScrub {
@@ -263,6 +267,12 @@ impl DamageRecord {
                 && is_full(tx, place, true).await?)
         };
         self.database.run(overflows).await
+    }
+
+    /// Returns whether this path has a finding that an administrator has accepted.
+    pub async fn is_accepted(&self, place: Place, name: &str) -> Result<bool> {
+        let stored = self.database.run(async |tx| place.row(name).get(tx).await).await?;
+        Ok(stored.is_some_and(|stored| stored.is_accepted))
     }
 
     /// Returns what [`Self::report_bodies`] has stored.
@@ -336,7 +346,7 @@ impl DamageRecord {
     /// Like [`Self::scrub_completed`], as part of a transaction.
     pub async fn complete_scrub(tx: &mut Transaction, kind: ScrubKind) -> Result<()> {
         let ended = tx.now().await?;
-        kind.row().set(tx, &CompletedScrub { ended });
+        kind.row().set(tx, &CompletedScrub { ended, date: Timestamp::now() });
         let row = kind.place().row(OVERFLOW_NAME);
         match row.get(tx).await? {
             Some(overflow) if overflow.is_recent => {
@@ -360,10 +370,9 @@ impl DamageRecord {
         Ok(COMPLETED_SCRUBS.keys(&page.pairs)?.into_iter().map(|(_, node)| node).collect())
     }
 
-    /// Returns when the last complete scrub of this kind has ended, by the store clock (`Database::now`).
-    pub async fn last_scrub(&self, kind: ScrubKind) -> Result<Option<Timestamp>> {
-        let completed = self.database.run(async |tx| kind.row().get(tx).await).await?;
-        Ok(completed.map(|completed| completed.ended))
+    /// Returns the last complete scrub of this kind.
+    pub async fn last_scrub(&self, kind: ScrubKind) -> Result<Option<CompletedScrub>> {
+        self.database.run(async |tx| kind.row().get(tx).await).await
     }
 }
 
@@ -372,7 +381,7 @@ async fn add(tx: &mut Transaction, place: Place, name: &str, what: &str) -> Resu
     if place.row(name).exists(tx).await? {
         return Ok(false);
     }
-    let found = tx.now().await?;
+    let found = Timestamp::now();
     let new =
         |what: &str| StoredFinding { what: cut(what).to_owned(), found, is_accepted: false, is_recent: true };
     let overflow = place.row(OVERFLOW_NAME).get(tx).await?;

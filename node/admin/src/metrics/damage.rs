@@ -36,7 +36,7 @@ async fn measure(database: &Database, node: u64) -> Result<Outcome> {
     publish(&record.all().await?);
     let now = database.now().await?;
     for kind in [ScrubKind::Bodies, ScrubKind::Backups, ScrubKind::Metadata(node)] {
-        let age = record.last_scrub(kind).await?.map_or(-1.0, |ended| now.since(ended).as_secs_f64());
+        let age = record.last_scrub(kind).await?.map_or(-1.0, |last| now.since(last.ended).as_secs_f64());
         gauge!("sterna_scrub_age_seconds", "kind" => kind.name()).set(age);
     }
     Ok(Outcome::CAUGHT_UP)

@@ -167,7 +167,8 @@ impl Scrub {
         let path = self.position_file.clone();
         let saved = spawn_blocking(move || checked_file::read(&path).ok().flatten()).await.ok().flatten();
         let position: Option<Position> = saved.and_then(|json| serde_json::from_slice(&json).ok());
-        let last = DamageRecord::new(self.database.clone()).last_scrub(self.kind).await?;
+        let last =
+            DamageRecord::new(self.database.clone()).last_scrub(self.kind).await?.map(|last| last.ended);
         let now = self.database.now().await?;
         let age = last.filter(|last| *last <= now && position.is_none()).map(|last| now.since(last));
         let left = age.map_or(Duration::ZERO, |age| self.settings.interval().saturating_sub(age));

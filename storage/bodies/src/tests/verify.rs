@@ -45,6 +45,16 @@ async fn damaged_bodies_are_reported_not_returned() {
 }
 
 #[tokio::test]
+async fn truncated_segment_is_no_orphan() {
+    let fixture = Fixture::new().await;
+    fixture.put(&noise(1, 3000), owner(1)).await;
+    fixture.bodies.pack_once().await.expect("packs");
+    let file = std::fs::File::options().write(true).open(fixture.files().remove(0)).expect("a file");
+    file.set_len(file.metadata().expect("a file").len() - 1).expect("truncated");
+    assert!(matches!(fixture.verify().await[..], [Problem::Footer { .. }]));
+}
+
+#[tokio::test]
 async fn verify_reports_damaged_dangling_and_orphaned_bodies() {
     let fixture = Fixture::new().await;
     let id = fixture.put(b"octets", owner(1)).await;

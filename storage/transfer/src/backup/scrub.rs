@@ -120,7 +120,7 @@ impl BackupScrub {
         });
         let ScrubState { saved, position } = state.await?;
         let due = match DamageRecord::new(db.clone()).last_scrub(ScrubKind::Backups).await? {
-            Some(ended) => ended.plus(self.config.interval),
+            Some(last) => last.ended.plus(self.config.interval),
             None => saved.plus(self.config.interval.min(FIRST_SCRUB_DELAY)),
         };
         Ok(position.or((db.now().await? >= due).then(Vec::new)))

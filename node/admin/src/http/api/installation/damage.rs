@@ -6,7 +6,6 @@ use axum::Json;
 use sterna_node_api::{DamageAcceptance, DamageView, Empty, Page, PageQuery, ScrubView, ScrubsView};
 use sterna_storage_kv::damage_record::{Finding, Place, ScrubKind};
 use sterna_storage_transfer::OwnerNames;
-use sterna_storage_types::Timestamp;
 
 use crate::http::caller::Caller;
 use crate::http::error::{ApiError, ApiResult};
@@ -32,13 +31,6 @@ async fn findings_by_id(state: &ApiState) -> ApiResult<BTreeMap<String, Finding>
     Ok(findings.into_iter().map(|finding| (finding.id(), finding)).collect())
 }
 
-/// Returns a function that converts times of the store clock for display.
-async fn wall_time(state: &ApiState) -> ApiResult<impl Fn(Timestamp) -> Timestamp + use<>> {
-    let in_store = state.mail.database().now().await?;
-    let now = Timestamp::now();
-    Ok(move |time: Timestamp| time.convert_clock(in_store, now))
-}
-
 pub(in crate::http) async fn list(
     state: Context,
     caller: Caller,
@@ -50,7 +42,6 @@ pub(in crate::http) async fn list(
     findings.retain(|id, _| Some(id) > after.as_ref());
     let next = findings.keys().nth(limit - 1).filter(|_| findings.len() > limit).cloned();
     let names = owner_names(&state, caller.has_mail_access());
-    let shown = wall_time(&state).await?;
     let mut items = Vec::new();
     for (id, finding) in findings.into_iter().take(limit) {
         let (bodies, count) = state.bodies.touched_bodies(&finding).await?;
@@ -61,7 +52,7 @@ pub(in crate::http) async fn list(
             node: if let Place::Node(node) = finding.place { Some(node) } else { None },
             name: finding.name,
             what: finding.what,
-            at: shown(finding.found),
+            at: finding.found,
             accepted: finding.is_accepted,
             messages,
             more_messages: has_more || count > bodies.len() as u64,
@@ -87,13 +78,12 @@ pub(in crate::http) async fn accept(
 
 pub(in crate::http) async fn scrubs(state: Context) -> ApiResult<Json<ScrubsView>> {
     let record = state.bodies.damage_record();
-    let shown = wall_time(&state).await?;
     let mut kinds = vec![ScrubKind::Bodies, ScrubKind::Backups];
     kinds.extend(record.scrubbed_nodes().await?.into_iter().map(ScrubKind::Metadata));
     let mut completed = Vec::new();
     for kind in kinds {
         let node = if let ScrubKind::Metadata(node) = kind { Some(node) } else { None };
-        let at = record.last_scrub(kind).await?.map(&shown);
+        let at = record.last_scrub(kind).await?.map(|last| last.date);
         completed.push(ScrubView { kind: kind.name().to_owned(), node, at });
     }
     Ok(Json(ScrubsView { bodies_running: state.bodies.is_scrubbing().await?, completed }))
