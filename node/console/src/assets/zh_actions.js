@@ -4,6 +4,7 @@
 /** @type {Record<string, string | undefined>} */
 export const chineseActions = {
   'Accepts a finding': '确认检查结果',
+  'Accepts or reopens findings of damage': '确认或重新打开数据损坏记录',
   'Activates a DKIM key': '启用 DKIM 密钥',
   'Acts on all selected messages': '处理所有选中的邮件',
   'Adds and removes members': '添加和移除成员',
@@ -68,6 +69,7 @@ export const chineseActions = {
   'Deletes what an account has learned': '删除账户的学习结果',
   'Ends a session in a browser': '结束浏览器会话',
   'Ends all other sessions': '结束所有其他会话',
+  'Ends the running scrub of the bodies': '结束正在进行的邮件正文巡检',
   'Explains the verdict on a message': '解释对邮件的判定',
   'Explains the verdict on a stored message': '解释对已存邮件的判定',
   'Exports a calendar or address book': '导出日历或通讯录',
@@ -162,6 +164,7 @@ export const chineseActions = {
   'Shows a mail filter script': '查看邮件过滤脚本',
   'Shows a message in quarantine': '查看隔离区中的邮件',
   'Shows out-of-office reply, rules and forwarding': '查看自动回复、规则和转发',
+  'Starts a scrub of the bodies': '开始巡检邮件正文',
   'Starts a sync': '开始同步',
   'Starts the move, or changes whether it is held': '开始迁移，或更改其暂停状态',
   'Stores a mail filter script': '保存邮件过滤脚本',
