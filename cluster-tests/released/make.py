@@ -372,6 +372,13 @@ def replace_hash():
         client.login("imported@example.org", "correct horse")
 
 
+def scrub(command: Callable[..., subprocess.CompletedProcess[str]]) -> None:
+    """Records complete scrubs of the bodies and the backups."""
+    command("backup", "verify")
+    command("damage", "scrub")
+    wait_for("the scrub", lambda: not json.loads(command("damage", "list", "--json").stdout)["scrubs"]["bodies_running"])
+
+
 def make(sterna, target, engine, bodies):
     with tempfile.TemporaryDirectory() as folder:
         folder = pathlib.Path(folder)
@@ -408,6 +415,7 @@ def make(sterna, target, engine, bodies):
             wait_for("garbage collection", lambda: "garbage collected" in log.read_text())
             # This one is a layer above the first.
             command("backup", "run")
+            scrub(command)
             replace_hash()
             state = [sys.executable, HERE / "state.py", "127.0.0.1", str(IMAP)]
             state = subprocess.run(state, check=True, stdout=subprocess.PIPE).stdout
