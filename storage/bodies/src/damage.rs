@@ -106,7 +106,7 @@ impl BodyStore {
         let record = self.damage_record();
         for name in [location_of(id, value).1, in_metadata(id)] {
             let extent = record.extent(Place::Bodies, &name).await?;
-            if extent.is_some_and(|extent| extent.may_have(id))
+            if extent.is_some_and(|extent| extent.bodies.contains(&id))
                 && record.is_accepted(Place::Bodies, &name).await?
             {
                 return Ok(true);
