@@ -26,9 +26,9 @@ use crate::support::mail;
 const SCRUB: &str = "[scrub]\ninterval_seconds = 1\n";
 const SINGLE_LOG: &str = "metadata/log/00000000000000000001.log";
 const CONFIG_LOG: &str = "groups/config/log/00000000000000000001.log";
-const MAIL_LOG: &str = "groups/mail/log/00000000000000000001.log";
+pub(super) const MAIL_LOG: &str = "groups/mail/log/00000000000000000001.log";
 /// An offset in the first block of a table, and in the first record of a log.
-const EARLY_OFFSET: u64 = 70;
+pub(super) const EARLY_OFFSET: u64 = 70;
 
 /// Calls from one node to groups that are open in this process.
 struct DirectCalls(NodeId, Arc<BTreeMap<NodeId, GroupRegistry>>);
@@ -70,18 +70,27 @@ async fn flush_mail_group(cluster: &TestCluster) {
     }
 }
 
+/// Restarts all voters with their mail group's state in tables. Calls `meanwhile` while they are stopped.
+pub(super) fn restart_with_tables(cluster: &mut TestCluster, meanwhile: impl FnOnce(&TestCluster)) {
+    cluster.nodes.iter_mut().for_each(TestServer::stop);
+    tokio::runtime::Runtime::new().expect("a runtime").block_on(flush_mail_group(cluster));
+    meanwhile(cluster);
+    cluster.nodes.iter_mut().for_each(TestServer::launch);
+    cluster.nodes.iter_mut().for_each(TestServer::await_ready);
+}
+
 fn options(bodies: &TempDir) -> Options {
     Options { settings: format!("{SCRUB}[bodies]\nfolder = {:?}\n", bodies.path()), ..Options::default() }
 }
 
-fn start_cluster(bodies: &TempDir) -> TestCluster {
+pub(super) fn start_cluster(bodies: &TempDir) -> TestCluster {
     let cluster = TestCluster::start_with(&["ann"], &options(bodies));
     mail::deliver(&cluster.nodes[0], "ann", "first");
     mail::wait_for_empty_queue(&cluster.nodes[0]);
     cluster
 }
 
-fn flip(path: &Path, offset: u64) {
+pub(super) fn flip(path: &Path, offset: u64) {
     let file = fs::File::options().read(true).write(true).open(path).expect("a file");
     let mut octet = [0];
     file.read_exact_at(&mut octet, offset).expect("reads");
@@ -93,11 +102,11 @@ fn table(node: &TestServer) -> PathBuf {
 }
 
 /// Returns the record of damage as JSON.
-fn findings(server: &TestServer) -> String {
+pub(super) fn findings(server: &TestServer) -> String {
     server.cli(&["damage", "list", "--json"]).stdout
 }
 
-fn wait_for_rebuild(node: &TestServer, file: &Path) {
+pub(super) fn wait_for_rebuild(node: &TestServer, file: &Path) {
     wait_for("the rebuild", || {
         let is_copied = node.log().contains("copied its state to this node group=");
         let has_old_copy = |group| node.data().join(format!("groups/{group}.old-copy")).exists();
@@ -110,10 +119,7 @@ fn wait_for_rebuild(node: &TestServer, file: &Path) {
 fn damaged_voters_are_rebuilt_in_turn() {
     let bodies = tempfile::tempdir().expect("a folder");
     let mut cluster = start_cluster(&bodies);
-    cluster.nodes.iter_mut().for_each(TestServer::stop);
-    tokio::runtime::Runtime::new().expect("a runtime").block_on(flush_mail_group(&cluster));
-    cluster.nodes.iter_mut().for_each(TestServer::launch);
-    cluster.nodes.iter_mut().for_each(TestServer::await_ready);
+    restart_with_tables(&mut cluster, |_| {});
 
     let leader = cluster.leader("mail", 0);
     let damaged = table(&cluster.nodes[leader]);
@@ -234,4 +240,43 @@ fn rebuild_of_both_groups_awaits_stopped_voter() {
     wait_for("both groups", || (damaged.log().matches("moved aside").count() == 2).then_some(()));
     files.iter().for_each(|file| wait_for_rebuild(damaged, file));
     assert_eq!(mail::wait_for_messages(damaged, "ann", 2).len(), 2);
+}
+
+#[test]
+fn rebuild_begins_again_after_kill() {
+    let bodies = tempfile::tempdir().expect("a folder");
+    let mut cluster = start_cluster(&bodies);
+    restart_with_tables(&mut cluster, |_| {});
+    let node = &mut cluster.nodes[2];
+    // This file keeps the node from moving its folder aside, however late the kill comes.
+    let obstacle = node.data().join("groups/mail.unfinished");
+    fs::write(&obstacle, "").expect("writes");
+    let damaged = table(node);
+    flip(&damaged, EARLY_OFFSET);
+    wait_for("the withdrawal", || node.data().join("groups/mail-rebuilt").exists().then_some(()));
+    node.kill();
+    fs::remove_file(obstacle).expect("removes");
+    mail::deliver(&cluster.nodes[0], "ann", "second");
+    cluster.nodes[2].launch();
+    wait_for_rebuild(&cluster.nodes[2], &damaged);
+    assert!(cluster.nodes[2].log().contains("damaged replica moved aside"), "{}", cluster.nodes[2].log());
+    assert_eq!(mail::wait_for_messages(&cluster.nodes[2], "ann", 2).len(), 2);
+}
+
+#[test]
+fn brief_read_fault_rebuilds_no_voter() {
+    let bodies = tempfile::tempdir().expect("a folder");
+    let cluster = start_cluster(&bodies);
+    let [other, node, _] = &cluster.nodes;
+    // The server keeps writing to the open file. A link to itself makes the system refuse each new read.
+    let path = node.data().join(MAIL_LOG);
+    let aside = node.data().join("aside");
+    let link = node.data().join("link");
+    fs::hard_link(&path, &aside).expect("links");
+    std::os::unix::fs::symlink(&path, &link).expect("links");
+    fs::rename(link, &path).expect("moves");
+    wait_for("the reason", || findings(other).contains("refused reads for less than a minute").then_some(()));
+    fs::rename(aside, path).expect("moves");
+    wait_for("the end of the findings", || (!findings(other).contains("groups/")).then_some(()));
+    assert!(!node.log().contains("moved aside"), "{}", node.log());
 }

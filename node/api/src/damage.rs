@@ -49,9 +49,9 @@ pub struct ScrubsView {
 /// The last complete scrub of one kind.
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 pub struct ScrubView {
-    /// `bodies`, `backups` or `metadata`.
+    /// `bodies`, `backups`, `metadata`, or `replicas` for the comparison with the voters.
     pub kind: String,
-    /// With the kind `metadata`, the id of the node; 0 for a single server.
+    /// With the kinds `metadata` and `replicas`, the id of the node; 0 for a single server.
     pub node: Option<u64>,
     /// When it has ended; `null` if none has.
     pub at: Option<Timestamp>,

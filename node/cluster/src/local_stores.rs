@@ -20,6 +20,11 @@ impl LocalStores {
         stores.insert(place, files);
     }
 
+    /// Asks for a scrub of all stores before its time.
+    pub(crate) fn request_scrub(&self) {
+        self.open().iter().for_each(|store| store.health().request_scrub());
+    }
+
     /// Returns the open stores, in the order of their folders.
     pub(crate) fn open(&self) -> Vec<Arc<dyn StoreFiles>> {
         let mut stores = self.0.lock();

@@ -210,7 +210,8 @@ impl ClusterNode {
             let cluster = (self.identity.cluster, self.registrar.clone());
             anyhow::Ok(FormationServer::new(secret, Some(cluster), self.placement.epoch())?)
         });
-        let mut answers = RpcHandler::new(self.answers.clone(), self.progress.clone());
+        let mut answers = RpcHandler::new(self.answers.clone(), self.progress.clone())
+            .with_stores(self.local_stores.clone());
         if let Some(standby) = self.standby.clone() {
             answers = answers.with_standby(standby);
         }

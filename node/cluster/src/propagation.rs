@@ -15,6 +15,7 @@ use tokio::sync::{Semaphore, watch};
 use super::copies::standby_objects::COPY_CALL;
 use super::holding_calls::HoldingCalls;
 use super::node_table::NodeList;
+use crate::local_stores::LocalStores;
 use crate::replica_health::{self, REPLICA_HEALTH_CALL};
 
 /// How long a command that changed the directory waits until all nodes have applied the change.
@@ -36,6 +37,8 @@ const FORMAT: u8 = 1;
 pub(crate) const REGION_CALL: u8 = b'R';
 /// The only octet of the question for a node's stopped Raft groups. The answer is JSON.
 pub(crate) const STOPPED_GROUPS_CALL: u8 = b'S';
+/// The only octet of the request for a scrub of a node's metadata. The answer is empty.
+pub(crate) const SCRUB_CALL: u8 = b'M';
 
 /// The handler of the calls about regions. It is set once the node has started.
 pub(crate) type RegionCalls = Arc<OnceLock<Box<dyn RequestHandler>>>;
@@ -113,6 +116,7 @@ pub struct RpcHandler {
     region_calls: RegionCalls,
     standby: Option<Arc<dyn RequestHandler>>,
     holding: HoldingCalls,
+    stores: LocalStores,
 }
 
 impl RpcHandler {
@@ -125,6 +129,7 @@ impl RpcHandler {
             region_calls: RegionCalls::default(),
             standby: None,
             holding: HoldingCalls::default(),
+            stores: LocalStores::default(),
         }
     }
 
@@ -141,6 +146,11 @@ impl RpcHandler {
     /// Sets the receiver of the calls about held mail.
     pub(crate) fn with_holding(self, holding: HoldingCalls) -> Self {
         Self { holding, ..self }
+    }
+
+    /// Sets the stores that other nodes can have scrubbed.
+    pub(crate) fn with_stores(self, stores: LocalStores) -> Self {
+        Self { stores, ..self }
     }
 
     async fn reply(&self, request: &[u8]) -> Bytes {
@@ -171,6 +181,10 @@ impl RequestHandler for RpcHandler {
             }
             Channel::Changes if request.first() == Some(&REPLICA_HEALTH_CALL) => {
                 replica_health::answer(&self.groups, &request)
+            }
+            Channel::Changes if request[..] == [SCRUB_CALL] => {
+                self.stores.request_scrub();
+                Bytes::new()
             }
             Channel::Changes => self.reply(&request).await,
             Channel::Holding => self.holding.answer(from, &request).await,

@@ -16,7 +16,7 @@ const REPLICA_HEALTH_TIMEOUT: Duration = Duration::from_secs(2);
 pub(crate) struct Demands {
     /// It has applied this version.
     pub(crate) version: u64,
-    /// A complete check of its files has begun within this time. The question starts one.
+    /// A complete check of its files and a complete comparison have begun within this time. The question starts them.
     pub(crate) checked_within: Option<Duration>,
     /// The asking node is down already, so the state of the other group does not count.
     pub(crate) ignores_other_group: bool,
@@ -33,12 +33,14 @@ struct Question {
 pub(crate) enum ReplicaHealth {
     /// It votes, and has no known damage.
     Sound,
-    /// Likewise, but the check of its files is still running.
+    /// Likewise, but the check of its files or the comparison is still running.
     Checking,
     /// It has not caught up with the group.
     Lagging,
-    /// It has a damaged file, or a read has failed a checksum.
+    /// It has a damaged file or is outvoted, or a read has failed a checksum.
     Damaged,
+    /// It differs from another voter, and no majority decides.
+    Disputed,
     /// The node is replacing this replica or its other one.
     Rebuilding,
     /// This replica or the node's other one does not vote. A restart of the asking node takes a vote from both groups.
@@ -55,6 +57,7 @@ impl ReplicaHealth {
             Self::Checking => "is checking its files",
             Self::Lagging => "is catching up",
             Self::Damaged => "is damaged too",
+            Self::Disputed => "differs from another voter",
             Self::Rebuilding => "is being rebuilt",
             Self::NotVoting => "has stopped voting",
             Self::Unknown => "does not answer, or runs an earlier release",
@@ -88,15 +91,19 @@ pub(crate) fn answer(groups: &GroupRegistry, request: &[u8]) -> Bytes {
     groups.retain(|group| !demands.ignores_other_group || group.name() == name);
     let is_replaced = |group: &Group| ReplicaFolder::of(group.config()).old_copy().exists();
     let is_rebuilding = groups.iter().any(|group| group.is_absent() || is_replaced(group));
-    let is_voting = groups.iter().all(|group| group.is_serving() && group.is_voter());
+    let is_voting = groups.iter().all(|group| group.takes_part() && group.is_voter());
     let health = match groups.iter().find(|group| group.name() == name) {
         _ if is_rebuilding => ReplicaHealth::Rebuilding,
         Some(group) if group.health().is_suspect() => ReplicaHealth::Damaged,
+        Some(group) if group.difference().is_some() => ReplicaHealth::Disputed,
         Some(group) if is_voting && group.status().version.0 < demands.version => ReplicaHealth::Lagging,
         Some(group) if is_voting => {
             // The check may have found damage and ended since the line above.
-            let is_checked = demands.checked_within.is_none_or(|age| group.health().ensure_checked(age));
-            if is_checked && !group.health().is_suspect() {
+            let is_checked = demands.checked_within.is_none_or(|age| {
+                let is_compared = group.health().comparisons().lock().ensure(age);
+                group.health().ensure_checked(age) && is_compared
+            });
+            if is_checked && !group.health().is_suspect() && group.difference().is_none() {
                 ReplicaHealth::Sound
             } else {
                 ReplicaHealth::Checking

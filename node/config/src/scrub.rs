@@ -8,7 +8,7 @@ use serde::Deserialize;
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct ScrubSection {
-    /// Whether this node scrubs its tables and logs.
+    /// Whether this node scrubs its tables and logs, and compares its replicas with the voters.
     pub metadata: bool,
     /// Whether it scrubs the bodies. `None` means yes in a folder, and no in a bucket, where reading is paid for.
     pub bodies: Option<bool>,

@@ -25,6 +25,8 @@ const TEXT_OCTETS: usize = 500;
 const EXTENT_BODIES: usize = 50;
 /// Findings that [`DamageRecord::all`] returns: those of 50 full places.
 const ALL_FINDINGS: usize = 50 * FINDINGS_PER_PLACE;
+/// Stands for the place in the key of a completed [`ScrubKind::Replicas`], whose node has another scrub too.
+const REPLICAS_SCRUB: u8 = b'r';
 
 /// The keys are in the subspace of the backups' own state, which every release leaves out of its backups.
 const OF_COPIES: Fates = fates! {
@@ -117,6 +119,8 @@ pub enum ScrubKind {
     Backups,
     /// The tables and logs of the node with this id, which is 0 for a single server.
     Metadata(u64),
+    /// The content of this node's replicas, which it compares with that of the voters.
+    Replicas(u64),
 }
 
 impl ScrubKind {
@@ -126,6 +130,7 @@ impl ScrubKind {
             Self::Bodies => "bodies",
             Self::Backups => "backups",
             Self::Metadata(_) => "metadata",
+            Self::Replicas(_) => "replicas",
         }
     }
 
@@ -133,13 +138,13 @@ impl ScrubKind {
         match self {
             Self::Bodies => Place::Bodies,
             Self::Backups => Place::Backup,
-            Self::Metadata(node) => Place::Node(node),
+            Self::Metadata(node) | Self::Replicas(node) => Place::Node(node),
         }
     }
 
     fn row(self) -> Row<CompletedScrub> {
         let (place, node) = self.place().parts();
-        COMPLETED_SCRUBS.at(place, node)
+        COMPLETED_SCRUBS.at(if matches!(self, Self::Replicas(_)) { REPLICAS_SCRUB } else { place }, node)
     }
 }
 
@@ -348,7 +353,8 @@ impl DamageRecord {
         let ended = tx.now().await?;
         kind.row().set(tx, &CompletedScrub { ended, date: Timestamp::now() });
         let row = kind.place().row(OVERFLOW_NAME);
-        match row.get(tx).await? {
+        // A comparison reads no list of files, so it cannot tell that all damaged ones have found room.
+        match row.get(tx).await?.filter(|_| !matches!(kind, ScrubKind::Replicas(_))) {
             Some(overflow) if overflow.is_recent => {
                 row.set(tx, &StoredFinding { is_recent: false, ..overflow })
             }

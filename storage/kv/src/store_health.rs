@@ -2,11 +2,13 @@
 //!
 //! A read that fails a checksum only makes the store suspect: the read may not know the file, and the fault may
 //! have been in memory. A check of the files on the disk then names the damaged ones, or ends the suspicion. A
-//! record that has a sound checksum but does not decode is the same on all replicas, and is not noted here.
+//! record that has a sound checksum but does not decode is the same on all replicas, and is not noted here. Wrong
+//! content with sound checksums is found by a comparison with other replicas.
 
 use std::collections::BTreeMap;
 use std::fmt::Display;
 use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
@@ -56,23 +58,78 @@ pub trait FileCheck: Send {
 pub struct StoreHealth {
     folder: PathBuf,
     state: Mutex<State>,
+    is_outvoted: AtomicBool,
+    comparisons: Mutex<Checks>,
 }
 
+/// The complete checks of one kind, for which another node or a finding can wait.
 #[derive(Debug, Default)]
-struct State {
-    damaged: BTreeMap<PathBuf, String>,
-    /// When a read last failed a checksum, unless a whole check has followed.
-    suspected: Option<Instant>,
-    is_check_requested: bool,
-    /// When the latest check of all files began.
+pub struct Checks {
+    is_requested: bool,
+    /// When the latest one began.
     begun: Option<Instant>,
     /// When the latest complete one began.
     checked: Option<Instant>,
 }
 
+impl Checks {
+    /// Returns whether a complete check has begun within the last `age`. Requests one otherwise.
+    pub fn ensure(&mut self, age: Duration) -> bool {
+        let is_recent = |at: Option<Instant>| at.is_some_and(|at| at.elapsed() <= age);
+        self.is_requested |= !is_recent(self.begun);
+        is_recent(self.checked)
+    }
+
+    /// Returns whether [`Self::ensure`] waits for a check that has not begun, or has not ended.
+    pub fn is_requested(&self) -> bool {
+        self.is_requested || self.begun != self.checked
+    }
+
+    /// Notes that a check begins.
+    pub fn begin(&mut self) {
+        self.is_requested = false;
+        self.begun = Some(Instant::now());
+    }
+
+    /// Notes that this check has its result.
+    pub fn end(&mut self) {
+        self.checked = self.begun;
+    }
+}
+
+/// What the check of a file has found.
+#[derive(Debug)]
+pub(crate) struct Fault {
+    pub(crate) text: String,
+    /// Whether the device has refused the read, which says nothing about the file's content.
+    pub(crate) is_refusal: bool,
+}
+
+#[derive(Debug)]
+struct DamagedFile {
+    fault: Fault,
+    /// When the first and the latest of the checks have failed.
+    failures: (Instant, Instant),
+}
+
+#[derive(Debug, Default)]
+struct State {
+    damaged: BTreeMap<PathBuf, DamagedFile>,
+    /// When a read last failed a checksum, unless a whole check has followed.
+    suspected: Option<Instant>,
+    file_checks: Checks,
+    /// When an administrator last asked for a scrub.
+    scrub_requested: Option<Instant>,
+}
+
 impl StoreHealth {
     pub(crate) fn new(folder: &Path) -> Self {
-        Self { folder: folder.to_owned(), state: Mutex::default() }
+        Self {
+            folder: folder.to_owned(),
+            state: Mutex::default(),
+            is_outvoted: AtomicBool::new(false),
+            comparisons: Mutex::default(),
+        }
     }
 
     /// Returns the store's folder.
@@ -92,13 +149,16 @@ impl StoreHealth {
     }
 
     /// Notes the result of a file's check: what is wrong, or `None`.
-    pub(crate) fn note(&self, path: &Path, finding: Option<String>) {
+    pub(crate) fn note(&self, path: &Path, fault: Option<Fault>) {
         let mut state = self.state.lock();
-        let Some(finding) = finding else {
+        let Some(fault) = fault else {
             state.damaged.remove(path);
             return;
         };
-        if state.damaged.insert(path.to_owned(), finding.clone()).is_none() {
+        let now = Instant::now();
+        let first = state.damaged.get(path).map_or(now, |known| known.failures.0);
+        let finding = fault.text.clone();
+        if state.damaged.insert(path.to_owned(), DamagedFile { fault, failures: (first, now) }).is_none() {
             // Meaning: a table or a file of the log differs from what was written. Reads of that part fail, or
             // go to another voter.
             // Remedy: check the disk, and see [damaged files](docs/operate/damaged-files.md#while-the-server-runs).
@@ -110,7 +170,7 @@ impl StoreHealth {
     pub(crate) fn damaged_among(&self, in_use: &[PathBuf]) -> BTreeMap<PathBuf, String> {
         let mut state = self.state.lock();
         state.damaged.retain(|path, _| in_use.contains(path));
-        state.damaged.clone()
+        state.damaged.iter().map(|(path, file)| (path.clone(), file.fault.text.clone())).collect()
     }
 
     /// Returns whether a check has found a damaged file.
@@ -118,10 +178,44 @@ impl StoreHealth {
         !self.state.lock().damaged.is_empty()
     }
 
-    /// Returns whether a file is damaged, or a read has met damage that no check has looked for yet.
+    /// Returns whether all known damage may be an outage of the device: it has only refused reads, and no file has
+    /// failed for as long as `outage`.
+    pub fn may_be_outage(&self, outage: Duration) -> bool {
+        let state = self.state.lock();
+        let is_brief =
+            |file: &DamagedFile| file.fault.is_refusal && file.failures.1 - file.failures.0 < outage;
+        !state.damaged.is_empty() && state.damaged.values().all(is_brief)
+    }
+
+    /// Returns whether a majority of the replicas has shown that the content of this one is wrong.
+    pub fn is_outvoted(&self) -> bool {
+        self.is_outvoted.load(Ordering::SeqCst)
+    }
+
+    /// Sets [`Self::is_outvoted`].
+    pub fn set_outvoted(&self, is_outvoted: bool) {
+        self.is_outvoted.store(is_outvoted, Ordering::SeqCst);
+    }
+
+    /// Returns the complete comparisons with other replicas that something waits for.
+    pub fn comparisons(&self) -> &Mutex<Checks> {
+        &self.comparisons
+    }
+
+    /// Asks for a regular scrub before its time.
+    pub fn request_scrub(&self) {
+        self.state.lock().scrub_requested = Some(Instant::now());
+    }
+
+    /// Returns when [`Self::request_scrub`] was last called.
+    pub fn scrub_requested(&self) -> Option<Instant> {
+        self.state.lock().scrub_requested
+    }
+
+    /// Returns whether the store is damaged or outvoted, or a read has met damage that no check has looked for yet.
     pub fn is_suspect(&self) -> bool {
         let state = self.state.lock();
-        state.suspected.is_some() || !state.damaged.is_empty()
+        state.suspected.is_some() || !state.damaged.is_empty() || self.is_outvoted()
     }
 
     /// Returns whether a read has met damage in a file that is not known yet.
@@ -132,32 +226,24 @@ impl StoreHealth {
 
     /// Returns whether a complete check of all files has begun within the last `age`. Requests one otherwise.
     pub fn ensure_checked(&self, age: Duration) -> bool {
-        let mut state = self.state.lock();
-        let is_recent = |at: Option<Instant>| at.is_some_and(|at| at.elapsed() <= age);
-        if !is_recent(state.begun) {
-            state.is_check_requested = true;
-        }
-        is_recent(state.checked)
+        self.state.lock().file_checks.ensure(age)
     }
 
     /// Returns whether [`Self::ensure_checked`] waits for a check that has not begun, or was given up.
     pub fn is_check_requested(&self) -> bool {
-        let state = self.state.lock();
-        state.is_check_requested || state.begun != state.checked
+        self.state.lock().file_checks.is_requested()
     }
 
     /// Notes that a check of all files begins.
     pub fn begin_check(&self) {
-        let mut state = self.state.lock();
-        state.is_check_requested = false;
-        state.begun = Some(Instant::now());
+        self.state.lock().file_checks.begin();
     }
 
     /// Notes that this check has read all files.
     pub fn end_check(&self) {
         let mut state = self.state.lock();
-        state.checked = state.begun;
-        if state.suspected <= state.begun {
+        state.file_checks.end();
+        if state.suspected <= state.file_checks.begun {
             state.suspected = None;
         }
     }

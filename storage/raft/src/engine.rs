@@ -58,7 +58,7 @@ impl Group {
     }
 
     /// Waits until the version is applied here; false if this member lags.
-    async fn wait_for_version(&self, Version(version): Version) -> bool {
+    pub(super) async fn wait_for_version(&self, Version(version): Version) -> bool {
         self.state.store().latest_version() >= version
             || self.wait_applied(|progress| progress.version >= version).await.is_some()
     }
@@ -218,7 +218,7 @@ impl Engine for Group {
 
     async fn commit(&self, commit: CommitRequest) -> Result<Committed> {
         self.check_open()?;
-        if !self.is_serving() {
+        if !self.takes_part() {
             return self.remote.commit(commit).await;
         }
         match self.route.call_leader(&Request::Commit(commit), COMMIT_TIMEOUT).await? {

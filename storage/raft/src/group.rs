@@ -120,9 +120,13 @@ impl Group {
         self.route.set_voters(voters);
     }
 
-    /// Returns whether reads here are valid: this folder belongs to a member of the group, and nothing has
-    /// failed.
+    /// Returns whether reads are served here. An outvoted member leaves them to the other voters, if there are any.
     pub fn is_serving(&self) -> bool {
+        self.takes_part() && !(self.health().is_outvoted() && self.remote.knows_voters())
+    }
+
+    /// Returns whether this folder belongs to a member of the group, and nothing has failed.
+    pub fn takes_part(&self) -> bool {
         let is_running = self.raft.metrics().borrow_watched().running_state.is_ok();
         let is_excluded =
             self.is_superseded.load(Ordering::Acquire) || self.is_absent.load(Ordering::Acquire);

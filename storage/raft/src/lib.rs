@@ -22,6 +22,7 @@
 //!   [`ReplicaFolder`] replaces an old copy with an empty folder before the group is opened.
 //!   [`Group::add_voter`] then removes the node from the group and adds it again. A damaged folder is replaced in
 //!   the same way, after [`Group::withdraw`].
+//! - [`Group::compare`] finds a replica whose content is wrong although its checksums are sound.
 //!
 //! # Reading order
 //!
@@ -38,6 +39,7 @@
 
 mod change_feed;
 mod codec;
+mod comparison;
 mod config;
 mod damage;
 mod engine;
@@ -63,12 +65,14 @@ mod voters;
 
 pub mod cluster;
 
+pub use comparison::member::{Compared, ComparisonCursor};
 pub use config::{ElectionTiming, GroupConfig};
 pub use damage::Withdrawal;
 pub use group::{Group, Lease};
 pub use remote::RemoteEngine;
 pub use server::GroupRegistry;
 pub use status::{MemberStatus, Role, Status};
+pub use storage::difference::Difference;
 pub use storage::replica_folder::ReplicaFolder;
 pub use transport::{CallError, CallTimeouts, Channel, NodeId, RequestHandler, Transport};
 

@@ -23,7 +23,8 @@ impl Group {
     /// Fails unless this member's state may be read.
     pub(super) fn check_readable(&self) -> Result<()> {
         self.check_open()?;
-        match self.is_serving() {
+        // An outvoted learner has no other source while it is cut off, and must go on copying bodies.
+        match self.is_serving() || (self.takes_part() && !self.is_voter()) {
             true => Ok(()),
             false => Err(Error::Unavailable(
                 format!(

@@ -96,9 +96,9 @@ pub(crate) async fn ask_leader(group: Weak<Group>, route: Arc<Router>) -> Result
 }
 
 impl Group {
-    /// Returns the vote in this folder, unless the member is not serving.
+    /// Returns the vote in this folder, unless the member takes no part in the group.
     pub(crate) fn stored_vote(&self) -> Option<StoredVote> {
-        let vote = self.log.held().vote.filter(|_| self.is_serving())?;
+        let vote = self.log.held().vote.filter(|_| self.takes_part())?;
         Some(StoredVote { node: self.config.node.0, incarnation: self.identity.incarnation, vote })
     }
 

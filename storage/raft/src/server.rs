@@ -99,6 +99,7 @@ impl GroupRegistry {
             | Request::Get(_)
             | Request::Range(_)
             | Request::Read(_)
+            | Request::Digest(_)
             | Request::Commit(_) => &self.calls,
             _ => return group.answer_member(from, envelope).await,
         };
@@ -159,7 +160,7 @@ impl RequestHandler for GroupRegistry {
 #[boxed]
 impl LocalMember for Group {
     fn known_leader(&self) -> Option<NodeId> {
-        if self.is_serving() { self.current_leader() } else { None }
+        if self.takes_part() { self.current_leader() } else { None }
     }
 
     async fn answer(&self, call: Request) -> Response {
@@ -274,6 +275,7 @@ impl Group {
             Request::ReadIndex(()) => self.answer_read_index(None).await,
             Request::ReadIndexWith(stored) => self.answer_read_index(Some(stored)).await,
             Request::StoredVote(()) => Response::StoredVote(self.stored_vote()),
+            Request::Digest(request) => answer(self.answer_digest(request).await, Response::Digest),
             Request::Manage(manage) => self.run_as_leader(manage).await,
             Request::Commit(commit) => self.commit_local(commit).await,
             Request::ReadVersion(())

@@ -18,7 +18,7 @@ pub(super) fn describe() {
     );
     describe_gauge!(
         "sterna_scrub_age_seconds",
-        "Time since the last complete scrub of each kind, for the metadata on this node; -1 if there was none"
+        "Time since the last complete scrub of each kind, for the metadata and the replicas on this node; -1 if there was none"
     );
 }
 
@@ -35,7 +35,9 @@ async fn measure(database: &Database, node: u64) -> Result<Outcome> {
     let record = DamageRecord::new(database.clone());
     publish(&record.all().await?);
     let now = database.now().await?;
-    for kind in [ScrubKind::Bodies, ScrubKind::Backups, ScrubKind::Metadata(node)] {
+    let replicas = (node != 0 && !database.is_external()).then_some(ScrubKind::Replicas(node));
+    for kind in [ScrubKind::Bodies, ScrubKind::Backups, ScrubKind::Metadata(node)].into_iter().chain(replicas)
+    {
         let age = record.last_scrub(kind).await?.map_or(-1.0, |last| now.since(last.ended).as_secs_f64());
         gauge!("sterna_scrub_age_seconds", "kind" => kind.name()).set(age);
     }

@@ -367,6 +367,7 @@ routes! {
     scrubs() -> ScrubsView = GET "/scrubs";
     start_scrub() -> Empty = POST "/scrubs/bodies";
     stop_scrub() -> Empty = DELETE "/scrubs/bodies";
+    start_metadata_scrub() -> Empty = POST "/scrubs/metadata";
 
     region() -> RegionView = GET "/region";
     switch_region() body(SwitchRequest) -> SwitchRequest = POST "/region/switch";

@@ -13,6 +13,7 @@ use sterna_storage_raft::{Group, NodeId, Role};
 use sterna_storage_types::{Backoff, Error, Result, Timestamp, spawn_blocking};
 use tokio::time::Instant;
 
+use super::scrub::DEVICE_OUTAGE;
 use crate::copies::old_copies;
 use crate::node::ClusterNode;
 use crate::replica_health::{self, Demands, ReplicaHealth, has_sound_majority};
@@ -72,7 +73,8 @@ impl Rebuild {
         if let Some(obstacle) = self.own_obstacle(group).await.map(str::to_owned).or(obstacle) {
             return Some(obstacle);
         }
-        // Only a rebuild that nothing else prevents is worth a read of all files on each voter.
+        // Only a rebuild that nothing else prevents is worth a read of all files on each voter. The voters also
+        // compare their content, or the copy of a wrong leader would make it a majority.
         let now = Instant::now();
         let asked = &mut self.damaged.entry(group.name().to_owned()).or_default().asked;
         let first = asked.filter(|(_, last)| now < *last + CHECK_VALIDITY).map_or(now, |(first, _)| first);
@@ -125,6 +127,9 @@ impl Rebuild {
             () if !group.is_member() || group.has_unfinished_change() => {
                 "the members of the group are changing"
             }
+            () if group.health().may_be_outage(DEVICE_OUTAGE) => {
+                "the disk has refused reads for less than a minute"
+            }
             () if !group.has_room_for_copy() => "the disk has no room for a second copy",
             () if self.was_just_rebuilt(group).await => {
                 "it was rebuilt less than an hour ago, so check the disk"
@@ -134,10 +139,8 @@ impl Rebuild {
     }
 
     async fn was_just_rebuilt(&self, group: &Group) -> bool {
-        let path = time_file(group);
-        let saved = spawn_blocking(move || checked_file::read(&path).ok().flatten()).await.ok().flatten();
-        let Some(millis) = saved.and_then(|octets| octets.first_chunk().copied()) else { return false };
-        let last = Timestamp::from_millis(i64::from_le_bytes(millis));
+        let last = last_rebuild(group).await.filter(|(_, folder)| *folder != group.incarnation());
+        let Some((last, _)) = last else { return false };
         let Ok(now) = self.node.mail_database().now().await else { return true };
         last.minus(REBUILD_INTERVAL) < now && now < last.plus(REBUILD_INTERVAL)
     }
@@ -156,11 +159,16 @@ impl Rebuild {
         let now = self.node.mail_database().now().await?;
         let withdrawal = group.withdraw().await?;
         // Another node may have decided at the same time, perhaps for the other group. At least one sees the other.
+        // If both give way, the jitter of their pauses decides.
         if let (_, Some(obstacle)) = self.ask_voters(group, Demands::default()).await {
             return Err(Error::Unavailable(obstacle.into()));
         }
+        // A crash before the folder is moved aside earns one more attempt. A folder that cannot be moved earns no more.
+        let is_repeated = last_rebuild(group).await.is_some_and(|(_, folder)| folder == group.incarnation());
+        let repeatable = if is_repeated { 0 } else { group.incarnation() };
+        let content = [now.as_millis().to_le_bytes(), repeatable.to_le_bytes()].concat();
         let path = time_file(group);
-        let saved = spawn_blocking(move || checked_file::write(&path, &now.as_millis().to_le_bytes())).await;
+        let saved = spawn_blocking(move || checked_file::write(&path, &content)).await;
         saved.unwrap_or(Err(Error::Closed))?;
         withdrawal.confirm();
         self.node.placement.request_restart("a damaged replica is rebuilt");
@@ -173,18 +181,22 @@ fn time_file(group: &Group) -> PathBuf {
     group.config().path.with_file_name(format!("{}-rebuilt", group.name()))
 }
 
+/// Reads that file. It also has the incarnation of a folder whose rebuild may begin again at once.
+async fn last_rebuild(group: &Group) -> Option<(Timestamp, u64)> {
+    let path = time_file(group);
+    let saved = spawn_blocking(move || checked_file::read(&path).ok().flatten()).await.ok().flatten()?;
+    let (millis, rest) = saved.split_first_chunk()?;
+    let incarnation = rest.first_chunk().map_or(0, |octets| u64::from_le_bytes(*octets));
+    Some((Timestamp::from_millis(i64::from_le_bytes(*millis)), incarnation))
+}
+
 /// Returns why the other voters cannot do without the replica of the node `own`, if they cannot.
 fn group_obstacle(own: NodeId, voters: &[NodeId], others: &[(NodeId, ReplicaHealth)]) -> Option<String> {
-    let is_voter = voters.contains(&own);
-    if is_voter && voters.len() < 3 {
+    if voters.contains(&own) && voters.len() < 3 {
         return Some("the group has no quorum without it".to_owned());
     }
-    let goes_first = |(node, health): &(NodeId, ReplicaHealth)| match health {
-        ReplicaHealth::Rebuilding => true,
-        ReplicaHealth::Damaged => is_voter && *node < own,
-        _ => false,
-    };
-    if has_sound_majority(others, voters.len()) && !others.iter().any(goes_first) {
+    let is_busy = others.iter().any(|(_, health)| *health == ReplicaHealth::Rebuilding);
+    if has_sound_majority(others, voters.len()) && !is_busy {
         return None;
     }
     let unsound = others.iter().filter(|(_, health)| *health != ReplicaHealth::Sound);
@@ -195,7 +207,7 @@ fn group_obstacle(own: NodeId, voters: &[NodeId], others: &[(NodeId, ReplicaHeal
 
 #[cfg(test)]
 mod tests {
-    use super::ReplicaHealth::{Checking, Damaged, Lagging, NotVoting, Rebuilding, Sound, Unknown};
+    use super::ReplicaHealth::{Checking, Damaged, Disputed, Lagging, NotVoting, Rebuilding, Sound, Unknown};
     use super::*;
 
     /// Decides for the node `own` in a group whose voters have the numbers from 1 on.
@@ -210,11 +222,11 @@ mod tests {
     fn rebuild_needs_sound_majority_of_others() {
         assert!(may_rebuild(1, &[Damaged, Sound, Sound]));
         assert!(!may_rebuild(1, &[Damaged]) && !may_rebuild(1, &[Damaged, Sound]));
-        for other in [Checking, Lagging, Damaged, Rebuilding, NotVoting, Unknown] {
+        for other in [Checking, Lagging, Damaged, Disputed, Rebuilding, NotVoting, Unknown] {
             assert!(!may_rebuild(1, &[Damaged, Sound, other]), "{other:?}");
         }
         let five = [Damaged, Damaged, Sound, Sound, Sound];
-        assert!(may_rebuild(1, &five) && !may_rebuild(2, &five));
+        assert!(may_rebuild(1, &five) && may_rebuild(2, &five), "the first may be blocked for good");
         assert!(!may_rebuild(2, &[Rebuilding, Damaged, Sound, Sound, Sound]));
         assert!(may_rebuild(9, &[Sound]) && !may_rebuild(9, &[Damaged]), "a learner");
     }

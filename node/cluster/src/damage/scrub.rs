@@ -5,33 +5,28 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use sterna_node_config::{Config, ScrubSection};
+use sterna_node_config::Config;
 use sterna_storage_bodies::objects::TransferRate;
-use sterna_storage_kv::damage_record::{DamageRecord, ScrubKind};
+use sterna_storage_kv::Database;
+use sterna_storage_kv::damage_record::ScrubKind;
 use sterna_storage_kv::shards::{Outcome, Shards, Work};
 use sterna_storage_kv::store_health::{FileCheck, StoreFile, StoreFiles};
-use sterna_storage_kv::{Database, checked_file};
 use sterna_storage_types::{Error, Result, boxed, spawn_blocking};
 use tokio::time::Instant;
 
+use super::schedule::{ROUND_TIME, Schedule};
 use crate::local_stores::LocalStores;
 
-/// A check that something waits for is this many times as fast as the regular scrub.
-const URGENT_RATE_FACTOR: u64 = 20;
+/// How long a device must refuse to read a file before the replica is rebuilt. A shorter fault counts as an outage.
+pub(super) const DEVICE_OUTAGE: Duration = Duration::from_secs(60);
+/// Interval at which such a file is read again during that time.
+const OUTAGE_RECHECK_INTERVAL: Duration = Duration::from_secs(5);
 /// Pause between two checks for failed reads. If the first one has found nothing, the fault is not on the disk.
 const UNEXPLAINED_PAUSE: Duration = Duration::from_secs(60);
 /// Interval at which damaged files are read again, because the fault may have been in the path to the disk.
 const RECHECK_INTERVAL: Duration = Duration::from_secs(300);
 /// Pause before an urgent check goes on after the process has lacked memory or file descriptors.
 const RESOURCES_PAUSE: Duration = Duration::from_secs(5);
-/// The regular scrub leaves the disk to a starting node for this long.
-const START_DELAY: Duration = Duration::from_secs(60);
-/// Longest time between two questions whether the regular scrub is due.
-const DUE_CHECK_INTERVAL: Duration = Duration::from_secs(3600);
-/// How long the regular scrub runs before it looks for urgent checks.
-const ROUND_TIME: Duration = Duration::from_secs(1);
-/// Interval at which the regular scrub saves its position.
-const POSITION_INTERVAL: Duration = Duration::from_secs(60);
 /// Name of the file in the data folder that has the position of an unfinished scrub.
 const POSITION_FILE: &str = "scrub-position";
 
@@ -93,50 +88,33 @@ impl Pass {
 /// The scrub of the metadata on this disk.
 pub(super) struct Scrub {
     stores: LocalStores,
-    database: Database,
-    kind: ScrubKind,
-    settings: ScrubSection,
-    position_file: PathBuf,
-    rate: TransferRate,
+    schedule: Schedule,
     regular: Option<Pass>,
-    next_due_check: Instant,
-    next_save: Instant,
     next_unexplained: Instant,
-    next_recheck: Instant,
+    last_recheck: Instant,
 }
 
 impl Scrub {
     /// Creates the scrub. `database` has the record of damage, and `node` is 0 for a single server.
     pub(super) fn new(config: &Config, stores: LocalStores, database: Database, node: u64) -> Self {
         let now = Instant::now();
-        Self {
-            stores,
-            database,
-            kind: ScrubKind::Metadata(node),
-            settings: config.scrub.clone(),
-            position_file: config.server.data.join(POSITION_FILE),
-            rate: TransferRate::new(Some(config.scrub.octets_per_second)),
-            regular: None,
-            next_due_check: now + START_DELAY.min(config.scrub.interval()),
-            next_save: now,
-            next_unexplained: now,
-            next_recheck: now + RECHECK_INTERVAL,
-        }
-    }
-
-    fn urgent_rate(&self) -> TransferRate {
-        TransferRate::new(Some(self.settings.octets_per_second.saturating_mul(URGENT_RATE_FACTOR)))
+        let schedule = Schedule::new(config, database, ScrubKind::Metadata(node), POSITION_FILE);
+        Self { stores, schedule, regular: None, next_unexplained: now, last_recheck: now }
     }
 
     async fn recheck_damaged(&mut self) {
-        if Instant::now() < self.next_recheck {
+        let stores = self.stores.open();
+        let may_be_outage = stores.iter().any(|store| store.health().may_be_outage(DEVICE_OUTAGE));
+        if self.last_recheck.elapsed()
+            < if may_be_outage { OUTAGE_RECHECK_INTERVAL } else { RECHECK_INTERVAL }
+        {
             return;
         }
-        for store in self.stores.open().into_iter().filter(|store| store.health().is_damaged()) {
+        for store in stores.into_iter().filter(|store| store.health().is_damaged()) {
             let files = store.list_damaged().into_iter().map(|file| (store.clone(), file)).collect();
-            Pass { files, check: None, position: None }.finish(&self.urgent_rate()).await;
+            Pass { files, check: None, position: None }.finish(&self.schedule.urgent_rate()).await;
         }
-        self.next_recheck = Instant::now() + RECHECK_INTERVAL;
+        self.last_recheck = Instant::now();
     }
 
     async fn run_urgent_checks(&mut self) {
@@ -147,7 +125,7 @@ impl Scrub {
                 continue;
             }
             health.begin_check();
-            Pass::new(std::slice::from_ref(&store), None).finish(&self.urgent_rate()).await;
+            Pass::new(std::slice::from_ref(&store), None).finish(&self.schedule.urgent_rate()).await;
             health.end_check();
             if is_unexplained && !health.is_damaged() {
                 self.next_unexplained = Instant::now() + UNEXPLAINED_PAUSE;
@@ -158,55 +136,16 @@ impl Scrub {
         }
     }
 
-    /// Returns the regular scrub if it is due, or was interrupted by a restart.
-    async fn due_pass(&mut self) -> Result<Option<Pass>> {
-        let stores = self.stores.open();
-        if !self.settings.metadata || stores.is_empty() || Instant::now() < self.next_due_check {
-            return Ok(None);
-        }
-        let path = self.position_file.clone();
-        let saved = spawn_blocking(move || checked_file::read(&path).ok().flatten()).await.ok().flatten();
-        let position: Option<Position> = saved.and_then(|json| serde_json::from_slice(&json).ok());
-        let last =
-            DamageRecord::new(self.database.clone()).last_scrub(self.kind).await?.map(|last| last.ended);
-        let now = self.database.now().await?;
-        let age = last.filter(|last| *last <= now && position.is_none()).map(|last| now.since(last));
-        let left = age.map_or(Duration::ZERO, |age| self.settings.interval().saturating_sub(age));
-        self.next_due_check = Instant::now() + left.min(DUE_CHECK_INTERVAL);
-        self.next_save = Instant::now() + POSITION_INTERVAL;
-        Ok(left.is_zero().then(|| Pass::new(&stores, position)))
-    }
-
-    /// Saves the position, or deletes it. A failure only makes the next start read some files again.
-    async fn save(&mut self, position: Option<&Position>) {
-        self.next_save = Instant::now() + POSITION_INTERVAL;
-        let json = position.and_then(|position| serde_json::to_vec(position).ok());
-        let path = self.position_file.clone();
-        let saved = spawn_blocking(move || match json {
-            Some(json) => checked_file::write(&path, &json),
-            None if path.exists() => Ok(std::fs::remove_file(path)?),
-            None => Ok(()),
-        });
-        if let Ok(Err(error)) = saved.await {
-            tracing::debug!(%error, "cannot save the position of the scrub");
-        }
-    }
-
     /// Continues the regular scrub for a round. Returns whether it is complete.
     async fn advance(&mut self, pass: &mut Pass) -> Result<bool> {
         let end = Instant::now() + ROUND_TIME;
-        while pass.step(&self.rate).await? {
-            if Instant::now() >= self.next_save {
-                self.save(pass.position.as_ref()).await;
-            }
+        while pass.step(&self.schedule.rate).await? {
+            self.schedule.note_position(&pass.position).await;
             if Instant::now() >= end {
                 return Ok(false);
             }
         }
-        DamageRecord::new(self.database.clone()).scrub_completed(self.kind).await?;
-        self.save(None).await;
-        self.next_due_check = Instant::now() + self.settings.interval().min(DUE_CHECK_INTERVAL);
-        tracing::debug!("scrub of the metadata complete");
+        self.schedule.complete().await?;
         Ok(true)
     }
 }
@@ -217,7 +156,9 @@ impl Work for Scrub {
         self.run_urgent_checks().await;
         self.recheck_damaged().await;
         if self.regular.is_none() {
-            self.regular = self.due_pass().await?;
+            let stores = self.stores.open();
+            let position = self.schedule.due::<Option<Position>>(&stores).await?;
+            self.regular = position.map(|position| Pass::new(&stores, position));
         }
         let Some(mut pass) = self.regular.take() else { return Ok(Outcome::CAUGHT_UP) };
         let is_complete = self.advance(&mut pass).await;

@@ -1,4 +1,4 @@
-//! The two workers: one scrubs the local stores, and one reports and repairs what they know.
+//! The workers: one scrubs the local stores, one compares the replicas, and one reports and repairs what they know.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
@@ -7,10 +7,11 @@ use std::time::Duration;
 
 use sterna_node_config::Config;
 use sterna_storage_kv::damage_record::DamageRecord;
-use sterna_storage_kv::shards::{Outcome, Shards, Work, Worker};
-use sterna_storage_raft::Group;
-use sterna_storage_types::{Result, boxed};
+use sterna_storage_kv::shards::{FailureLog, Outcome, Shards, Work, Worker};
+use sterna_storage_raft::{Difference, Group};
+use sterna_storage_types::{Backoff, Result, boxed};
 
+use super::comparison::Comparison;
 use super::findings::Findings;
 use super::rebuild::Rebuild;
 use super::scrub::Scrub;
@@ -23,6 +24,8 @@ use crate::stores::Stores;
 const DAMAGE_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// Pause after a failed round.
 const DAMAGE_RETRY_PAUSE: Duration = Duration::from_secs(5);
+/// Longest pause of a comparison while too few voters answer.
+const COMPARISON_RETRY_PAUSE: Duration = Duration::from_secs(10);
 
 /// Returns the workers for the stores on this disk. A frontend has none.
 pub fn workers(config: &Config, stores: &Stores, cluster: Option<&Arc<ClusterNode>>) -> Vec<Worker> {
@@ -40,7 +43,14 @@ pub fn workers(config: &Config, stores: &Stores, cluster: Option<&Arc<ClusterNod
     let worker = |name, work: Box<dyn Work>| {
         Worker::new(name, DAMAGE_CHECK_INTERVAL, work).retrying_after(DAMAGE_RETRY_PAUSE)
     };
-    vec![worker("metadata_scrub", Box::new(scrub)), worker("metadata_repair", Box::new(repair))]
+    let mut workers =
+        vec![worker("metadata_scrub", Box::new(scrub)), worker("metadata_repair", Box::new(repair))];
+    workers.extend(cluster.map(|cluster| {
+        worker("replica_comparison", Box::new(Comparison::new(config, cluster.clone())))
+            .with_backoff(Backoff::new(DAMAGE_CHECK_INTERVAL, COMPARISON_RETRY_PAUSE))
+            .on_failure(FailureLog::Debug("cannot compare the replicas, retrying"))
+    }));
+    workers
 }
 
 struct Repair {
@@ -53,13 +63,17 @@ struct Repair {
 }
 
 impl Repair {
-    /// Adds a finding for the folder of each damaged group to `present`. Returns a group that may be rebuilt now.
+    /// Adds findings to `present`: for each difference from the voters, and for the folder of each damaged group.
+    /// Returns a group that may be rebuilt now.
     async fn prepare(&mut self, present: &mut BTreeMap<PathBuf, String>) -> Option<Arc<Group>> {
         let rebuild = self.rebuild.as_mut()?;
         let mut ready = None;
         for group in rebuild.node.serving_groups() {
             let folder = group.health().folder().to_owned();
-            if !present.keys().any(|file| file.starts_with(&folder)) {
+            let has_damaged_file = present.keys().any(|file| file.starts_with(&folder));
+            let difference = group.difference();
+            present.extend(difference.iter().map(|it| (folder.join(Difference::FILE), describe(it))));
+            if !has_damaged_file && !difference.is_some_and(|it| it.is_outvoted) {
                 rebuild.forget(&group);
                 self.obstacles.remove(group.name());
                 continue;
@@ -77,6 +91,19 @@ impl Repair {
             }
         }
         ready
+    }
+}
+
+/// Returns the text of the finding for a difference.
+fn describe(difference: &Difference) -> String {
+    let voters: Vec<_> = difference.voters.iter().map(|voter| format!("node {voter}")).collect();
+    let others = if voters.is_empty() { "other voters".to_owned() } else { voters.join(", ") };
+    match difference.is_outvoted {
+        true => format!("the replica's content is wrong: it differs from that of {others}"),
+        false => format!(
+            "the replica's content differs from that of {others}, and no majority decides. Start or upgrade all \
+             voters, then see docs/operate/replica-comparison.md"
+        ),
     }
 }
 

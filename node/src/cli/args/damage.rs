@@ -22,10 +22,13 @@ pub enum DamageCommand {
         #[arg(value_name = "ID", required = true)]
         ids: Vec<String>,
     },
-    /// Start a scrub of all bodies in the background. Reading a bucket may cost money
+    /// Start a scrub of the metadata and of all bodies in the background. Reading a bucket may cost money
     Scrub {
-        /// End the running scrub instead
+        /// End the running scrub of the bodies instead
         #[arg(long)]
         stop: bool,
+        /// Scrub only the metadata, and compare its replicas
+        #[arg(long, conflicts_with = "stop")]
+        metadata: bool,
     },
 }

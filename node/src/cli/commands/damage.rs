@@ -28,14 +28,17 @@ impl ApiCommands {
             DamageCommand::Reopen { ids } => {
                 self.accept_damage(DamageAcceptance { ids, accepted: false }, "Reopened").await
             }
-            DamageCommand::Scrub { stop: false } => {
-                let result = self.client.send(&requests::start_scrub()).await?;
+            DamageCommand::Scrub { stop: false, metadata } => {
+                if !metadata {
+                    self.client.send(&requests::start_scrub()).await?;
+                }
+                let result = self.client.send(&requests::start_metadata_scrub()).await?;
                 self.changed(
                     "The scrub runs in the background. `sterna damage list` shows what it finds.",
                     &result,
                 )
             }
-            DamageCommand::Scrub { stop: true } => {
+            DamageCommand::Scrub { stop: true, .. } => {
                 let result = self.client.send(&requests::stop_scrub()).await?;
                 self.changed("No scrub of the bodies is running now.", &result)
             }

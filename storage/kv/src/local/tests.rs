@@ -397,6 +397,24 @@ async fn damaged_table_fails_only_commits_that_need_it() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn refused_read_may_be_outage_until_it_lasts() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let (engine, _database) = store_with_table(folder.path()).await;
+    let health = engine.store().log.health().clone();
+    let path = wal::segment::path(&folder.path().join("log"), 1);
+    std::fs::remove_file(&path).expect("removes");
+    std::fs::create_dir(&path).expect("creates");
+    let moment = std::time::Duration::from_nanos(1);
+    assert_eq!(scrub(&engine), std::slice::from_ref(&path));
+    assert!(health.may_be_outage(moment));
+    scrub(&engine);
+    assert!(!health.may_be_outage(moment) && health.may_be_outage(std::time::Duration::MAX));
+    std::fs::remove_dir(&path).expect("removes");
+    assert_eq!(scrub(&engine), [path]);
+    assert!(!health.may_be_outage(std::time::Duration::MAX), "a missing file is no outage");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn one_failed_read_condemns_no_file() {
     let folder = tempfile::tempdir().expect("a folder");
     let (engine, _database) = store_with_table(folder.path()).await;

@@ -29,6 +29,8 @@ pub mod scan;
 pub mod scrub;
 pub mod store;
 pub mod stored_tree;
+#[cfg(any(test, feature = "faults"))]
+pub mod tampering;
 mod value_cache;
 mod value_gc;
 pub(crate) mod values;

@@ -14,7 +14,7 @@ use sterna_storage_types::{Error, Result};
 
 use super::store::LsmStore;
 use crate::disk_reader::{DiskReader, READ_OCTETS, finding_of};
-use crate::store_health::{FileCheck, StoreFile, StoreFiles, StoreHealth};
+use crate::store_health::{Fault, FileCheck, StoreFile, StoreFiles, StoreHealth};
 use crate::wal::SegmentCheck;
 
 /// The files of a tree and its log.
@@ -158,7 +158,9 @@ impl FileCheck for Check {
             }
             Err(error) => {
                 let failure = || Error::device_error(&self.path.display().to_string(), &error);
-                self.files.health.note(&self.path, Some(finding_of(&error).ok_or_else(failure)?));
+                let text = finding_of(&error).ok_or_else(failure)?;
+                let is_refusal = error.raw_os_error().is_some() && error.kind() != ErrorKind::NotFound;
+                self.files.health.note(&self.path, Some(Fault { text, is_refusal }));
             }
         }
         Ok(None)

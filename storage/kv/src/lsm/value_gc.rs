@@ -93,7 +93,8 @@ impl<E> ValueGc<E> {
             scan.dead_since = Some(visible);
             return Ok(self.store.oldest_version() < visible);
         }
-        if is_old && live_octets * 100 < octets * LIVE_PERCENT {
+        // Relocation writes this replica's values to all others.
+        if is_old && live_octets * 100 < octets * LIVE_PERCENT && !self.store.log.health().is_outvoted() {
             self.relocate_values(segment, &live);
         }
         Ok(true)

@@ -8,6 +8,7 @@ use sterna_storage_types::{Error, Result};
 
 use crate::codec::kv::take_key;
 use crate::codec::wire::{self, Reader, Wire, Writer, wire_fields, wire_variants};
+use crate::comparison::digest::{DigestReply, DigestRequest};
 use crate::recent_changes::ChangedKeys;
 use crate::storage::snapshot::message::{PartReply, SnapshotPart};
 use crate::transport::{Channel, NodeId};
@@ -73,12 +74,14 @@ pub(crate) enum Request {
     ReadIndexWith(StoredVote),
     /// Asks for the vote in the receiver's folder. Unknown to releases before data format 14.
     StoredVote(()),
+    /// Asks for the digest of a range at a version. Unknown to releases up to Sterna 1.0.
+    Digest(DigestRequest),
 }
 
 wire_variants!(Request {
     0 => Append, 1 => Vote, 2 => PreVote, 3 => Lead, 4 => Part, 5 => Introduce, 6 => ReadIndex, 7 => ReadVersion,
     8 => Get, 9 => Range, 10 => Commit, 11 => Watch, 12 => Manage, 13 => Read, 14 => Changes,
-    15 => ReadIndexWith, 16 => StoredVote,
+    15 => ReadIndexWith, 16 => StoredVote, 17 => Digest,
 });
 
 impl Request {
@@ -129,12 +132,13 @@ pub(crate) enum Response {
     Changes(Option<Vec<ChangedKeys>>),
     /// `None` if the member is not serving.
     StoredVote(Option<StoredVote>),
+    Digest(DigestReply),
 }
 
 wire_variants!(Response {
     0 => Appended, 1 => Balloted, 2 => Led, 3 => Received, 4 => Introduced, 5 => ReadIndex, 6 => Version, 7 => Value,
     8 => Chunk, 9 => Committed, 10 => Watched, 11 => Managed, 12 => NotLeader, 13 => Stranger, 14 => Failed,
-    15 => Answers, 16 => Changes, 17 => StoredVote,
+    15 => Answers, 16 => Changes, 17 => StoredVote, 18 => Digest,
 });
 
 impl Response {

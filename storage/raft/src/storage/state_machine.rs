@@ -22,6 +22,7 @@ use sterna_storage_kv::watches::WatchRegistry;
 use sterna_storage_types::{Error, Result, spawn_blocking};
 use tokio::sync::watch;
 
+use super::difference::Difference;
 use super::event::Event;
 use super::log_store::{LogStore, io_error};
 use super::member_history::{self, MemberHistory};
@@ -58,6 +59,8 @@ pub(crate) struct ReplicaState {
     pub(crate) replaced: RetiredTrees,
     /// The error that stopped this member from applying entries.
     pub(crate) apply_error: Mutex<Option<Error>>,
+    /// Where this member differs from voters.
+    pub(crate) difference: Mutex<Option<Difference>>,
     workers: ArcSwap<TreeWorkers>,
     applied: Mutex<AppliedState>,
 }
@@ -75,6 +78,8 @@ impl ReplicaState {
     pub(crate) fn open(trees: TreeOpener, log: &LogStore) -> Result<Arc<Self>> {
         let held = log.held();
         trees.remove_others(held.tree)?;
+        let difference = Difference::load(&trees.folder);
+        log.log().health().set_outvoted(difference.as_ref().is_some_and(|it| it.is_outvoted));
         let inbox = Arc::<CommitQueue<Event>>::default();
         let workers = trees.open(held.tree, log, &inbox)?;
         let applied = workers.store.applied();
@@ -86,6 +91,7 @@ impl ReplicaState {
         let progress = AppliedProgress { next: applied.index, version: applied.version };
         Ok(Arc::new(Self {
             apply_error: Mutex::default(),
+            difference: Mutex::new(difference),
             trees,
             inbox,
             watches: Arc::default(),
@@ -311,7 +317,8 @@ impl RaftStateMachine<Types> for StateMachine {
         let meta = Self::meta(&ending);
         let whole = self.state.store().full_scan().map_err(io_error)?;
         let reserve = self.state.trees.reserve_octets;
-        let snapshot = SnapshotPayload::Outgoing(Box::new(SnapshotReader::new(whole, reserve, ending)));
+        let reader = SnapshotReader::new(whole, self.log.log().health().clone(), reserve, ending);
+        let snapshot = SnapshotPayload::Outgoing(Box::new(reader));
         Ok(Some(SnapshotOf::<Types, SnapshotPayload> { meta, snapshot }))
     }
 }

@@ -13,6 +13,7 @@ use sterna_storage_kv::engine::{
 use sterna_storage_types::Error;
 
 use crate::codec::wire;
+use crate::comparison::digest::{DigestReply, DigestRequest};
 use crate::fuzzing::CHECKS;
 use crate::rpc::message::{
     AdminCommand, Get, GetRange, GroupRequest, LeaderTransfer, ReplicaInfo, Request, Response, StoredVote,
@@ -155,6 +156,7 @@ fn call() -> impl Strategy<Value = Request> {
         Just(Request::ReadIndex(())),
         stored_vote().prop_map(Request::ReadIndexWith),
         Just(Request::StoredVote(())),
+        get().prop_map(|Get { at, key }| Request::Digest(DigestRequest { at, begin: key })),
         Just(Request::ReadVersion(())),
         get().prop_map(Request::Get),
         (any::<u64>(), range(), limit).prop_map(|(at, range, limit)| Request::Range(GetRange {
@@ -213,6 +215,8 @@ fn answer() -> impl Strategy<Value = Response> {
             Response::Committed(Committed { version, versionstamp: Versionstamp::new(version, order) })
         }),
         any::<bool>().prop_map(Response::Watched),
+        (octets(), any::<bool>())
+            .prop_map(|(hash, is_outvoted)| Response::Digest(DigestReply { hash, is_outvoted })),
         Just(Response::Managed(())),
         any::<Option<u64>>().prop_map(Response::NotLeader),
         Just(Response::Stranger(())),

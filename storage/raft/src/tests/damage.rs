@@ -5,7 +5,7 @@ use sterna_storage_kv::testing::damaged_files::FolderImage;
 use sterna_storage_kv::{Transaction, Version};
 use sterna_storage_types::Result;
 
-use super::{Cluster, count_surely, wait_until};
+use super::{Cluster, added, count_surely, counted, wait_until};
 use crate::open::OpenedGroup;
 use crate::storage::hard_state::HardState;
 use crate::storage::state_machine::{self, StateMachine};
@@ -94,6 +94,33 @@ async fn only_one_of_three_voters_can_withdraw() {
     count_surely(&cluster.database(leader), 1).await;
     drop(first);
     cluster.assert_equal().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn withdrawal_waits_until_lagging_voter_has_all() {
+    let mut cluster = Cluster::of(3, 3).await;
+    let (leader, damaged) = cluster.stop_timers().await;
+    let [first, node] = [&leader, &damaged].map(|group| group.config.node);
+    let lagging = NodeId(6 - first.0 - node.0);
+    leader.raft.runtime_config().tick(true);
+    cluster.net.stall_log(Some(lagging));
+    count_surely(&cluster.database(first), 1).await;
+    let acknowledged = leader.status().applied_entries;
+    assert!(damaged.withdraw().await.is_err(), "only the leader would have the last commit");
+    assert!(cluster.groups[&lagging].status().log_entries < acknowledged);
+    cluster.net.stall_log(None);
+    super::wait_for(async || damaged.withdraw().await.ok().map(crate::Withdrawal::confirm)).await;
+    assert!(cluster.groups[&lagging].status().log_entries >= acknowledged);
+    cluster.groups.values().for_each(|group| group.raft.runtime_config().tick(true));
+    damaged.close().await;
+    cluster.kill(node);
+    ReplicaFolder::of(&damaged.config).replace().expect("replaces");
+    cluster.open(node).await.expect("opens");
+    added(&leader, node).await;
+    drop(leader);
+    cluster.kill(first);
+    cluster.groups[&lagging].raft.runtime_config().elect(true);
+    assert_eq!(counted(&cluster.database(lagging)).await, 2);
 }
 
 #[tokio::test(flavor = "multi_thread")]

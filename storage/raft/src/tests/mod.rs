@@ -2,6 +2,7 @@
 
 mod codec;
 mod commit_notices;
+mod comparison;
 mod conformance;
 mod damage;
 mod faults;
@@ -210,6 +211,18 @@ const STEP: Duration = Duration::from_millis(5);
 async fn wait_until(mut condition: impl FnMut() -> bool) {
     let begun = Instant::now();
     while !condition() {
+        assert!(begun.elapsed() < PATIENCE, "timed out");
+        tokio::time::sleep(STEP).await;
+    }
+}
+
+/// Repeats an attempt until it has a result.
+async fn wait_for<T>(mut attempt: impl AsyncFnMut() -> Option<T>) -> T {
+    let begun = Instant::now();
+    loop {
+        if let Some(result) = attempt().await {
+            return result;
+        }
         assert!(begun.elapsed() < PATIENCE, "timed out");
         tokio::time::sleep(STEP).await;
     }

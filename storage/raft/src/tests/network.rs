@@ -39,6 +39,8 @@ struct State {
     calls: usize,
     /// Whether requests about stored votes are made undecodable, as they are for earlier releases.
     rejects_stored_votes: bool,
+    /// Whether the same happens to requests for digests.
+    rejects_digests: bool,
     /// The node that receives no log entries.
     stalled: Option<NodeId>,
     random: StdRng,
@@ -60,6 +62,7 @@ impl Net {
             pre_votes: 0,
             calls: 0,
             rejects_stored_votes: false,
+            rejects_digests: false,
             stalled: None,
             random: StdRng::seed_from_u64(seed),
         })))
@@ -116,15 +119,20 @@ impl Net {
         self.0.lock().rejects_stored_votes = true;
     }
 
+    pub(super) fn reject_digests(&self, rejects: bool) {
+        self.0.lock().rejects_digests = rejects;
+    }
+
     /// Counts a request, and returns it as its receiver gets it.
     fn note_call(&self, request: Bytes) -> Bytes {
         let mut state = self.0.lock();
         state.calls += 1;
-        let is_rejected = state.rejects_stored_votes
-            && matches!(
-                GroupRequest::decode(&request).map(|request| request.call),
-                Ok(Request::ReadIndexWith(_) | Request::StoredVote(()))
-            );
+        let is_rejected = (state.rejects_stored_votes || state.rejects_digests)
+            && match GroupRequest::decode(&request).map(|request| request.call) {
+                Ok(Request::ReadIndexWith(_) | Request::StoredVote(())) => state.rejects_stored_votes,
+                Ok(Request::Digest(_)) => state.rejects_digests,
+                _ => false,
+            };
         if is_rejected { request.slice(..1) } else { request }
     }
 

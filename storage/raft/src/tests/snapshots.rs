@@ -9,7 +9,7 @@ fn value(number: u64, octets: usize) -> Vec<u8> {
 }
 
 /// Writes small values and separated values.
-async fn fill(database: &Database, numbers: std::ops::Range<u64>) {
+pub(super) async fn fill(database: &Database, numbers: std::ops::Range<u64>) {
     for number in numbers {
         let set = async |tx: &mut Transaction| {
             tx.set(format!("small{number:05}"), value(number, 100));
@@ -26,7 +26,7 @@ fn trees(cluster: &Cluster, node: NodeId) -> usize {
 }
 
 /// Disconnects a follower and writes values until the others have purged entries that it needs.
-async fn leave_behind(cluster: &Cluster, upto: u64) -> NodeId {
+pub(super) async fn leave_behind(cluster: &Cluster, upto: u64) -> NodeId {
     let behind = cluster.follower().await;
     let leader = cluster.leader().await;
     fill(&cluster.database(leader), 0..20).await;

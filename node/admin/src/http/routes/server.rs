@@ -96,6 +96,8 @@ pub(super) fn damage() -> Section {
         row(api::start_scrub(), Server, Free, "Starts a scrub of the bodies", damage::start_scrub)
             .details("It runs in the background. A scrub that has begun goes on."),
         row(api::stop_scrub(), Server, Free, "Ends the running scrub of the bodies", damage::stop_scrub),
+        row(api::start_metadata_scrub(), Server, Free, "Starts a scrub of the metadata", damage::start_metadata_scrub)
+            .details("Each running node checks its files in the background, and compares its replicas with the voters'."),
     ];
     Section { title: "Damage", introduction: "", routes }
 }

@@ -55,6 +55,7 @@ const WITHOUT_RIGHT: &[&str] = &[
     "POST /damage/accepted",
     "POST /scrubs/bodies",
     "DELETE /scrubs/bodies",
+    "POST /scrubs/metadata",
     "POST /checks/runs",
     "POST /checks/accepted",
     "DELETE /checks/accepted/{id}",

@@ -309,6 +309,7 @@ const SERVER: &[&str] = &[
     "GET /scrubs",
     "POST /scrubs/bodies",
     "DELETE /scrubs/bodies",
+    "POST /scrubs/metadata",
     "GET /region",
     "GET /region/drill",
     "POST /region/promote",

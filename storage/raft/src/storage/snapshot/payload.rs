@@ -1,9 +1,12 @@
 //! openraft's snapshot value: either this member's state, to be sent in parts, or a snapshot that was
 //! received.
 
+use std::sync::Arc;
+
 use sterna_storage_kv::durable_fs;
 use sterna_storage_kv::engine::Version;
 use sterna_storage_kv::lsm::scan::FullScan;
+use sterna_storage_kv::store_health::StoreHealth;
 use sterna_storage_types::{Error, Result};
 
 use super::message::{SnapshotPart, SnapshotTrailer};
@@ -27,6 +30,7 @@ pub(crate) enum SnapshotPayload {
 pub(crate) struct SnapshotReader {
     transfer: u64,
     whole: FullScan,
+    health: Arc<StoreHealth>,
     // The transfer is aborted when the free disk space falls below this many octets.
     reserve_octets: u64,
     number: u64,
@@ -37,12 +41,20 @@ impl SnapshotReader {
     /// Starts a transfer of all pairs of the scan. The trailer `ending` names the last log entry that is
     /// reflected in these pairs. Log files cannot be deleted during a transfer, so they may fill the disk.
     /// The transfer therefore ends with an error when less than `reserve_octets` are free.
-    pub(crate) fn new(whole: FullScan, reserve_octets: u64, ending: SnapshotTrailer) -> Self {
-        Self { transfer: rand::random(), whole, reserve_octets, number: 0, ending }
+    pub(crate) fn new(
+        whole: FullScan,
+        health: Arc<StoreHealth>,
+        reserve_octets: u64,
+        ending: SnapshotTrailer,
+    ) -> Self {
+        Self { transfer: rand::random(), whole, health, reserve_octets, number: 0, ending }
     }
 
     /// Reads the next part. This call blocks.
     pub(crate) fn part(&mut self, vote: Vote) -> Result<SnapshotPart> {
+        if self.health.is_outvoted() {
+            return Err(Error::Corrupt("this replica differs from a majority of the voters".into()));
+        }
         if !durable_fs::disk_has_free(self.whole.folder(), self.reserve_octets) {
             return Err(Error::DiskFull(
                 "snapshot transfer aborted, so that purged log files can be deleted".into(),

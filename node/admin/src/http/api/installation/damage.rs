@@ -79,10 +79,15 @@ pub(in crate::http) async fn accept(
 pub(in crate::http) async fn scrubs(state: Context) -> ApiResult<Json<ScrubsView>> {
     let record = state.bodies.damage_record();
     let mut kinds = vec![ScrubKind::Bodies, ScrubKind::Backups];
-    kinds.extend(record.scrubbed_nodes().await?.into_iter().map(ScrubKind::Metadata));
+    let nodes = record.scrubbed_nodes().await?;
+    kinds.extend(nodes.iter().copied().map(ScrubKind::Metadata));
+    if state.cluster.as_ref().is_some_and(|cluster| cluster.uses_raft()) {
+        kinds.extend(nodes.into_iter().map(ScrubKind::Replicas));
+    }
     let mut completed = Vec::new();
     for kind in kinds {
-        let node = if let ScrubKind::Metadata(node) = kind { Some(node) } else { None };
+        let node =
+            if let ScrubKind::Metadata(node) | ScrubKind::Replicas(node) = kind { Some(node) } else { None };
         let at = record.last_scrub(kind).await?.map(|last| last.date);
         completed.push(ScrubView { kind: kind.name().to_owned(), node, at });
     }
@@ -91,6 +96,14 @@ pub(in crate::http) async fn scrubs(state: Context) -> ApiResult<Json<ScrubsView
 
 pub(in crate::http) async fn start_scrub(state: Context) -> ApiResult<Json<Empty>> {
     state.bodies.start_scrub().await?;
+    Ok(Json(Empty {}))
+}
+
+pub(in crate::http) async fn start_metadata_scrub(state: Context) -> ApiResult<Json<Empty>> {
+    match &state.cluster {
+        Some(cluster) => cluster.request_scrub().await,
+        None => state.mail.database().files().iter().for_each(|store| store.health().request_scrub()),
+    }
     Ok(Json(Empty {}))
 }
 

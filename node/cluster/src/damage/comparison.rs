@@ -1,0 +1,151 @@
+//! Compares this node's replicas with those of the voters: at intervals, and at once if another node's rebuild or the
+//! end of a difference waits for it (`docs/develop/decisions/0050`).
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use sterna_node_config::Config;
+use sterna_storage_bodies::objects::TransferRate;
+use sterna_storage_kv::Engine;
+use sterna_storage_kv::damage_record::ScrubKind;
+use sterna_storage_kv::shards::{Outcome, Shards, Work};
+use sterna_storage_raft::{Compared, ComparisonCursor, Group};
+use sterna_storage_types::{Result, boxed};
+use tokio::time::Instant;
+
+use super::schedule::{ROUND_TIME, Schedule};
+use crate::copies::old_copies;
+use crate::node::ClusterNode;
+
+/// Interval at which a range that has differed is compared again, since other voters may answer now.
+const DIFFERENCE_INTERVAL: Duration = Duration::from_secs(5);
+/// Name of the file in the data folder that has the position of an unfinished comparison.
+const POSITION_FILE: &str = "comparison-position";
+
+/// The name of a group, and the key at which its comparison goes on. Groups with lower names are done.
+type Position = (String, Vec<u8>);
+
+/// The comparisons of this node.
+pub(super) struct Comparison {
+    node: Arc<ClusterNode>,
+    schedule: Schedule,
+    urgent_rate: TransferRate,
+    /// The name of the group that the regular comparison has reached, and its progress there.
+    regular: Option<(String, ComparisonCursor)>,
+    /// The comparisons that something waits for, by the group's name.
+    urgent: BTreeMap<String, ComparisonCursor>,
+    next_recheck: Instant,
+}
+
+impl Comparison {
+    pub(super) fn new(config: &Config, node: Arc<ClusterNode>) -> Self {
+        let kind = ScrubKind::Replicas(node.identity().node.0);
+        let schedule = Schedule::new(config, node.mail_database(), kind, POSITION_FILE);
+        let urgent_rate = schedule.urgent_rate();
+        Self {
+            node,
+            schedule,
+            urgent_rate,
+            regular: None,
+            urgent: BTreeMap::new(),
+            next_recheck: Instant::now(),
+        }
+    }
+
+    /// Continues the urgent comparison of a group for a round, if it needs one.
+    async fn advance_urgent(&mut self, group: &Group, rechecks: bool) -> Result<()> {
+        let checks = group.health().comparisons();
+        if !self.urgent.contains_key(group.name()) {
+            let is_requested = checks.lock().is_requested();
+            if !(is_requested || (rechecks && has_difference_ended(group).await?)) {
+                return Ok(());
+            }
+            checks.lock().begin();
+        }
+        let cursor = self.urgent.entry(group.name().to_owned()).or_default();
+        match compare_for_round(group, cursor, &self.urgent_rate).await? {
+            Compared::Agrees(_) => return Ok(()),
+            Compared::AgreesToEnd => group.forget_difference().await?,
+            Compared::Differs => {}
+        }
+        self.urgent.remove(group.name());
+        checks.lock().end();
+        Ok(())
+    }
+
+    /// Continues the regular comparison for a round, if it is due. A difference ends it for that group, because a
+    /// rebuild or an urgent comparison must follow anyway.
+    async fn advance_regular(&mut self, groups: &[Arc<Group>]) -> Result<()> {
+        if self.regular.is_none() {
+            let stores: Vec<_> = groups.iter().filter_map(|group| group.files()).collect();
+            let position = self.schedule.due::<Position>(&stores).await?;
+            self.regular = position.map(|(name, begin)| (name, ComparisonCursor::at(begin.into())));
+        }
+        let Some((name, cursor)) = &mut self.regular else { return Ok(()) };
+        for group in groups {
+            if group.name() < name.as_str() {
+                continue;
+            }
+            if group.name() > name.as_str() {
+                *name = group.name().to_owned();
+                *cursor = ComparisonCursor::default();
+            }
+            self.schedule.note_position(&(name.as_str(), &cursor.begin[..])).await;
+            if group.difference().is_none()
+                && let Compared::Agrees(_) = compare_for_round(group, cursor, &self.schedule.rate).await?
+            {
+                return Ok(());
+            }
+        }
+        self.schedule.complete().await?;
+        self.regular = None;
+        Ok(())
+    }
+}
+
+/// Returns whether a range that has differed agrees now. Other ranges may still differ.
+async fn has_difference_ended(group: &Group) -> Result<bool> {
+    let Some(difference) = group.difference() else { return Ok(false) };
+    Ok(group.compare(&mut ComparisonCursor::at(difference.begin)).await? != Compared::Differs)
+}
+
+/// Compares ranges until the round is over, and returns the result of the last one.
+async fn compare_for_round(
+    group: &Group,
+    cursor: &mut ComparisonCursor,
+    rate: &TransferRate,
+) -> Result<Compared> {
+    let end = Instant::now() + ROUND_TIME;
+    loop {
+        let compared = group.compare(cursor).await?;
+        let Compared::Agrees(octets) = compared else { return Ok(compared) };
+        rate.wait_for(octets).await;
+        if Instant::now() >= end {
+            return Ok(compared);
+        }
+    }
+}
+
+#[boxed]
+impl Work for Comparison {
+    async fn round(&mut self, _: &Shards) -> Result<Outcome> {
+        let mut groups = self.node.serving_groups();
+        // A replica that is being rebuilt is no member yet, and is waited for.
+        groups.retain(|group| group.is_member() || old_copies::is_replaced(group));
+        let rechecks = Instant::now() >= self.next_recheck;
+        if rechecks {
+            self.next_recheck = Instant::now() + DIFFERENCE_INTERVAL;
+        }
+        let mut result = Ok(());
+        for group in &groups {
+            result = result.and(self.advance_urgent(group, rechecks).await);
+        }
+        self.urgent.retain(|name, _| groups.iter().any(|group| group.name() == name));
+        result?;
+        if self.urgent.is_empty() {
+            self.advance_regular(&groups).await?;
+        }
+        Ok(if self.urgent.is_empty() && self.regular.is_none() { Outcome::CAUGHT_UP } else { Outcome::MORE })
+    }
+}

@@ -1,0 +1,8 @@
+//! Compares a member's state with that of the voters (`docs/develop/decisions/0050`).
+//!
+//! Reading order: `digest` hashes a range at a version, `verdict` weighs the digests, and `member` gathers them and
+//! notes the result.
+
+pub(crate) mod digest;
+pub(crate) mod member;
+mod verdict;
