@@ -248,7 +248,7 @@ fn rebuild_begins_again_after_kill() {
     let mut cluster = start_cluster(&bodies);
     restart_with_tables(&mut cluster, |_| {});
     let node = &mut cluster.nodes[2];
-    // This file keeps the node from moving its folder aside, however late the kill comes.
+    // This file keeps the node from moving its folder aside before the kill.
     let obstacle = node.data().join("groups/mail.unfinished");
     fs::write(&obstacle, "").expect("writes");
     let damaged = table(node);

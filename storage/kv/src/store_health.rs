@@ -58,6 +58,7 @@ pub trait FileCheck: Send {
 pub struct StoreHealth {
     folder: PathBuf,
     state: Mutex<State>,
+    differs: AtomicBool,
     is_outvoted: AtomicBool,
     comparisons: Mutex<Checks>,
 }
@@ -127,6 +128,7 @@ impl StoreHealth {
         Self {
             folder: folder.to_owned(),
             state: Mutex::default(),
+            differs: AtomicBool::new(false),
             is_outvoted: AtomicBool::new(false),
             comparisons: Mutex::default(),
         }
@@ -187,14 +189,20 @@ impl StoreHealth {
         !state.damaged.is_empty() && state.damaged.values().all(is_brief)
     }
 
+    /// Returns whether the content differs from that of another replica. It must then not be written to others.
+    pub fn differs(&self) -> bool {
+        self.differs.load(Ordering::SeqCst)
+    }
+
     /// Returns whether a majority of the replicas has shown that the content of this one is wrong.
     pub fn is_outvoted(&self) -> bool {
         self.is_outvoted.load(Ordering::SeqCst)
     }
 
-    /// Sets [`Self::is_outvoted`].
-    pub fn set_outvoted(&self, is_outvoted: bool) {
-        self.is_outvoted.store(is_outvoted, Ordering::SeqCst);
+    /// Notes that the content differs, and whether it is outvoted. `None` ends the difference.
+    pub fn set_difference(&self, is_outvoted: Option<bool>) {
+        self.differs.store(is_outvoted.is_some(), Ordering::SeqCst);
+        self.is_outvoted.store(is_outvoted == Some(true), Ordering::SeqCst);
     }
 
     /// Returns the complete comparisons with other replicas that something waits for.
@@ -218,10 +226,10 @@ impl StoreHealth {
         state.suspected.is_some() || !state.damaged.is_empty() || self.is_outvoted()
     }
 
-    /// Returns whether a read has met damage in a file that is not known yet.
+    /// Returns whether a read has met damage that no damaged file and no difference explains yet.
     pub fn has_unexplained_failure(&self) -> bool {
         let state = self.state.lock();
-        state.suspected.is_some() && state.damaged.is_empty()
+        state.suspected.is_some() && state.damaged.is_empty() && !self.differs()
     }
 
     /// Returns whether a complete check of all files has begun within the last `age`. Requests one otherwise.

@@ -85,7 +85,7 @@ pub(crate) async fn set_aside_withdrawn(group: &Group) {
         // Meaning: the node [rebuilds a damaged replica](docs/operate/damaged-files.md#while-the-server-runs).
         // Remedy: check the disk, and let the voters run.
         Ok(()) => tracing::warn!(folder = %old_copy.display(), "damaged replica moved aside"),
-        // Meaning: the node goes on with its damaged replica, and tries again in an hour.
+        // Meaning: the node goes on with its damaged replica, and tries again: once at once, then each hour.
         // Remedy: check the disk.
         Err(error) => tracing::error!(%error, group = group.name(), "cannot move a damaged replica aside"),
     }

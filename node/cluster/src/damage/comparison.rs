@@ -22,6 +22,8 @@ use crate::node::ClusterNode;
 const DIFFERENCE_INTERVAL: Duration = Duration::from_secs(5);
 /// Name of the file in the data folder that has the position of an unfinished comparison.
 const POSITION_FILE: &str = "comparison-position";
+/// Sorts behind the name of each group.
+const AFTER_ALL_GROUPS: &str = "~";
 
 /// The name of a group, and the key at which its comparison goes on. Groups with lower names are done.
 type Position = (String, Vec<u8>);
@@ -66,23 +68,30 @@ impl Comparison {
         let cursor = self.urgent.entry(group.name().to_owned()).or_default();
         match compare_for_round(group, cursor, &self.urgent_rate).await? {
             Compared::Agrees(_) => return Ok(()),
-            Compared::AgreesToEnd => group.forget_difference().await?,
-            Compared::Differs => {}
+            Compared::AgreesToEnd if group.health().differs() => {
+                group.forget_difference().await?;
+                // Meaning: the replica has differed from voters. After a recovery or a promotion, this only means
+                // that those voters are gone.
+                // Remedy: in that case, distrust the metadata if [the finding](docs/operate/replica-comparison.md) has
+                // called it wrong.
+                tracing::warn!(group = group.name(), "the replica agrees with the present voters again");
+            }
+            Compared::AgreesToEnd | Compared::Differs => {}
         }
         self.urgent.remove(group.name());
         checks.lock().end();
         Ok(())
     }
 
-    /// Continues the regular comparison for a round, if it is due. A difference ends it for that group, because a
-    /// rebuild or an urgent comparison must follow anyway.
-    async fn advance_regular(&mut self, groups: &[Arc<Group>]) -> Result<()> {
+    /// Continues the regular comparison for a round, if it is due. Returns whether ranges are left. A difference
+    /// ends it for that group, and it is complete only once a rebuild or an urgent comparison has ended that.
+    async fn advance_regular(&mut self, groups: &[Arc<Group>]) -> Result<bool> {
         if self.regular.is_none() {
             let stores: Vec<_> = groups.iter().filter_map(|group| group.files()).collect();
             let position = self.schedule.due::<Position>(&stores).await?;
             self.regular = position.map(|(name, begin)| (name, ComparisonCursor::at(begin.into())));
         }
-        let Some((name, cursor)) = &mut self.regular else { return Ok(()) };
+        let Some((name, cursor)) = &mut self.regular else { return Ok(false) };
         for group in groups {
             if group.name() < name.as_str() {
                 continue;
@@ -95,12 +104,15 @@ impl Comparison {
             if group.difference().is_none()
                 && let Compared::Agrees(_) = compare_for_round(group, cursor, &self.schedule.rate).await?
             {
-                return Ok(());
+                return Ok(true);
             }
         }
-        self.schedule.complete().await?;
-        self.regular = None;
-        Ok(())
+        *name = AFTER_ALL_GROUPS.to_owned();
+        if !groups.iter().any(|group| group.health().differs()) {
+            self.schedule.complete().await?;
+            self.regular = None;
+        }
+        Ok(false)
     }
 }
 
@@ -143,9 +155,7 @@ impl Work for Comparison {
         }
         self.urgent.retain(|name, _| groups.iter().any(|group| group.name() == name));
         result?;
-        if self.urgent.is_empty() {
-            self.advance_regular(&groups).await?;
-        }
-        Ok(if self.urgent.is_empty() && self.regular.is_none() { Outcome::CAUGHT_UP } else { Outcome::MORE })
+        let has_more = !self.urgent.is_empty() || self.advance_regular(&groups).await?;
+        Ok(if has_more { Outcome::MORE } else { Outcome::CAUGHT_UP })
     }
 }

@@ -95,7 +95,7 @@ impl Rebuild {
         let voters: Vec<NodeId> = status.members.iter().filter(|it| it.is_voter).map(|it| it.node).collect();
         let others: Vec<NodeId> = voters.iter().copied().filter(|voter| *voter != status.node).collect();
         let others = replica_health::ask(&*self.node.caller, &others, group.name(), demands).await;
-        let obstacle = group_obstacle(status.node, &voters, &others);
+        let obstacle = group_obstacle(status.node, status.leader, &voters, &others);
         (others, obstacle)
     }
 
@@ -139,8 +139,8 @@ impl Rebuild {
     }
 
     async fn was_just_rebuilt(&self, group: &Group) -> bool {
-        let last = last_rebuild(group).await.filter(|(_, folder)| *folder != group.incarnation());
-        let Some((last, _)) = last else { return false };
+        let last = last_rebuild(group).await.filter(|last| !last.is_first_attempt_on(group));
+        let Some(last) = last.map(|last| last.time) else { return false };
         let Ok(now) = self.node.mail_database().now().await else { return true };
         last.minus(REBUILD_INTERVAL) < now && now < last.plus(REBUILD_INTERVAL)
     }
@@ -163,10 +163,14 @@ impl Rebuild {
         if let (_, Some(obstacle)) = self.ask_voters(group, Demands::default()).await {
             return Err(Error::Unavailable(obstacle.into()));
         }
-        // A crash before the folder is moved aside earns one more attempt. A folder that cannot be moved earns no more.
-        let is_repeated = last_rebuild(group).await.is_some_and(|(_, folder)| folder == group.incarnation());
-        let repeatable = if is_repeated { 0 } else { group.incarnation() };
-        let content = [now.as_millis().to_le_bytes(), repeatable.to_le_bytes()].concat();
+        let is_repeated =
+            last_rebuild(group).await.is_some_and(|last| last.incarnation == group.incarnation());
+        let content = [
+            &now.as_millis().to_le_bytes()[..],
+            &group.incarnation().to_le_bytes(),
+            &[u8::from(is_repeated)],
+        ]
+        .concat();
         let path = time_file(group);
         let saved = spawn_blocking(move || checked_file::write(&path, &content)).await;
         saved.unwrap_or(Err(Error::Closed))?;
@@ -181,22 +185,49 @@ fn time_file(group: &Group) -> PathBuf {
     group.config().path.with_file_name(format!("{}-rebuilt", group.name()))
 }
 
-/// Reads that file. It also has the incarnation of a folder whose rebuild may begin again at once.
-async fn last_rebuild(group: &Group) -> Option<(Timestamp, u64)> {
+/// The content of that file.
+struct LastRebuild {
+    time: Timestamp,
+    /// The incarnation of the folder that has withdrawn.
+    incarnation: u64,
+    /// Whether that folder had withdrawn before.
+    is_repeated: bool,
+}
+
+impl LastRebuild {
+    /// Returns whether a crash may have kept the folder in its place, which earns another attempt at once. A folder
+    /// that cannot be moved earns no more.
+    fn is_first_attempt_on(&self, group: &Group) -> bool {
+        self.incarnation == group.incarnation() && !self.is_repeated
+    }
+}
+
+async fn last_rebuild(group: &Group) -> Option<LastRebuild> {
     let path = time_file(group);
     let saved = spawn_blocking(move || checked_file::read(&path).ok().flatten()).await.ok().flatten()?;
     let (millis, rest) = saved.split_first_chunk()?;
-    let incarnation = rest.first_chunk().map_or(0, |octets| u64::from_le_bytes(*octets));
-    Some((Timestamp::from_millis(i64::from_le_bytes(*millis)), incarnation))
+    Some(LastRebuild {
+        time: Timestamp::from_millis(i64::from_le_bytes(*millis)),
+        incarnation: rest.first_chunk().map_or(0, |octets| u64::from_le_bytes(*octets)),
+        is_repeated: rest.get(8) == Some(&1),
+    })
 }
 
 /// Returns why the other voters cannot do without the replica of the node `own`, if they cannot.
-fn group_obstacle(own: NodeId, voters: &[NodeId], others: &[(NodeId, ReplicaHealth)]) -> Option<String> {
+fn group_obstacle(
+    own: NodeId,
+    leader: Option<NodeId>,
+    voters: &[NodeId],
+    others: &[(NodeId, ReplicaHealth)],
+) -> Option<String> {
     if voters.contains(&own) && voters.len() < 3 {
         return Some("the group has no quorum without it".to_owned());
     }
-    let is_busy = others.iter().any(|(_, health)| *health == ReplicaHealth::Rebuilding);
-    if has_sound_majority(others, voters.len()) && !is_busy {
+    // The copy comes from the leader.
+    let must_wait = others.iter().any(|(node, health)| {
+        *health == ReplicaHealth::Rebuilding || (Some(*node) == leader && *health != ReplicaHealth::Sound)
+    });
+    if has_sound_majority(others, voters.len()) && !must_wait {
         return None;
     }
     let unsound = others.iter().filter(|(_, health)| *health != ReplicaHealth::Sound);
@@ -210,12 +241,12 @@ mod tests {
     use super::ReplicaHealth::{Checking, Damaged, Disputed, Lagging, NotVoting, Rebuilding, Sound, Unknown};
     use super::*;
 
-    /// Decides for the node `own` in a group whose voters have the numbers from 1 on.
+    /// Decides for the node `own` in a group whose voters have the numbers from 1 on. The last one leads.
     fn may_rebuild(own: u64, voters: &[ReplicaHealth]) -> bool {
         let all: Vec<_> = (1..).map(NodeId).zip(voters.iter().copied()).collect();
         let numbers: Vec<_> = all.iter().map(|(node, _)| *node).collect();
         let others: Vec<_> = all.into_iter().filter(|(node, _)| node.0 != own).collect();
-        group_obstacle(NodeId(own), &numbers, &others).is_none()
+        group_obstacle(NodeId(own), numbers.last().copied(), &numbers, &others).is_none()
     }
 
     #[test]
@@ -227,6 +258,7 @@ mod tests {
         }
         let five = [Damaged, Damaged, Sound, Sound, Sound];
         assert!(may_rebuild(1, &five) && may_rebuild(2, &five), "the first may be blocked for good");
+        assert!(!may_rebuild(1, &[Damaged, Sound, Sound, Sound, Checking]));
         assert!(!may_rebuild(2, &[Rebuilding, Damaged, Sound, Sound, Sound]));
         assert!(may_rebuild(9, &[Sound]) && !may_rebuild(9, &[Damaged]), "a learner");
     }

@@ -72,7 +72,13 @@ impl Schedule {
             self.next_save = Instant::now();
             return Ok(Some(P::default()));
         }
-        if !self.settings.metadata || stores.is_empty() || Instant::now() < self.next_due_check {
+        if stores.is_empty() || Instant::now() < self.next_due_check {
+            return Ok(None);
+        }
+        if !self.settings.metadata {
+            // The setting also ends an interrupted scrub. A later one must not begin at its position.
+            self.save(None).await;
+            self.next_due_check = Instant::now() + DUE_CHECK_INTERVAL;
             return Ok(None);
         }
         let path = self.position_file.clone();

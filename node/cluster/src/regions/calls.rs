@@ -57,6 +57,9 @@ pub(super) struct Report {
     /// Why a standby could not complete its copy for a switch.
     #[serde(default)]
     pub(super) copy_problem: Option<String>,
+    /// Whether one of its replicas differs from those of voters.
+    #[serde(default)]
+    pub(super) differs: bool,
     /// The id in the marker of the node's second bucket, or why it cannot be read. `None` without such a bucket.
     pub(super) other_bucket: Option<Result<[u8; 16], String>>,
 }
@@ -127,6 +130,7 @@ impl ClusterNode {
             is_copying: bodies.is_some_and(BodyCopy::is_copying),
             copy_progress: bodies.map_or(0, BodyCopy::progress),
             copy_problem,
+            differs: self.groups().iter().any(|group| group.health().differs()),
             other_bucket,
         }
     }

@@ -76,6 +76,11 @@ fn check_nodes(
             Error::Unavailable(format!("{name} does not answer: {remedy}").into())
         })?;
         let is_future = place < future.len();
+        if is_future && report.differs {
+            return Err(refused(format!(
+                "the metadata of {name} differs from the voters': see `sterna damage list`"
+            )));
+        }
         if is_future && report.copy_age.is_none_or(|age| age > SWITCH_COPY_AGE) {
             let text = format!("the copies of {name} are not current: see `sterna region status` there");
             return Err(Error::Unavailable(text.into()));

@@ -94,7 +94,7 @@ impl<E> ValueGc<E> {
             return Ok(self.store.oldest_version() < visible);
         }
         // Relocation writes this replica's values to all others.
-        if is_old && live_octets * 100 < octets * LIVE_PERCENT && !self.store.log.health().is_outvoted() {
+        if is_old && live_octets * 100 < octets * LIVE_PERCENT && !self.store.log.health().differs() {
             self.relocate_values(segment, &live);
         }
         Ok(true)

@@ -35,8 +35,8 @@ pub(crate) struct DigestReply {
 
 wire_fields!(DigestReply { hash, is_outvoted });
 
-/// The digest of a range.
-#[derive(Debug)]
+/// The digest of a range. The default value stands for malformed content, and equals no other one.
+#[derive(Debug, Default)]
 pub(crate) struct Digest {
     pub(crate) hash: Bytes,
     /// Where the next range begins; `None` after the last one.

@@ -1,5 +1,7 @@
 //! A member compares one range with the voters, and notes a difference. It judges only itself.
 
+use std::time::Instant;
+
 use bytes::Bytes;
 use openraft::async_runtime::WatchReceiver;
 use sterna_storage_types::{Error, Result, boxed, spawn_blocking};
@@ -20,12 +22,14 @@ pub struct ComparisonCursor {
     pub begin: Bytes,
     /// Voters that have agreed last time, and are just enough for a majority. The others are spared the reading.
     partners: Vec<NodeId>,
+    /// When this replica has first failed to read the next range.
+    unreadable_since: Option<Instant>,
 }
 
 impl ComparisonCursor {
     /// Continues a comparison at this key.
     pub fn at(begin: Bytes) -> Self {
-        Self { begin, partners: Vec::new() }
+        Self { begin, ..Self::default() }
     }
 }
 
@@ -49,10 +53,14 @@ impl Group {
         let mut has_differed = false;
         let mut only = (!partners.is_empty()).then_some(&partners[..]);
         loop {
-            let (ballot, own) = self.gather(&cursor.begin, only).await?;
+            let (ballot, own) = self.gather(cursor, only).await?;
             let was_outvoted = self.health().is_outvoted();
             let (voters, is_outvoted) = match ballot.verdict() {
+                Verdict::Agreed if own.hash.is_empty() => {
+                    return Err(Error::Corrupt("the only voter cannot read its state".into()));
+                }
                 Verdict::Agreed => {
+                    cursor.unreadable_since = None;
                     cursor.partners = partners_among(&ballot);
                     let Some(next) = own.next else { return Ok(Compared::AgreesToEnd) };
                     cursor.begin = next;
@@ -88,7 +96,7 @@ impl Group {
         if std::mem::replace(&mut *self.state.difference.lock(), difference.clone()) == difference {
             return Ok(());
         }
-        self.health().set_outvoted(difference.as_ref().is_some_and(|it| it.is_outvoted));
+        self.health().set_difference(difference.as_ref().map(|it| it.is_outvoted));
         let pass = self.log.enter()?;
         let folder = self.config.path.clone();
         let saved = spawn_blocking(move || {
@@ -99,13 +107,17 @@ impl Group {
     }
 
     /// Hashes the range at a new read version, here and on the other voters, or `only` on some.
-    async fn gather(&self, begin: &Bytes, only: Option<&[NodeId]>) -> Result<(Ballot, Digest)> {
+    async fn gather(
+        &self,
+        cursor: &mut ComparisonCursor,
+        only: Option<&[NodeId]>,
+    ) -> Result<(Ballot, Digest)> {
         self.check_comparable()?;
         let at = self.read_version_local().await?.ok_or_else(lagging)?;
         let node = self.config.node;
         let members = self.raft.metrics().borrow_watched().membership_config.clone();
         let voters: Vec<NodeId> = members.voter_ids().map(NodeId).collect();
-        let request = DigestRequest { at, begin: begin.clone() };
+        let request = DigestRequest { at, begin: cursor.begin.clone() };
         let mut calls = Vec::new();
         for voter in &voters {
             if *voter != node && only.is_none_or(|only| only.contains(voter)) {
@@ -113,9 +125,20 @@ impl Group {
             }
         }
         let (own, replies) = futures::join!(self.digest(request), futures::future::join_all(calls));
-        let own = own?;
+        let own = match own {
+            Err(Error::Corrupt(_)) if self.has_malformed_content(cursor) => Digest::default(),
+            own => own?,
+        };
         let replies = replies.into_iter().flatten().collect();
         Ok((Ballot { node, hash: own.hash.clone(), voters, replies }, own))
+    }
+
+    /// Returns whether a failed read is due to the content, such as a wrong pointer to a value, and not to a damaged
+    /// file. A check of the files must show that first.
+    fn has_malformed_content(&self, cursor: &mut ComparisonCursor) -> bool {
+        let age = cursor.unreadable_since.get_or_insert_with(Instant::now).elapsed();
+        let health = self.health();
+        (health.differs() || health.ensure_checked(age)) && !health.is_damaged()
     }
 
     async fn ask_for_digest(&self, voter: NodeId, request: DigestRequest) -> Option<(NodeId, DigestReply)> {

@@ -79,7 +79,7 @@ impl ReplicaState {
         let held = log.held();
         trees.remove_others(held.tree)?;
         let difference = Difference::load(&trees.folder);
-        log.log().health().set_outvoted(difference.as_ref().is_some_and(|it| it.is_outvoted));
+        log.log().health().set_difference(difference.as_ref().map(|it| it.is_outvoted));
         let inbox = Arc::<CommitQueue<Event>>::default();
         let workers = trees.open(held.tree, log, &inbox)?;
         let applied = workers.store.applied();

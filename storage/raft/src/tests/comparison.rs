@@ -74,15 +74,17 @@ async fn outvoted_leader_serves_nothing_also_after_restart() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn outvoted_leader_sends_no_snapshot() {
+async fn differing_leader_sends_no_snapshot() {
     let cluster = Cluster::of(1, 2).await;
     let leader = &cluster.groups[&NodeId(1)];
     count_surely(&cluster.database(NodeId(1)), 0).await;
     let mut machine = StateMachine::new(leader.state.clone(), leader.log.clone());
     let snapshot = machine.get_current_snapshot().await.expect("reads").expect("a snapshot");
     let SnapshotPayload::Outgoing(mut reader) = snapshot.snapshot else { panic!("no pairs") };
-    leader.health().set_outvoted(true);
-    assert!(matches!(reader.part(Vote::new(1, 1)), Err(Error::Corrupt(_))));
+    for is_outvoted in [false, true] {
+        leader.health().set_difference(Some(is_outvoted));
+        assert!(matches!(reader.part(Vote::new(1, 1)), Err(Error::Corrupt(_))));
+    }
     assert_eq!(counted(&cluster.database(NodeId(1))).await, 1, "the only voter must serve");
 }
 
@@ -137,6 +139,21 @@ async fn outvoted_learner_keeps_its_local_replica() {
     tamper(&learner, "small00007", Some(1));
     assert_eq!(compare_all(&learner).await.0, Compared::Differs);
     assert!(!learner.is_serving() && learner.local_replica().is_some());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn malformed_value_in_sound_files_is_outvoted() {
+    let cluster = filled(7).await;
+    let group = &cluster.groups[&cluster.follower().await];
+    let store = group.state.store();
+    store.tree.insert("extra", [9], (store.latest_version() << 4) + 8);
+    let mut cursor = ComparisonCursor::default();
+    wait_for(async || matches!(group.compare(&mut cursor).await, Err(Error::Corrupt(_))).then_some(())).await;
+    assert!(group.health().is_check_requested() && group.is_serving());
+    group.health().begin_check();
+    group.health().end_check();
+    assert_eq!(wait_for(async || group.compare(&mut cursor).await.ok()).await, Compared::Differs);
+    assert!(!group.is_serving());
 }
 
 /// Overwrites, adds to and deletes short and long values.

@@ -52,8 +52,8 @@ impl SnapshotReader {
 
     /// Reads the next part. This call blocks.
     pub(crate) fn part(&mut self, vote: Vote) -> Result<SnapshotPart> {
-        if self.health.is_outvoted() {
-            return Err(Error::Corrupt("this replica differs from a majority of the voters".into()));
+        if self.health.differs() {
+            return Err(Error::Corrupt("this replica differs from another voter".into()));
         }
         if !durable_fs::disk_has_free(self.whole.folder(), self.reserve_octets) {
             return Err(Error::DiskFull(
