@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
+use sterna_storage_kv::test_limits::lowered;
 use sterna_storage_types::{Error, Result};
 use tokio::sync::Semaphore;
 
@@ -81,7 +82,7 @@ impl Default for BodyStoreConfig {
             folder: None,
             retry_timeout: Duration::from_secs(10),
             deletion_delay: Duration::from_secs(60 * 60),
-            upload_timeout: Duration::from_secs(4 * 60 * 60),
+            upload_timeout: Duration::from_secs(lowered("upload_seconds", 4 * 60 * 60)),
             single_node: false,
             node_id: None,
             new_owner_id: None,

@@ -72,6 +72,7 @@ pub mod priority;
 pub mod range_reader;
 pub mod release;
 pub mod shards;
+pub mod test_limits;
 pub mod transaction;
 
 pub mod checked_file;

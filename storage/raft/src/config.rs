@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use openraft::SnapshotPolicy;
 use sterna_storage_kv::engine::TRANSACTION_LIFETIME;
+use sterna_storage_kv::test_limits::lowered;
 use sterna_storage_kv::wal::log::LOG_SEGMENT_OCTETS;
 use sterna_storage_types::{Error, Result};
 
@@ -91,12 +92,12 @@ impl GroupConfig {
             path: path.into(),
             node,
             cache_octets: 24 * 1024 * 1024,
-            memtable_octets: 16 * 1024 * 1024,
+            memtable_octets: lowered("memtable_octets", 16 * 1024 * 1024),
             max_memtable_octets: 0,
-            log_segment_octets: LOG_SEGMENT_OCTETS,
-            log_retention_octets: RAFT_LOG_RETENTION_OCTETS,
+            log_segment_octets: lowered("log_file_octets", LOG_SEGMENT_OCTETS),
+            log_retention_octets: lowered("log_retention_octets", RAFT_LOG_RETENTION_OCTETS),
             transaction_life: TRANSACTION_LIFETIME,
-            value_look: Duration::from_secs(60),
+            value_look: Duration::from_secs(lowered("value_scan_seconds", 60)),
             timing: ElectionTiming::default(),
             commit_notice_delay: Duration::ZERO,
         }

@@ -8,6 +8,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
+use sterna_storage_kv::test_limits::lowered;
 use sterna_storage_kv::{Engine, checked_file};
 use sterna_storage_raft::{Group, NodeId, Role};
 use sterna_storage_types::{Backoff, Error, Result, Timestamp, spawn_blocking};
@@ -139,7 +140,8 @@ impl Rebuild {
         let Some(millis) = saved.and_then(|octets| octets.first_chunk().copied()) else { return false };
         let last = Timestamp::from_millis(i64::from_le_bytes(millis));
         let Ok(now) = self.node.mail_database().now().await else { return true };
-        last.minus(REBUILD_INTERVAL) < now && now < last.plus(REBUILD_INTERVAL)
+        let interval = Duration::from_secs(lowered("rebuild_seconds", REBUILD_INTERVAL.as_secs()));
+        last.minus(interval) < now && now < last.plus(interval)
     }
 
     /// Withdraws the replica and requests the restart. After a failure the replica takes part as before.

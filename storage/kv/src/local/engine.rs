@@ -22,6 +22,7 @@ use crate::lsm::stored_tree::StoredTree;
 use crate::lsm::workers::{TreeWorkers, WorkerConfig, join, spawn};
 use crate::range::KeyRange;
 use crate::store_health::StoreFiles;
+use crate::test_limits::lowered;
 use crate::wal::log::LOG_SEGMENT_OCTETS;
 use crate::wal::{self, Log};
 use crate::watches::{WatchRegistry, watch_key};
@@ -59,11 +60,11 @@ impl Default for LocalConfig {
         Self {
             path: PathBuf::from("data"),
             cache_octets: 24 * 1024 * 1024,
-            memtable_octets: 16 * 1024 * 1024,
+            memtable_octets: lowered("memtable_octets", 16 * 1024 * 1024),
             max_memtable_octets: 0,
-            log_segment_octets: LOG_SEGMENT_OCTETS,
+            log_segment_octets: lowered("log_file_octets", LOG_SEGMENT_OCTETS),
             transaction_life: TRANSACTION_LIFETIME,
-            value_look: Duration::from_secs(60),
+            value_look: Duration::from_secs(lowered("value_scan_seconds", 60)),
         }
     }
 }

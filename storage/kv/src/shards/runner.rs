@@ -12,10 +12,7 @@ use super::set::ShardSet;
 use super::work::Progress;
 use super::worker::{FailureLog, Worker};
 use crate::priority::in_background;
-
-/// Environment variable with which a test limits the pauses of some workers, such as `purges=1,packing=5`, in
-/// seconds. Only debug builds read it.
-const TEST_INTERVALS: &str = "STERNA_TEST_INTERVALS";
+use crate::test_limits;
 
 #[boxed]
 impl Worker {
@@ -49,8 +46,8 @@ impl Worker {
     }
 
     async fn repeat(&mut self, shards: &Shards, stop: &CancellationToken) {
-        let test_intervals = std::env::var(TEST_INTERVALS).ok().filter(|_| cfg!(debug_assertions));
-        let longest = longest_pause(test_intervals.as_deref().unwrap_or_default(), self.name);
+        let longest =
+            test_limits::read(test_limits::INTERVALS, self.name).map_or(Duration::MAX, Duration::from_secs);
         let place = shards.add_worker();
         if self.waits_first {
             let pause = self.interval.min(longest);
@@ -125,13 +122,6 @@ impl FailureLog {
             tracing::debug!(%error, worker, "{message}");
         }
     }
-}
-
-/// Returns the limit that a value of `TEST_INTERVALS` sets for a worker.
-fn longest_pause(intervals: &str, worker: &str) -> Duration {
-    let mut entries = intervals.split(',').filter_map(|entry| entry.split_once('='));
-    let seconds = entries.find(|(name, _)| *name == worker).and_then(|(_, seconds)| seconds.parse().ok());
-    seconds.map_or(Duration::MAX, Duration::from_secs)
 }
 
 #[cfg(test)]
@@ -270,11 +260,5 @@ mod tests {
         worker.next_round().await;
         worker.stop.cancel();
         worker.run.await;
-    }
-
-    #[test]
-    fn test_intervals_apply_to_named_workers_only() {
-        let pauses = ["packing", "purges", "pack"].map(|name| longest_pause("purges=1,packing=5", name));
-        assert_eq!(pauses, [Duration::from_secs(5), Duration::from_secs(1), NEVER]);
     }
 }
