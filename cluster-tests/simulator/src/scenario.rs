@@ -41,6 +41,9 @@ pub(crate) fn run(plan: &Plan, binaries: &Binaries, folder: &Path) -> (Outcome, 
             it.tell("clients", "begin");
             company.open();
             world.spawn(audit::attend_to_merges(company.clone()));
+            if it.shape.periods.scrub_seconds.is_some() {
+                world.spawn(audit::follow_damage(it.clone()));
+            }
             faults::carry_out(it, &plan.faults, plan.length).await;
             company.close().await;
             audit::audit(&company, plan.times_takeover).await;

@@ -55,6 +55,24 @@ fn cluster_survives_lost_disk_and_partitions() {
 }
 
 #[test]
+fn damaged_objects_are_repaired() {
+    require!(simulation());
+    assert_sound(
+        "--topology server --with object-damage --seconds 40",
+        &["damage by kind: backup's object", "phase: damaged object repaired"],
+    );
+}
+
+#[test]
+fn damaged_voter_is_rebuilt() {
+    require!(simulation());
+    assert_sound(
+        "--topology cluster --with file-damage --seconds 15",
+        &["phase: table written", "phase: old copy replaced"],
+    );
+}
+
+#[test]
 fn destroyed_region_is_replaced() {
     require!(simulation());
     assert_sound(

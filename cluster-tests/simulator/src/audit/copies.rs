@@ -41,6 +41,11 @@ pub(super) fn check(company: &Company, mail: &Mail) {
         if let Err((rule, evidence)) = outcome.and_then(|()| audit.strays(message)) {
             return it.world.fail(rule, &message.name(), format!("{} {evidence}", message.name()));
         }
+        if message.sent.acknowledged.is_some()
+            && message.destinations.iter().any(|it| it.starts_with("deferred@"))
+        {
+            it.world.count("phase: queued mail expired");
+        }
         it.world.count(match (message.sent.acknowledged, message.is_safe(audit.history)) {
             (None, _) => "load: messages without confirmation",
             (Some(_), true) => "load: messages confirmed",
@@ -70,7 +75,7 @@ impl Audit<'_> {
     }
 
     fn destination(&self, message: &Message, address: &str) -> Result<(), Breach> {
-        if address.starts_with("refused@") {
+        if address.starts_with("refused@") || address.starts_with("deferred@") {
             let mut texts = self.mail[ACCOUNTS[0]].iter().filter_map(|held| held.text.as_ref().ok());
             let is_silent =
                 message.was_accepted_safely(self.history) && !texts.any(|text| is_report_on(text, message));
@@ -170,7 +175,10 @@ impl Audit<'_> {
             matches!(
                 kind,
                 Rotation | Backup | Transfer | ClockJump | ClockRate | RemoteDeferral | RemoteLostReply
-            ) || matches!(kind, BucketErrors | BucketLostReplies | BucketLateWrites | BucketOutage)
+            ) || matches!(
+                kind,
+                BucketErrors | BucketLostReplies | BucketLateWrites | BucketOutage | ObjectDamage
+            )
         };
         let stops_only_writes =
             |kind| matches!(kind, FullDisk | SlowDisk | SlowConnection | DatabaseFaults | Move);

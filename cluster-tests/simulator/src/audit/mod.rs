@@ -4,11 +4,13 @@
 
 mod calendars;
 mod copies;
+mod damage;
 mod mailboxes;
 mod operator;
 mod stores;
 mod takeover;
 mod verdict;
 
+pub(crate) use damage::follow_damage;
 pub(crate) use operator::attend_to_merges;
 pub(crate) use verdict::audit;

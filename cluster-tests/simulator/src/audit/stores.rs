@@ -7,9 +7,9 @@ use std::time::Duration;
 use anyhow::{Context, Result, ensure};
 use serde_json::Value;
 
-use super::calendars;
 use super::mailboxes::{Mail, difference, read_all};
-use crate::installation::Node;
+use super::{calendars, damage};
+use crate::installation::{Node, is_body};
 use crate::load::{Company, FEATURES};
 use crate::plan::{Kind, Topology};
 
@@ -41,7 +41,7 @@ pub(super) async fn check_bodies(company: &Company, node: &Node) -> Result<()> {
         it.call(node, "POST /bodies/verify?read=true", Value::Null).await.context("bodies verify")?;
     let history = it.history.borrow();
     for problem in result["problems"].as_array().into_iter().flatten().filter_map(Value::as_str) {
-        let is_leak = problem.contains("Unreferenced") || problem.contains("Orphan");
+        let is_leak = damage::is_leak(problem);
         // The manual allows leaks after any loss, and missing bodies after the destruction of a region's bucket.
         let is_excused = if is_leak { !history.losses.is_empty() } else { it.has_lost_bucket() };
         if !is_excused {
@@ -59,20 +59,16 @@ pub(super) async fn check_bodies(company: &Company, node: &Node) -> Result<()> {
     for deletion in it.buckets[0].deletions.borrow().iter().filter(|it| is_body(&it.key)) {
         it.world.count("phase: object deleted");
         let age = deletion.at - deletion.created;
-        if age + Duration::from_secs(2) < Duration::from_secs(it.shape.grace_seconds)
-            && has_true_clocks
-            && !it.shape.has_standby_bucket
-        {
+        let is_early = age + Duration::from_secs(2) < Duration::from_secs(it.shape.grace_seconds);
+        if is_early && !deletion.was_read {
+            it.world.count("phase: abandoned upload deleted");
+        } else if is_early && has_true_clocks && !it.shape.has_standby_bucket {
             let evidence =
                 format!("{} is deleted at {:?}, {age:?} after it was written", deletion.key, deletion.at);
             it.world.fail("I5: an object is deleted within its grace period", &deletion.key, evidence);
         }
     }
     Ok(())
-}
-
-fn is_body(key: &str) -> bool {
-    key.starts_with("segments/") || key.starts_with("bodies/")
 }
 
 pub(super) async fn check_features(company: &Company, node: &Node) -> Result<()> {

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use anyhow::Result;
 
-use super::{calendars, copies, mailboxes, operator, stores, takeover};
+use super::{calendars, copies, damage, mailboxes, operator, stores, takeover};
 use crate::load::Company;
 
 /// Longer than the longest backoff of TCP.
@@ -30,6 +30,10 @@ pub(crate) async fn audit(company: &Company, times_takeover: bool) {
     };
     it.tell("auditor", "all faults have ended");
     settle().await;
+    if it.shape.periods.scrub_seconds.is_some() {
+        let node = it.region(it.primary_region.get())[0];
+        step(company, "I14: damage is not repaired", damage::check_repaired(it, node)).await;
+    }
     if times_takeover {
         step(company, "I4: work is not taken over", takeover::check(company)).await;
         settle().await;

@@ -69,10 +69,9 @@ impl Strike {
         Ok(())
     }
 
-    /// Copies a voter's data folder, and puts the copy back later.
-    pub(super) async fn put_back_old_copy(&self) -> Result<()> {
+    /// Stops a voter, copies its data folder, and waits until it serves again.
+    pub(super) async fn copy_folder(&self, node: &Node) -> Result<()> {
         let it = &self.it;
-        let node = self.one_of(&it.region(0));
         it.stop(node).await;
         self.tell(format!("copies the folder of {}", node.name));
         let copy = it.path(node, "copy");
@@ -80,15 +79,27 @@ impl Strike {
             Command::new("cp").args(["-a", "--sparse=always"]).arg(it.path(node, DATA)).arg(&copy).status();
         ensure!(status?.success(), "cannot copy a data folder");
         it.release(node);
-        it.retry(STEP_TIMEOUT, async || it.check_health().await).await?;
+        it.retry(STEP_TIMEOUT, async || it.check_health().await).await
+    }
+
+    /// Replaces the data folder of a node that is held by that copy.
+    pub(super) fn put_copy_back(&self, node: &Node) -> Result<()> {
+        self.it.wipe(node);
+        Ok(fs::rename(self.it.path(node, "copy"), self.it.path(node, DATA))?)
+    }
+
+    /// Copies a voter's data folder, and puts the copy back later.
+    pub(super) async fn put_back_old_copy(&self) -> Result<()> {
+        let it = &self.it;
+        let node = self.one_of(&it.region(0));
+        self.copy_folder(node).await?;
         // With another voter that lags, this one's acknowledgements are needed.
         let other = self.one_of(&it.region(0));
         it.stop(other).await;
         it.world.sleep(self.seconds(1.0..20.0)).await;
         it.stop(node).await;
         self.tell(format!("puts it back, while {} is stopped", other.name));
-        it.wipe(node);
-        fs::rename(copy, it.path(node, DATA))?;
+        self.put_copy_back(node)?;
         [node, other].into_iter().for_each(|node| it.release(node));
         it.retry(STEP_TIMEOUT, async || it.check_health().await).await
     }

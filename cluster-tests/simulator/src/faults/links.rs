@@ -29,6 +29,12 @@ impl Strike {
     fn sides(&self) -> [Side; 2] {
         let it = &self.it;
         let chosen = self.node();
+        if self.quiet_time.is_some() {
+            let others =
+                it.nodes.iter().map(|node| node.machine).filter(|machine| *machine != chosen.machine);
+            let others: Side = others.chain(self.service_machines()).collect();
+            return [vec![chosen.machine], vec![self.one_of(&others)]];
+        }
         let is_by_region = it.shape.nodes[1] > 0 && self.chance(0.6);
         let strays = self.one_of(&[0.0, 0.3]);
         let mut sides = [Side::new(), Side::new()];
@@ -77,7 +83,7 @@ impl Strike {
     pub(super) async fn partition(&self) {
         let [one, other] = self.sides();
         // With a witness, only a long cut changes roles.
-        let duration = if self.it.shape.has_witness && self.chance(0.5) {
+        let duration = if self.it.shape.has_witness && self.chance(0.5) && self.quiet_time.is_none() {
             self.seconds(25.0..70.0)
         } else {
             self.duration()

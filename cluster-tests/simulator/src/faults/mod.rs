@@ -2,11 +2,15 @@
 //!
 //! Reading order: `schedule`, `strike`, then one file for each subject.
 
+mod corruption;
+mod damaged_files;
+mod damaged_objects;
 mod disasters;
 mod links;
 mod nodes;
 mod operations;
 mod schedule;
+mod sequences;
 mod services;
 mod strike;
 

@@ -5,6 +5,8 @@ use futures::future::join_all;
 use super::strike::{Strike, names};
 use crate::installation::Node;
 
+const YEAR_MS: i64 = 365 * 24 * 60 * 60 * 1_000;
+
 impl Strike {
     pub(super) async fn kill(&self, victims: &[&Node]) {
         for node in victims {
@@ -93,6 +95,21 @@ impl Strike {
         self.it.world.machine(node.machine).clock.error_ms += jump_ms;
         self.last(format!("{} by {jump_ms} ms", node.name)).await;
         self.it.world.machine(node.machine).clock.error_ms -= jump_ms;
+    }
+
+    /// Sets the wall clock of a node or a region wrong by a year. Sometimes the servers start with that clock.
+    pub(super) async fn misdate(&self) {
+        let victims = self.victims();
+        let error_ms = self.one_of(&[-YEAR_MS, YEAR_MS]);
+        let shift = |by_ms| {
+            victims.iter().for_each(|node| self.it.world.machine(node.machine).clock.error_ms += by_ms)
+        };
+        shift(error_ms);
+        if self.chance(0.3) {
+            victims.iter().for_each(|node| self.it.world.kill(node.machine));
+        }
+        self.last(format!("{} {}", names(&victims), if error_ms < 0 { "behind" } else { "ahead" })).await;
+        shift(-error_ms);
     }
 
     /// Lets a machine's clocks run so that any two rates differ by less than a quarter.

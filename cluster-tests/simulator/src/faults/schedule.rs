@@ -4,7 +4,7 @@ use std::cell::{Cell, RefCell};
 use std::rc::Rc;
 use std::time::Duration;
 
-use anyhow::Result;
+use anyhow::{Result, ensure};
 use serde_json::Value;
 
 use super::strike::Strike;
@@ -51,7 +51,7 @@ pub(crate) async fn carry_out(it: &Rc<Installation>, faults: &[Fault], length: D
         let mut strike = Strike::new(it, fault);
         if fault.kind.needs_health() {
             progress.end_all(it).await;
-            if let Err(error) = become_calm(it).await {
+            if let Err(error) = become_calm(it, fault.kind).await {
                 strike.tell(format!("left out: {error:#}"));
                 continue;
             }
@@ -67,8 +67,13 @@ pub(crate) async fn carry_out(it: &Rc<Installation>, faults: &[Fault], length: D
     progress.end_all(it).await;
 }
 
-async fn become_calm(it: &Installation) -> Result<()> {
-    it.retry(HEALTH_TIMEOUT, async || it.check_health().await).await?;
+async fn become_calm(it: &Installation, kind: Kind) -> Result<()> {
+    let destroys_originals = matches!(kind, Kind::LostRegion | Kind::LostInstallation);
+    let is_calm = async || {
+        ensure!(!destroys_originals || it.can_lose_originals(), "an original is the last intact copy");
+        it.check_health().await
+    };
+    it.retry(HEALTH_TIMEOUT, is_calm).await?;
     if it.history.borrow().losses.is_empty() {
         return Ok(());
     }
@@ -102,6 +107,13 @@ async fn run(mut strike: Strike, progress: Rc<Progress>) {
             );
         }
         progress.admits_others.set(true);
+    } else if kind == Kind::LongFault {
+        let long = strike.draw_long_fault();
+        let began = it.world.now();
+        let span = it.history.borrow_mut().begin(long.fault.kind, began);
+        long.disturb_or_operate().await;
+        it.history.borrow_mut().end(span, it.world.now());
+        long.check_service(began);
     } else {
         strike.disturb_or_operate().await;
     }
@@ -120,6 +132,7 @@ impl Strike {
                 Ok(())
             }
             Kind::OldCopy => self.put_back_old_copy().await,
+            Kind::Chain => self.chain().await,
             Kind::LostMajority => self.lose_majority().await,
             Kind::LostInstallation => self.lose_installation().await,
             kind => self.lose_region(kind == Kind::LostRegion, admit).await,
@@ -136,6 +149,9 @@ impl Strike {
             Kind::FullDisk => self.fill_disk().await,
             Kind::SlowDisk => self.slow_down_disk().await,
             Kind::ClockJump => self.jump_clock().await,
+            Kind::ClockYear => self.misdate().await,
+            Kind::ObjectDamage => self.damage_objects().await,
+            Kind::FileDamage => self.damage_files().await,
             Kind::ClockRate => self.change_clock_rate().await,
             Kind::Partition => self.partition().await,
             Kind::OneWayCut => self.cut_one_way().await,

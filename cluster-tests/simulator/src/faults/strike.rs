@@ -22,6 +22,8 @@ pub(super) struct Strike {
     pub(super) is_cut_short: Rc<Cell<bool>>,
     /// The index of the node that it must hit: one that has begun a new phase, or that gets its rush.
     pub(super) aim: Option<usize>,
+    /// Set if it is the only fault of its run. It then lasts this long, and hits one node or link.
+    pub(super) quiet_time: Option<Duration>,
 }
 
 pub(super) fn names(nodes: &[&Node]) -> String {
@@ -36,6 +38,7 @@ impl Strike {
             random: StdRng::seed_from_u64(fault.seed).into(),
             is_cut_short: Rc::default(),
             aim: None,
+            quiet_time: None,
         }
     }
 
@@ -63,7 +66,7 @@ impl Strike {
     /// Returns a time that is shorter than an election, shorter than a lease, or longer.
     pub(super) fn duration(&self) -> Duration {
         let (least, most) = self.one_of(&[(0.05, 2.0), (0.05, 2.0), (2.0, 15.0), (2.0, 15.0), (15.0, 60.0)]);
-        self.seconds(least..most)
+        self.quiet_time.unwrap_or(self.seconds(least..most))
     }
 
     /// Waits for a time, unless the fault is cut short.
@@ -91,7 +94,7 @@ impl Strike {
     /// Returns one node, or sometimes its whole region.
     pub(super) fn victims(&self) -> Vec<&Node> {
         let node = self.node();
-        if self.chance(0.2) { self.it.region(node.region) } else { vec![node] }
+        if self.chance(0.2) && self.quiet_time.is_none() { self.it.region(node.region) } else { vec![node] }
     }
 
     /// Returns a node of the primary region for a command.

@@ -59,6 +59,18 @@ impl Installation {
         Ok(())
     }
 
+    /// Succeeds if a node is ready, and has its part in each group again.
+    pub(crate) async fn check_replica(&self, node: &Node) -> Result<()> {
+        self.monitor(node, "/health/ready").await?;
+        if self.shape.topology == Topology::Regions {
+            let view = self.read_role(node).await?;
+            if !view["backup"].is_null() {
+                return self.check_role(node, 1 - node.region, &view);
+            }
+        }
+        check_groups(&self.look(node, "/cluster").await?, self.shape.nodes[node.region])
+    }
+
     fn check_role(&self, node: &Node, primary: usize, view: &Value) -> Result<()> {
         let backup = &view["backup"];
         ensure!(view["primary_region"] == REGIONS[primary], "another primary region");

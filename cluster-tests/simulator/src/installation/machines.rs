@@ -48,6 +48,8 @@ pub(crate) struct Node {
     pub(crate) is_former: Cell<bool>,
     /// On a standby, the moment up to which its copies are complete by its last report.
     pub(crate) copied_until: Cell<Duration>,
+    /// The last line of its program, while that fails at each start.
+    pub(crate) failure: RefCell<Option<String>>,
 }
 
 pub(crate) struct Installation {
@@ -69,6 +71,8 @@ pub(crate) struct Installation {
     pub(crate) primary_region: Cell<usize>,
     /// Whether the operator has seen the end of the move, and so configures the new engine.
     pub(crate) has_moved: Cell<bool>,
+    /// Whether a fault has damaged the files of a node, and waits for their repair.
+    pub(crate) has_damaged_node: Cell<bool>,
     /// The number of phases that nodes have logged, and the node of the last one.
     pub(crate) last_phase: Cell<(u64, usize)>,
     /// Until then, more clients send mail without pauses: to the node with this index, or to any.
@@ -112,6 +116,7 @@ impl Installation {
                 is_primary: Cell::new(region == 0),
                 is_former: Cell::new(false),
                 copied_until: Cell::default(),
+                failure: RefCell::default(),
             }
         };
         let mut nodes = Vec::new();
@@ -140,6 +145,7 @@ impl Installation {
             history: RefCell::default(),
             primary_region: Cell::new(0),
             has_moved: Cell::new(false),
+            has_damaged_node: Cell::new(false),
             last_phase: Cell::default(),
             rush: Cell::default(),
         })
@@ -195,5 +201,6 @@ impl Installation {
         let folder = self.path(node, "var/lib");
         fs::remove_dir_all(&folder).and_then(|()| fs::create_dir(&folder)).expect("a machine's own folder");
         node.is_former.set(false);
+        node.failure.take();
     }
 }

@@ -100,6 +100,16 @@ impl Installation {
             "[server]\nhost_name = \"{}.one.example\"\nshutdown_grace_seconds = 4\n{COMMON}",
             node.name
         );
+        let periods = &shape.periods;
+        if let Some(seconds) = periods.queue_seconds {
+            text += &format!("lifetime_seconds = {seconds}\n");
+        }
+        if periods.has_short_timeouts {
+            text += "[limits]\nlogin_timeout_seconds = 10\nwrite_timeout_seconds = 5\n";
+        }
+        if let Some(seconds) = periods.scrub_seconds {
+            text += &format!("[scrub]\nbodies = true\nbackups = true\ninterval_seconds = {seconds}\n");
+        }
         let serves_users = node.region != 1 || shape.has_standby;
         let listen = |port: u16| if serves_users { format!("[\"0.0.0.0:{port}\"]") } else { "[]".into() };
         text += &format!(
@@ -118,6 +128,9 @@ impl Installation {
         if !shape.has_caches {
             text += "cache_octets = 1048576\ndisk_cache_octets = 0\n";
         }
+        if periods.has_short_timeouts {
+            text += "connect_timeout_seconds = 1\ntimeout_seconds = 1\n";
+        }
         if shape.has_bucket {
             text += &self.bucket_settings(0);
         }
@@ -131,7 +144,37 @@ impl Installation {
         if shape.has_backups {
             text +=
                 &format!("[backup]\noctets_per_second = {rate}\nkeep_last = 3\n{}", self.bucket_settings(2));
+            if periods.has_frequent_backups && node.machine != self.spare.machine {
+                let points = if periods.has_restore_points { 30 } else { 0 };
+                text += &format!(
+                    "interval_seconds = {}\npoint_interval_seconds = {points}\nkeep_daily = 0\nkeep_weekly = 0\n\
+                     keep_monthly = 0\n",
+                    30 + points
+                );
+            }
         }
         text
+    }
+
+    /// Returns the variables that shorten the sizes and periods which have no setting.
+    pub(super) fn test_variables(&self) -> [(String, String); 2] {
+        let periods = &self.shape.periods;
+        let mut limits = String::new();
+        let mut intervals = String::new();
+        if let Some(octets) = periods.memtable_octets {
+            let log = 4 * octets;
+            limits += &format!(
+                "memtable_octets={octets},log_file_octets={log},log_retention_octets={log},value_scan_seconds=5,"
+            );
+        }
+        if let Some(seconds) = periods.upload_seconds {
+            limits += &format!("upload_seconds={seconds},");
+            intervals += "garbage_collection=15,";
+        }
+        if periods.scrub_seconds.is_some() {
+            limits += "rebuild_seconds=5";
+            intervals += "body_scrub=5,backup_scrub=5,repair=5,damage_reports=10";
+        }
+        [("STERNA_TEST_LIMITS".into(), limits), ("STERNA_TEST_INTERVALS".into(), intervals)]
     }
 }

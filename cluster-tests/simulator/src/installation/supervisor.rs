@@ -10,6 +10,8 @@ use crate::plan::Kind;
 use crate::world::{Detail, ProcessId, Program};
 
 const RESTART_DELAY: Duration = Duration::from_secs(1);
+/// A program that runs this long has not failed at its start.
+const START_TIME: Duration = Duration::from_secs(6);
 const ABORTED: i32 = 134;
 /// A server that has not stopped this long after SIGTERM is killed.
 const STOP_TIMEOUT: Duration = Duration::from_secs(45);
@@ -41,7 +43,11 @@ impl Installation {
         loop {
             self.world.until(|| node.holds.get() == 0).await;
             self.world.note(Detail::Clients, &node.name, "starts");
-            let (status, last_line) = self.world.wait_for(self.start(node, command)).await;
+            let process = self.start(node, command);
+            if self.world.within(START_TIME, self.world.wait_for(process)).await.is_none() {
+                node.failure.take();
+            }
+            let (status, last_line) = self.world.wait_for(process).await;
             let now = self.world.now();
             let has_bad_disk = |kind| matches!(kind, Kind::FailedSync | Kind::FullDisk);
             match status {
@@ -56,6 +62,7 @@ impl Installation {
                 }
                 1..=ABORTED => {
                     self.world.count("phase: exit with an error");
+                    node.failure.replace(Some(last_line.clone()));
                     if last_line != std::mem::replace(&mut last_error, last_line.clone()) {
                         self.tell(&node.name, format!("ends with status {status}: {last_line}"));
                     }
@@ -74,7 +81,8 @@ impl Installation {
             ["RUST_LOG", "STERNA_PLANTED_BUG"].map(|name| Some((name.into(), std::env::var(name).ok()?)));
         let credentials =
             ["AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY"].map(|name| (name.into(), "any".into()));
-        let variables = passed.into_iter().flatten().chain(credentials).collect();
+        let variables =
+            passed.into_iter().flatten().chain(credentials).chain(self.test_variables()).collect();
         self.world
             .start(node.machine, &Program { words: command.split(' ').map(Into::into).collect(), variables })
     }

@@ -6,9 +6,9 @@ use std::time::Duration;
 use serde_json::Value;
 
 use super::history::Loss;
-use super::machines::{Installation, Node};
+use super::machines::{DATA, Installation, Node};
 use crate::plan::Topology;
-use crate::world::{Detail, Entry};
+use crate::world::{Detail, Entry, files_below};
 
 const LOG_INTERVAL: Duration = Duration::from_millis(20);
 const ROLE_INTERVAL: Duration = Duration::from_secs(2);
@@ -20,7 +20,7 @@ const PROMOTED: &str = "this region is the primary one now";
 const TAKING_OVER: &str = "lease has run out, taking over";
 
 /// Parts of log lines, and the phases that they show. Aimed faults wait for them.
-const PHASES: [(&str, &str); 15] = [
+const PHASES: [(&str, &str); 19] = [
     (TAKING_OVER, "takeover"),
     ("takeover called off", "takeover called off"),
     (PROMOTING, "promotion begun"),
@@ -36,6 +36,10 @@ const PHASES: [(&str, &str); 15] = [
     ("the metadata has moved", "move done"),
     ("starting a pre-vote", "leader lost"),
     ("metadata copied to the backup", "backup under way"),
+    ("damaged file in the data folder", "damaged file found"),
+    ("damaged replica moved aside", "damaged replica withdrawn"),
+    ("unreadable replica moved aside", "unreadable replica moved aside"),
+    ("replica with a shortened log moved aside", "shortened replica moved aside"),
 ];
 
 impl Installation {
@@ -53,6 +57,9 @@ impl Installation {
                 this.world.sleep(LOG_INTERVAL).await;
             }
         });
+        if self.shape.periods.memtable_octets.is_some() {
+            self.world.spawn(self.clone().count_compactions());
+        }
         for index in (0..self.nodes.len()).filter(|_| self.shape.topology == Topology::Regions) {
             let this = self.clone();
             self.world.spawn(async move {
@@ -62,6 +69,26 @@ impl Installation {
                     this.world.sleep(ROLE_INTERVAL).await;
                 }
             });
+        }
+    }
+
+    /// Counts each time that a tree has deleted some of its tables.
+    async fn count_compactions(self: Rc<Self>) {
+        let data = self.world.machine(self.nodes[0].machine).folder.join(DATA);
+        let tables = || {
+            ["metadata/tree", "groups/mail/tree-0"].map(|tree| files_below(&data.join(tree).join("tables")))
+        };
+        let mut former = Vec::new();
+        loop {
+            self.world.sleep(ROLE_INTERVAL).await;
+            let present: Vec<_> = tables().into_iter().flatten().flatten().collect();
+            if present.iter().any(|table| !former.contains(table)) {
+                self.world.count("phase: table written");
+            }
+            if !present.is_empty() && former.iter().any(|table| !present.contains(table)) {
+                self.world.count("phase: tables compacted");
+            }
+            former = present;
         }
     }
 

@@ -57,6 +57,10 @@ const OUTGOING: [Mailing; 5] = [
     (&["list@one.example"], "plain", &[BOB, CAT, "member@remote.example"]),
 ];
 
+const EXPIRING: Mailing = (&["deferred@remote.example", CAT], "plain", &["deferred@remote.example", CAT]);
+/// Later mail does not expire, so that the audit need not wait long.
+const LAST_EXPIRING: Duration = Duration::from_secs(30);
+
 impl Company {
     /// Sends a message from outside.
     pub(super) async fn send_in(&self, random: &mut StdRng, node: &Node) {
@@ -81,6 +85,9 @@ impl Company {
     pub(crate) async fn send_out(&self, random: &mut StdRng) {
         let node = self.it.serving().choose(random).expect("a node");
         let (recipients, topic, destinations) = *OUTGOING.choose(random).expect("a mailing");
+        let expires = self.it.shape.periods.queue_seconds.is_some() && self.it.world.now() < LAST_EXPIRING;
+        let (recipients, topic, destinations) =
+            if expires { EXPIRING } else { (recipients, topic, destinations) };
         let message = self.compose(random, Route::Submission, topic, destinations);
         let hold = if topic == "scheduled" {
             format!(" HOLDFOR={}", random.random_range(2..20))

@@ -180,6 +180,7 @@ impl Company {
     }
 
     async fn read(&self, session: &Session<'_>, uid: u64, number: usize) -> Result<()> {
+        let began = self.it.world.now();
         let result = session.imap.command(&format!("UID FETCH {uid} BODY.PEEK[]")).await;
         let message = self.ledger().messages[number].clone();
         let place = format!("{} in {} at {}", message.name(), session.mailbox, session.node.name);
@@ -194,7 +195,10 @@ impl Company {
             // After a promotion, a body that the standby had not copied is missing until it is written again.
             Err(error) if error.to_string().contains("[CORRUPTION]") => {
                 let arrived = message.seen.and_then(|seen| seen.acknowledged).unwrap_or(self.it.world.now());
-                if !self.it.history.borrow().had_loss(message.sent.began, arrived) {
+                let history = self.it.history.borrow();
+                if history.had_damaged_bodies(began) {
+                    self.it.world.count("phase: read of a damaged body refused");
+                } else if !history.had_loss(message.sent.began, arrived) {
                     self.it.world.fail("I1: a body is missing", &message.name(), format!("{place}: {error}"));
                 }
             }

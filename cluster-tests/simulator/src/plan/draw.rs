@@ -8,7 +8,9 @@ use rand::seq::{IndexedRandom, IteratorRandom};
 use rand::{Rng, SeedableRng};
 
 use super::kinds::Kind;
+use super::periods::Periods;
 use super::shape::{Shape, one_of};
+use super::themes::Theme;
 use crate::world::Physics;
 
 #[derive(Debug, Clone)]
@@ -44,7 +46,11 @@ impl Plan {
     /// Returns the plan of a seed. With a `length`, it has the same installation, and faults for that time.
     pub(crate) fn draw(seed: u64, length: Option<Duration>) -> Self {
         let random = &mut StdRng::seed_from_u64(seed);
-        let shape = Shape::draw(random);
+        // With numbers of its own, a change of the themes leaves the rest of each plan as it is.
+        let for_theme = &mut StdRng::seed_from_u64(!seed);
+        let theme = Theme::of(seed);
+        let mut shape = Shape { periods: Periods::draw(for_theme), ..Shape::draw(random) };
+        theme.adapt(&mut shape, for_theme);
         let physics = Physics {
             distance: Duration::from_millis(one_of(random, &[1, 10, 50])),
             tick: Duration::from_millis(one_of(random, &[1, 4, 8, 8, 12, 12, 12, 12])),
@@ -59,7 +65,7 @@ impl Plan {
         let drawn = Duration::from_secs(random.random_range(50..longest));
         let times_takeover = random.random_bool(0.25) && length.is_none();
         let length = length.unwrap_or(drawn);
-        Self {
+        let mut plan = Self {
             seed,
             faults: draw_faults(random, &shape, length),
             shape,
@@ -67,14 +73,16 @@ impl Plan {
             pace,
             length,
             times_takeover,
-        }
+        };
+        theme.apply(&mut plan, for_theme);
+        plan
     }
 }
 
 /// Uses only some kinds, so that each of them is frequent enough to meet the others.
 fn draw_faults(random: &mut StdRng, shape: &Shape, length: Duration) -> Vec<Fault> {
     let share = one_of(random, &[0.2, 0.4, 0.8]);
-    let possible = Kind::value_variants().iter().map(|kind| (*kind, kind.weight(shape)));
+    let possible = Kind::value_variants().iter().filter_map(|kind| Some((*kind, kind.weight(shape)?)));
     // Kinds with a high weight are in most plans.
     let mut kinds: Vec<_> = possible
         .filter(|(_, weight)| random.random_bool((share * f64::from(*weight) / 4.0).min(0.9)))

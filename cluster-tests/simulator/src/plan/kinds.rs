@@ -43,11 +43,16 @@ pub(crate) enum Kind {
     LostInstallation,
     LostRegion,
     Promotion,
+    ClockYear,
+    ObjectDamage,
+    FileDamage,
+    LongFault,
+    Chain,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Class {
-    /// Ends by itself, destroys nothing that is durable, and may overlap any other.
+    /// Ends by itself, destroys no last copy, and may overlap any other.
     Disturbance,
     /// A command of the operator.
     Operation,
@@ -64,7 +69,9 @@ impl Kind {
         use Kind::*;
         match self {
             Switch | Rotation | Backup | Transfer | Move => Class::Operation,
-            LostDisk | OldCopy | LostMajority | LostInstallation | LostRegion | Promotion => Class::Disaster,
+            LostDisk | OldCopy | LostMajority | LostInstallation | LostRegion | Promotion | Chain => {
+                Class::Disaster
+            }
             _ => Class::Disturbance,
         }
     }
@@ -74,8 +81,9 @@ impl Kind {
         self.class() == Class::Disaster || self == Self::Switch
     }
 
-    /// Returns how often an installation has this kind, relative to the others; 0 for never.
-    pub(super) fn weight(self, shape: &Shape) -> u32 {
+    /// Returns how often an installation has this kind, relative to the others; 0 for never, and `None` if only a theme
+    /// adds it.
+    pub(super) fn weight(self, shape: &Shape) -> Option<u32> {
         use Kind::*;
         let has_raft = matches!(shape.topology, Topology::Cluster | Topology::Regions);
         let has_spare_copies = has_raft && !shape.moves && shape.nodes.iter().any(|nodes| *nodes >= 3);
@@ -101,7 +109,8 @@ impl Kind {
             LostInstallation => (shape.has_backups && is_one_site, 2),
             LostRegion => (shape.has_standby, 6),
             Promotion => (shape.has_standby && !shape.has_witness, 6),
+            ClockYear | ObjectDamage | FileDamage | LongFault | Chain => return None,
         };
-        if is_possible { weight } else { 0 }
+        Some(if is_possible { weight } else { 0 })
     }
 }

@@ -2,7 +2,9 @@
 
 mod draw;
 mod kinds;
+mod periods;
 mod shape;
+mod themes;
 
 pub(crate) use draw::{Fault, Plan};
 pub(crate) use kinds::{Class, Kind};

@@ -7,6 +7,8 @@ use rand::Rng;
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
 
+use super::periods::Periods;
+
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Topology {
     /// One server with the engine `local`.
@@ -40,6 +42,7 @@ pub(crate) struct Shape {
     pub(crate) has_caches: bool,
     /// The limit for backups and for the standby's copy.
     pub(crate) octets_per_second: u64,
+    pub(crate) periods: Periods,
 }
 
 pub(super) fn one_of<T: Copy>(random: &mut StdRng, choices: &[T]) -> T {
@@ -111,7 +114,23 @@ impl Shape {
             grace_seconds: one_of(random, &[60, 60, 600, 2_592_000]),
             has_caches: random.random_bool(0.5),
             octets_per_second: one_of(random, &[200_000, 50_000_000]),
+            periods: Periods::default(),
         }
+    }
+
+    /// Changes the machines to three voters.
+    pub(super) fn become_cluster(&mut self) {
+        *self = Self {
+            topology: Topology::Cluster,
+            nodes: [3, 0],
+            frontends: 0,
+            has_standby: false,
+            has_standby_bucket: false,
+            has_witness: false,
+            has_bucket: true,
+            moves: false,
+            ..self.clone()
+        };
     }
 
     pub(crate) fn uses_foundationdb(&self) -> bool {
@@ -134,6 +153,8 @@ impl fmt::Display for Shape {
             (self.has_bucket, if self.has_standby_bucket { "two buckets" } else { "one bucket" }),
             (self.has_backups, "backups"),
             (self.moves, "a move"),
+            (self.periods.memtable_octets.is_some(), "small tables"),
+            (self.periods.scrub_seconds.is_some(), "scrubs"),
         ];
         parts.iter().filter(|(is_there, _)| *is_there).try_for_each(|(_, name)| write!(out, ", {name}"))
     }

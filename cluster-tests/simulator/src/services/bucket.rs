@@ -25,12 +25,13 @@ struct Object {
     was_read: Cell<bool>,
 }
 
-/// An object that a request has deleted, after another had read it.
+/// An object that a request has deleted.
 #[derive(Debug, Clone)]
 pub(crate) struct Deletion {
     pub(crate) key: String,
     pub(crate) created: Duration,
     pub(crate) at: Duration,
+    pub(crate) was_read: bool,
 }
 
 /// The numbers of faults of each kind that act on a bucket now. Most hit a third of the requests.
@@ -50,6 +51,8 @@ pub(crate) struct Bucket {
     pub(crate) machine: MachineId,
     pub(crate) faults: Faults,
     pub(crate) deletions: RefCell<Vec<Deletion>>,
+    /// When a request has last tried to delete each key.
+    delete_requests: RefCell<BTreeMap<String, Duration>>,
     world: World,
     objects: RefCell<BTreeMap<String, Object>>,
     writes: Cell<u64>,
@@ -75,6 +78,7 @@ impl Bucket {
             machine,
             faults: Faults::default(),
             deletions: RefCell::default(),
+            delete_requests: RefCell::default(),
             world: world.clone(),
             objects: RefCell::default(),
             writes: Cell::new(0),
@@ -90,6 +94,27 @@ impl Bucket {
     /// Loses all objects.
     pub(crate) fn destroy(&self) {
         self.objects.borrow_mut().clear();
+    }
+
+    pub(crate) fn keys(&self) -> Vec<String> {
+        self.objects.borrow().keys().filter(|key| !key.starts_with('\0')).cloned().collect()
+    }
+
+    pub(crate) fn content(&self, key: &str) -> Option<Vec<u8>> {
+        self.objects.borrow().get(key).map(|object| object.content.clone())
+    }
+
+    /// Changes an object and keeps its tag, or loses it.
+    pub(crate) fn overwrite(&self, key: &str, content: Option<&[u8]>) {
+        let mut objects = self.objects.borrow_mut();
+        match content.zip(objects.get_mut(key)) {
+            Some((content, object)) => object.content = content.to_vec(),
+            None => drop(objects.remove(key)),
+        }
+    }
+
+    pub(crate) fn was_asked_to_delete(&self, key: &str, since: Duration) -> bool {
+        self.delete_requests.borrow().get(key).is_some_and(|at| *at >= since)
     }
 
     async fn session(&self, stream: &Stream) -> Result<()> {
@@ -197,13 +222,14 @@ impl Bucket {
     }
 
     fn delete(&self, key: &str) {
-        if let Some(object) = self.objects.borrow_mut().remove(key).filter(|object| object.was_read.get()) {
-            self.deletions.borrow_mut().push(Deletion {
-                key: key.into(),
-                created: object.created,
-                at: self.world.now(),
-            });
+        self.delete_requests.borrow_mut().insert(key.into(), self.world.now());
+        let Some(object) = self.objects.borrow_mut().remove(key) else { return };
+        if key.starts_with("backups/") {
+            self.world.count("phase: backup expired");
         }
+        let Object { created, was_read, .. } = object;
+        let deletion = Deletion { key: key.into(), created, at: self.world.now(), was_read: was_read.get() };
+        self.deletions.borrow_mut().push(deletion);
     }
 
     fn get(&self, request: &Message, key: &str) -> Vec<u8> {

@@ -1,4 +1,5 @@
-//! The mail server of all other domains. It records what it has accepted, and refuses recipients named `refused`.
+//! The mail server of all other domains. It records what it has accepted, refuses recipients named `refused`,
+//! and always defers those named `deferred`.
 
 use std::cell::{Cell, RefCell};
 use std::ops::Range;
@@ -65,7 +66,7 @@ impl Remote {
                     "250 2.1.0 ok"
                 }
                 "RCPT" if address.starts_with("refused@") => "550 5.1.1 no such user",
-                "RCPT" if defers => "451 4.3.0 not now",
+                "RCPT" if defers || address.starts_with("deferred@") => "451 4.3.0 not now",
                 "RCPT" => {
                     recipients.push(address);
                     "250 2.1.5 ok"

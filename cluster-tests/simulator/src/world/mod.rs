@@ -16,6 +16,7 @@ mod turns;
 
 pub(crate) use handle::World;
 pub(crate) use machine::MachineId;
+pub(crate) use power_loss::files_below;
 pub(crate) use process::{ProcessId, Program};
 pub(crate) use record::{Detail, Entry, Finding};
 pub(crate) use state::Physics;

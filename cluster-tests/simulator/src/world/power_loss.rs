@@ -123,7 +123,7 @@ fn undo_writes(file: &File, writes: &[Write], survival: f64, random: &mut StdRng
 }
 
 /// Returns all files below a folder, sorted.
-fn files_below(folder: &Path) -> io::Result<Vec<PathBuf>> {
+pub(crate) fn files_below(folder: &Path) -> io::Result<Vec<PathBuf>> {
     let mut files = Vec::new();
     for entry in fs::read_dir(folder)? {
         let path = entry?.path();

@@ -1,0 +1,114 @@
+//! Checks that damage never replaces a sound copy, and that all copies become sound again without a command (I14). It
+//! compares the stored octets with those from before the damage.
+
+use std::rc::Rc;
+use std::time::Duration;
+
+use anyhow::{Result, bail};
+use serde_json::Value;
+
+use crate::installation::{DamagedObject, Installation, Node, Place, Replica, is_body};
+
+const LOOK_INTERVAL: Duration = Duration::from_millis(250);
+/// Covers several scrubs, and the time until backups expire and garbage is deleted.
+const REPAIR_TIMEOUT: Duration = Duration::from_secs(400);
+
+/// Follows each damaged object until it is repaired or deleted.
+pub(crate) async fn follow_damage(it: Rc<Installation>) {
+    // The copies that were intact at the last look.
+    let mut intact: Vec<Replica> = Vec::new();
+    loop {
+        it.world.sleep(LOOK_INTERVAL).await;
+        let mut ended = Vec::new();
+        let former = std::mem::take(&mut intact);
+        let history = it.history.borrow();
+        for (index, damage) in history.damaged.iter().enumerate().filter(|(_, it)| it.ended.is_none()) {
+            for other in it.other_replicas(&damage.replica) {
+                let content = it.read_object(&other);
+                let is_own = |it: &DamagedObject| it.replica == other && it.damaged == content;
+                if content.as_ref() == Some(&damage.original) {
+                    intact.push(other);
+                } else if content.is_some()
+                    && (is_body(&other.key) || content == damage.damaged)
+                    && former.contains(&other)
+                    && !history.damaged.iter().any(is_own)
+                {
+                    it.world.fail("I14: damage replaces a sound copy", &other.key, it.describe(&other));
+                }
+            }
+            if let Some(outcome) = outcome(&it, damage) {
+                it.world.count(format!("phase: damaged object {outcome}"));
+                ended.push(index);
+            }
+        }
+        drop(history);
+        for index in ended {
+            it.history.borrow_mut().damaged[index].ended = Some(it.world.now());
+        }
+    }
+}
+
+/// Returns how a damage has ended, if it has.
+fn outcome(it: &Installation, damage: &DamagedObject) -> Option<&'static str> {
+    let DamagedObject { replica, original, damaged, at, .. } = damage;
+    // Keys and a backup's metadata are encrypted anew when they are written again.
+    let is_sound = |content: &Vec<u8>| {
+        content == original || !is_body(&replica.key) && Some(content) != damaged.as_ref()
+    };
+    let others: Vec<_> =
+        it.other_replicas(replica).iter().filter_map(|other| it.read_object(other)).collect();
+    // A backup or a standby keeps what is left of an object that it has not copied before.
+    if damaged.as_ref().is_some_and(|damaged| others.contains(damaged)) {
+        return None;
+    }
+    match it.read_object(replica) {
+        Some(content) => is_sound(&content).then_some("repaired"),
+        None if replica.key.starts_with("keys/") => None,
+        None => {
+            let was_asked = |index: usize| it.buckets[index].was_asked_to_delete(&replica.key, *at);
+            let is_deleted =
+                damaged.is_some() || matches!(replica.place, Place::Bucket(index) if was_asked(index));
+            (is_deleted || others.is_empty()).then_some("deleted as garbage")
+        }
+    }
+}
+
+/// Waits until no object is damaged, and the record of damage is empty.
+pub(super) async fn check_repaired(it: &Installation, node: &Node) -> Result<()> {
+    let is_sound = async || check_objects(it, &[]).and(check_record(it, node).await);
+    let Err(error) = it.retry(REPAIR_TIMEOUT, is_sound).await else { return Ok(()) };
+    if it.history.borrow().losses.is_empty() {
+        return Err(error);
+    }
+    // After a promotion or a restore, objects can leak. Nothing reads or deletes those.
+    check_record(it, node).await?;
+    let verified = it.call(node, "POST /bodies/verify", Value::Null).await?;
+    let problems = verified["problems"].as_array().into_iter().flatten().filter_map(Value::as_str);
+    check_objects(it, &problems.filter(|problem| is_leak(problem)).collect::<Vec<_>>())
+}
+
+/// Returns whether a problem of `bodies verify` is an object that nothing needs.
+pub(super) fn is_leak(problem: &str) -> bool {
+    problem.contains("Unreferenced") || problem.contains("Orphan")
+}
+
+fn check_objects(it: &Installation, leaks: &[&str]) -> Result<()> {
+    let history = it.history.borrow();
+    let has_leaked =
+        |key: &str| leaks.iter().any(|leak| key.split('/').next_back().is_some_and(|it| leak.contains(it)));
+    match history.damaged.iter().find(|it| it.ended.is_none() && !has_leaked(&it.replica.key)) {
+        Some(damage) => bail!("{} is damaged since {:.1?}", it.describe(&damage.replica), damage.at),
+        None => Ok(()),
+    }
+}
+
+async fn check_record(it: &Installation, node: &Node) -> Result<()> {
+    for finding in it.list(node, "/damage").await? {
+        let name = finding["name"].as_str().unwrap_or_default();
+        let was_damaged = it.history.borrow().damaged.iter().any(|it| it.replica.key == name);
+        if !(it.has_lost_bucket() && is_body(name) && !was_damaged) {
+            bail!("the record of damage has {finding}");
+        }
+    }
+    Ok(())
+}

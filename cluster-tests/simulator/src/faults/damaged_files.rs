@@ -1,0 +1,167 @@
+//! Damages the files of one node in a region whose other nodes are sound, and follows the repair.
+
+use std::path::Path;
+use std::time::Duration;
+
+use anyhow::{Context, Result, bail, ensure};
+
+use super::corruption::FileKind::{self, Anchor, Log, LogEnd, Manifest, NodeFact, StoreFact, Table};
+use super::corruption::{FileDamage, Mode, choose_file};
+use super::strike::Strike;
+use crate::installation::{DATA, Node};
+
+const KINDS: [FileKind; 10] =
+    [Table, Table, Log, Log, Manifest, Manifest, LogEnd, Anchor, StoreFact, NodeFact];
+/// A running node gets this long to find the damage by itself, before it is restarted.
+const SCRUB_TIME: Duration = Duration::from_secs(40);
+/// How long a repair may take under further faults.
+const REPAIR_TIMEOUT: Duration = Duration::from_secs(500);
+/// The operator steps in once a node has asked for that so long, while no other fault is active.
+const OPERATOR_DELAY: Duration = Duration::from_secs(15);
+/// What the node says if the manual demands its replacement.
+const DEMANDS: [&str; 2] = ["replace this node", "ends with"];
+
+impl Strike {
+    /// Damages a running or stopped node. Waits until an earlier such fault is repaired.
+    pub(super) async fn damage_files(&self) {
+        let it = &self.it;
+        it.world.until(|| !it.has_damaged_node.get() || self.is_cut_short.get()).await;
+        let nodes = it.nodes.iter().filter(|node| it.shape.nodes[node.region] >= 3 && !node.is_frontend);
+        let node = self.one_of(&nodes.collect::<Vec<_>>());
+        if self.is_cut_short.get() || it.has_damaged_node.replace(true) {
+            return;
+        }
+        if self.has_sound_region(node).await {
+            let is_running = self.chance(0.5);
+            if !is_running {
+                self.take_down(node).await;
+            }
+            let damages = self.damage_node(node);
+            if is_running {
+                self.await_scrub(&damages).await;
+                self.take_down(node).await;
+            }
+            it.release(node);
+            self.await_repair(node, &damages).await;
+        }
+        it.has_damaged_node.set(false);
+    }
+
+    /// Returns whether all nodes of a node's region have a complete replica, so that one of them can be spared.
+    async fn has_sound_region(&self, node: &Node) -> bool {
+        let it = &self.it;
+        let is_sound = async || {
+            ensure!(
+                !it.history.borrow().losses.iter().any(|loss| loss.until.is_none()),
+                "a promotion is under way"
+            );
+            for node in it.region(node.region) {
+                it.check_replica(node).await?;
+            }
+            Ok(())
+        };
+        it.retry(Duration::from_secs(10), is_sound).await.is_ok()
+    }
+
+    /// Holds a node, and stops or kills it.
+    pub(super) async fn take_down(&self, node: &Node) {
+        if self.chance(0.5) {
+            return self.it.stop(node).await;
+        }
+        self.it.hold(node);
+        self.it.world.kill(node.machine);
+    }
+
+    /// Damages at most one file in each group, and one elsewhere. Two in one store could hide each other: a log and its
+    /// `log.end` that both lack the last commits look sound.
+    pub(super) fn damage_node(&self, node: &Node) -> Vec<FileDamage> {
+        let it = &self.it;
+        let data = it.path(node, DATA);
+        let state = if it.world.is_running(node.machine) { "running" } else { "stopped" };
+        let group_of =
+            |path: &Path| ["groups/mail", "groups/config"].iter().position(|it| path.starts_with(it));
+        let mut damages: Vec<FileDamage> = Vec::new();
+        for _ in 0..self.among(1..=3) {
+            let random = &mut self.random.borrow_mut();
+            let is_sound =
+                |path: &Path| damages.iter().all(|damage| group_of(&damage.path) != group_of(path));
+            let Some(path) = choose_file(&data, &KINDS, is_sound, random) else { break };
+            let damage =
+                FileDamage::inflict(&data, &path, Mode::draw(random), random).expect("a machine's own file");
+            let FileDamage { mode, offset, .. } = damage;
+            self.tell(format!("{mode:?} at {offset}: {} of the {state} {}", path.display(), node.name));
+            mode.count(&it.world, FileKind::of(&path).name());
+            it.world.count(format!("damage on a {state} node"));
+            damages.push(damage);
+        }
+        damages
+    }
+
+    /// Waits until a running node has replaced the damaged files, and counts those that are left.
+    async fn await_scrub(&self, damages: &[FileDamage]) {
+        let world = &self.it.world;
+        world.within(SCRUB_TIME, world.until(|| !damages.iter().any(FileDamage::persists))).await;
+        for damage in damages.iter().filter(|damage| damage.persists()) {
+            world.count(format!("damage left until the next start: {}", FileKind::of(&damage.path).name()));
+        }
+    }
+
+    /// Waits until a node that has started again is sound, and replaces it if it demands that.
+    pub(super) async fn await_repair(&self, node: &Node, damages: &[FileDamage]) {
+        let it = &self.it;
+        let mut demanded = None;
+        let is_sound = async || {
+            let Err(error) = self.check_repaired(node, damages).await else { return Ok(()) };
+            let now = it.world.now();
+            let is_demand = DEMANDS.iter().any(|words| format!("{error:#}").contains(words));
+            demanded = (is_demand && self.has_running_peers(node).await).then(|| demanded.unwrap_or(now));
+            if demanded.take_if(|since| now >= *since + OPERATOR_DELAY).is_some() {
+                self.tell(format!("the operator replaces {}: {error:#}", node.name));
+                it.world.count(format!("damage that needs the operator: {}", cause(damages, &error)));
+                it.wipe(node);
+            }
+            Err(error)
+        };
+        match it.retry(REPAIR_TIMEOUT, is_sound).await {
+            Ok(()) => self.tell(format!("{} is sound again", node.name)),
+            Err(error) => {
+                it.world.fail("I14: a damaged node is not repaired", "", format!("{}: {error:#}", node.name));
+            }
+        }
+    }
+
+    async fn has_running_peers(&self, node: &Node) -> bool {
+        for peer in self.it.nodes.iter().filter(|peer| peer.machine != node.machine) {
+            if self.it.monitor(peer, "/health/ready").await.is_err() {
+                return false;
+            }
+        }
+        true
+    }
+
+    async fn check_repaired(&self, node: &Node, damages: &[FileDamage]) -> Result<()> {
+        let it = &self.it;
+        if let Some(line) = node.failure.borrow().as_ref() {
+            bail!("it ends with {line}");
+        }
+        let findings = it.list(node, "/damage").await.unwrap_or_default();
+        let findings: Vec<_> = findings.iter().filter(|finding| finding["place"] == "node").collect();
+        ensure!(findings.is_empty(), "the record of damage has {}", serde_json::to_string(&findings)?);
+        it.check_replica(node).await.context("it does not serve")?;
+        // A missing file that the store needs would have prevented the start.
+        match damages.iter().find(|damage| damage.mode != Mode::Delete && damage.persists()) {
+            Some(damage) => bail!("{} is still damaged", damage.path.display()),
+            None => Ok(()),
+        }
+    }
+}
+
+/// Names what has made a node ask for the operator.
+fn cause(damages: &[FileDamage], error: &anyhow::Error) -> String {
+    let text = format!("{error:#}");
+    if text.contains(DEMANDS[0]) {
+        return "replica of a standby".into();
+    }
+    let is_named = |damage: &&FileDamage| text.contains(&*damage.path.to_string_lossy());
+    damages.iter().find(is_named).or(damages.first()).map_or("", |it| FileKind::of(&it.path).name()).into()
+}
