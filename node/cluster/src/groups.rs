@@ -89,7 +89,7 @@ async fn open_group(
             Group::open(settings, transport.clone()).await
         }
         Err(error) if damage::is_damaged_content(&error) && is_dispensable(&settings, transport).await => {
-            // Meaning: a [table or the log](docs/operate/damaged-files.md) is too damaged to open. The node does
+            // Meaning: a [file of the replica](docs/operate/damaged-files.md) is damaged or missing. The node does
             // not vote until it has the group's state again.
             // Remedy: check the disk, and let the other voters run.
             tracing::error!(%error, folder = %folder.old_copy().display(), "unreadable replica moved aside");

@@ -9,17 +9,21 @@ use sterna_storage_types::Error;
 pub(crate) const DAMAGED_TABLE: &str = "table is damaged";
 /// Part of the error for a record of the log with a wrong checksum.
 pub(crate) const DAMAGED_RECORD: &str = "damaged record";
+/// Part of the error for a sound file that this release cannot read.
+pub(crate) const OTHER_RELEASE: &str = "another release wrote";
+const ADVICE: &str = "Keep this data folder, and see docs/operate/damaged-files.md";
+const OUTDATED: &str = "is outdated or missing";
 
-/// Returns whether a store has refused to open because the content of a table or of its log is damaged. Other
-/// refusals can have causes that an operator undoes, such as a file that is outdated or of another release.
+/// Returns whether a store has refused to open because one of its files is damaged, missing or outdated.
 pub fn is_damaged_content(error: &Error) -> bool {
-    matches!(error, Error::Corrupt(text) if text.contains(DAMAGED_TABLE) || text.contains(DAMAGED_RECORD))
+    let Error::Corrupt(text) = error else { return false };
+    [DAMAGED_TABLE, DAMAGED_RECORD, ADVICE, OUTDATED].iter().any(|part| text.contains(part))
+        && !text.contains(OTHER_RELEASE)
 }
 
 /// Returns the error for a file or folder that has failed its check.
 pub fn refusal(path: &Path, finding: impl Display) -> Error {
-    let advice = "Keep this data folder, and see docs/operate/damaged-files.md";
-    Error::Corrupt(format!("{}: {finding}. {advice}", path.display()).into())
+    Error::Corrupt(format!("{}: {finding}. {ADVICE}", path.display()).into())
 }
 
 /// Turns `Corrupt` into the [`refusal`] of a path. Returns other errors unchanged.
@@ -34,7 +38,7 @@ pub fn within(path: &Path, error: Error) -> Error {
 pub fn or_outdated(path: &Path, error: Error) -> Error {
     match error {
         Error::Corrupt(finding) => {
-            Error::Corrupt(format!("{finding}; or {} is outdated or missing", path.display()).into())
+            Error::Corrupt(format!("{finding}; or {} {OUTDATED}", path.display()).into())
         }
         error => error,
     }

@@ -21,6 +21,8 @@ pub enum StoreFile {
     Log(u64),
     /// The table with this number.
     Table(u64),
+    /// The manifest with this number, and the file that points to it.
+    Manifest(u64),
 }
 
 /// The files of a store on this node's disk. This handle does not keep the store open.

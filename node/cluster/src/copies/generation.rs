@@ -164,7 +164,8 @@ impl Generation {
     async fn raise(&self) -> Result<()> {
         let witnessed = self.witnessed().await?;
         let folders = self.folders.clone();
-        let known = blocking(move || generations(&folders)).await?;
+        let own = self.stated.generation().filter(|_| self.is_compared.load(Ordering::Acquire));
+        let known = blocking(move || generations(&folders, own)).await?;
         let is_created = |folder: &ReplicaFolder| self.created.contains(&folder.old_copy());
         let is_old_copy = |(folder, generation): &(ReplicaFolder, Option<u64>)| {
             is_old(*generation, witnessed) && !(generation.is_none() && is_created(folder))
@@ -212,10 +213,15 @@ async fn ensure_owned(bucket: &Bucket) -> Result<()> {
     bucket.owner().await?.map(drop).ok_or_else(lacks)
 }
 
-/// Returns the existing folders with their generations.
-fn generations(folders: &[ReplicaFolder]) -> Result<Vec<(ReplicaFolder, Option<u64>)>> {
+/// Returns the existing folders with their generations. `own` is the one that this process has last written, and
+/// stands in for a damaged file. Without it, such a folder counts as an old copy if the other voters can rebuild it.
+fn generations(folders: &[ReplicaFolder], own: Option<u64>) -> Result<Vec<(ReplicaFolder, Option<u64>)>> {
+    let generation = |folder: &ReplicaFolder| match folder.generation() {
+        Err(Error::Corrupt(_)) if own.is_some() || folder.is_rebuildable() => Ok(own),
+        read => read,
+    };
     let existing = folders.iter().filter(|folder| folder.exists());
-    existing.map(|folder| Ok((folder.clone(), folder.generation()?))).collect()
+    existing.map(|folder| Ok((folder.clone(), generation(folder)?))).collect()
 }
 
 fn is_old(generation: Option<u64>, witnessed: Option<u64>) -> bool {
@@ -231,7 +237,7 @@ fn next_generation(known: &[(ReplicaFolder, Option<u64>)], witnessed: Option<u64
 /// Replaces old copies by empty folders, and writes the next generation to the other folders. Returns that
 /// generation.
 fn replace_or_raise(folders: &[ReplicaFolder], witnessed: u64) -> Result<u64> {
-    let known = generations(folders)?;
+    let known = generations(folders, None)?;
     let next = next_generation(&known, Some(witnessed));
     for (folder, generation) in known {
         if !is_old(generation, Some(witnessed)) {
@@ -322,6 +328,18 @@ mod tests {
                 generation.witness(next).await.expect("writes");
             }
         }
+        data.start().begin(ready(())).await.expect("begins");
+        assert_eq!(data.old_copies(), [false, false]);
+    }
+
+    #[tokio::test]
+    async fn running_node_rewrites_damaged_generation() {
+        let data = Data::new().await;
+        let generation = data.start();
+        generation.raise().await.expect("raises");
+        std::fs::write(data.groups[1].path.join("generation"), "damaged").expect("writes");
+        data.start().begin(ready(())).await.expect_err("no other voter can rebuild it");
+        generation.raise().await.expect("raises");
         data.start().begin(ready(())).await.expect("begins");
         assert_eq!(data.old_copies(), [false, false]);
     }

@@ -252,6 +252,10 @@ mod tests {
         }
         let resumed = Pass::new(&stores.open(), pass.position);
         let left: Vec<_> = resumed.files.iter().map(|(store, _)| store.health().folder()).collect();
-        assert_eq!(left, [folder.path().join("b")]);
+        assert_eq!(
+            left,
+            ["a", "b", "b"].map(|name| folder.path().join(name)),
+            "each has a log and a manifest"
+        );
     }
 }

@@ -342,6 +342,20 @@ async fn scrub_names_each_changed_file() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn scrub_finds_damaged_manifest() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let (engine, _database) = open(&config(folder.path())).await;
+    let manifest = folder.path().join("tree/v0");
+    for path in [&manifest, &folder.path().join("tree/current")] {
+        let sound = std::fs::read(path).expect("a file");
+        std::fs::write(path, &sound[..10]).expect("writes");
+        assert_eq!(scrub(&engine), std::slice::from_ref(&manifest));
+        std::fs::write(path, sound).expect("writes");
+        assert_eq!(scrub(&engine), [] as [PathBuf; 0]);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn failed_read_is_suspect_until_checked() {
     let folder = tempfile::tempdir().expect("a folder");
     let (engine, database) = store_with_table(folder.path()).await;

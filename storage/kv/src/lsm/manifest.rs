@@ -10,7 +10,7 @@ use lsm_tree::checksum::ChecksummedWriter;
 use sterna_storage_types::Result;
 
 use crate::checked_file::read_unchecked;
-use crate::damage::refusal;
+use crate::damage::{OTHER_RELEASE, refusal};
 
 /// Name of the file that points to the manifest.
 pub const CURRENT: &str = "current";
@@ -46,7 +46,7 @@ pub(super) fn read(folder: &Path) -> Result<Vec<ListedTable>> {
     if hasher.checksum().into_u128() != pointer.get_u128_le() {
         return Err(either("damaged"));
     }
-    tables(&manifest).ok_or_else(|| refusal(&path, "another release wrote this manifest"))
+    tables(&manifest).ok_or_else(|| refusal(&path, format!("{OTHER_RELEASE} this manifest")))
 }
 
 /// Decodes format 3 of `lsm_tree`.

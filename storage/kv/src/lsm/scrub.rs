@@ -1,4 +1,4 @@
-//! Checks the tables and the log of an open store against their checksums.
+//! Checks the tables, the manifest and the log of an open store against their checksums.
 //!
 //! A check holds no file back. Compaction, a purge or a truncation may therefore remove what it reads, so a
 //! failure counts as damage only if the store still uses the same file afterwards, and a second read fails too.
@@ -12,6 +12,7 @@ use lsm_tree::checksum::ChecksummedWriter;
 use lsm_tree::{AbstractTree, Checksum};
 use sterna_storage_types::{Error, Result};
 
+use super::manifest;
 use super::store::LsmStore;
 use crate::disk_reader::{DiskReader, READ_OCTETS, finding_of};
 use crate::store_health::{FileCheck, StoreFile, StoreFiles, StoreHealth};
@@ -48,6 +49,7 @@ impl TreeFiles {
                 let hasher = Box::new(ChecksummedWriter::new(io::sink()));
                 (path, Content::Table { id, expected, hasher })
             }
+            StoreFile::Manifest(_) => (paths(&*self.store()?).remove(&file)?, Content::Manifest),
         };
         let reader = DiskReader::new(&path);
         Some(Check { files: self.clone(), file, path, reader, content, has_failed: false })
@@ -95,7 +97,10 @@ fn paths(store: &LsmStore) -> BTreeMap<StoreFile, PathBuf> {
     for segment in store.log.segments() {
         paths.insert(StoreFile::Log(segment.first_index), store.log.segment_path(segment.first_index));
     }
-    for table in store.tree.current_version().iter_tables() {
+    let version = store.tree.current_version();
+    let manifest = store.tree.tree_config().path.join(format!("v{}", version.id()));
+    paths.insert(StoreFile::Manifest(version.id()), manifest);
+    for table in version.iter_tables() {
         paths.insert(StoreFile::Table(table.id()), table.path.to_path_buf());
     }
     paths
@@ -113,6 +118,7 @@ struct Check {
 
 enum Content {
     Log(SegmentCheck),
+    Manifest,
     /// The manifest has a checksum of the whole file.
     Table {
         id: u64,
@@ -125,6 +131,14 @@ impl Check {
     fn read(&mut self) -> io::Result<Option<u64>> {
         match &mut self.content {
             Content::Log(check) => check.step(&mut self.reader),
+            // Only a start reads it otherwise. All voters could have lost theirs by then.
+            Content::Manifest => match self.path.parent().map(manifest::read) {
+                Some(Err(Error::Corrupt(_))) => Err(io::Error::new(
+                    ErrorKind::InvalidData,
+                    "the manifest or the file `current` is damaged",
+                )),
+                _ => Ok(None),
+            },
             Content::Table { expected, hasher, .. } => {
                 match io::copy(&mut self.reader.by_ref().take(READ_OCTETS as u64), hasher)? {
                     0 if hasher.checksum() == *expected => Ok(None),
@@ -138,6 +152,7 @@ impl Check {
     fn is_current(&self) -> bool {
         match &self.content {
             Content::Log(check) => self.files.store().is_some_and(|store| store.log.is_current(check)),
+            Content::Manifest => self.files.list().contains(&self.file),
             Content::Table { id, expected, .. } => {
                 self.files.table(*id) == Some((self.path.clone(), *expected))
             }
