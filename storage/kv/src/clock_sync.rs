@@ -44,7 +44,7 @@ tables! {
 
 #[derive(Serialize, Deserialize)]
 pub(crate) struct ClockRecord {
-    at: Timestamp,
+    pub(crate) at: Timestamp,
 }
 
 impl Record for ClockRecord {

@@ -30,6 +30,15 @@ pub fn within(path: &Path, error: Error) -> Error {
     }
 }
 
+/// Adds to `Corrupt` the command that helps a single server.
+pub(crate) fn with_salvage(error: Error) -> Error {
+    let advice = "`sterna salvage --to NEW_FOLDER` saves all that is readable";
+    match error {
+        Error::Corrupt(finding) => Error::Corrupt(format!("{finding}. {advice}").into()),
+        error => error,
+    }
+}
+
 /// Adds to `Corrupt` that an outdated version of the file at `path` would have the same effect.
 pub fn or_outdated(path: &Path, error: Error) -> Error {
     match error {

@@ -39,7 +39,11 @@ pub fn parent(path: &Path) -> &Path {
 /// Locks the folder against other processes for as long as the returned file is open. Fails with
 /// `Unavailable` if another process holds the lock.
 pub fn lock_folder(path: &Path) -> Result<File> {
-    let lock = fs::OpenOptions::new().create(true).truncate(false).write(true).open(path.join("lock"))?;
+    lock(fs::OpenOptions::new().create(true).truncate(false).write(true).open(path.join("lock"))?, path)
+}
+
+/// Like [`lock_folder`], with the folder's open file `lock`.
+pub(crate) fn lock(lock: File, path: &Path) -> Result<File> {
     match lock.try_lock() {
         Ok(()) => Ok(lock),
         Err(fs::TryLockError::WouldBlock) => {

@@ -1,7 +1,10 @@
 //! Names the releases for messages, and refuses data that only a later release can read.
 
+use std::path::Path;
+
 use sterna_storage_types::{Error, Result};
 
+use super::checked_file;
 use super::data_format::DataFormat;
 
 /// Version of this program.
@@ -38,6 +41,18 @@ pub fn check_readable(what: &str, format: DataFormat, writer: Option<&str>) -> R
          install the release that wrote it"
     );
     Err(Error::Invalid(text.into()))
+}
+
+/// Name of the file in which a single server's store has its format's octet, then the version of the program.
+pub(crate) const FORMAT_FILE: &str = "format";
+
+/// Returns the format of the store in `folder`, if that states one. Fails like [`check_readable`].
+pub(crate) fn check_format_file(folder: &Path) -> Result<Option<DataFormat>> {
+    let path = folder.join(FORMAT_FILE);
+    let Some(stored) = checked_file::read(&path)? else { return Ok(None) };
+    let format = DataFormat::stated(stored.first());
+    let writer = stored.get(1..).map(String::from_utf8_lossy);
+    check_readable(&path.display().to_string(), format, writer.as_deref()).map(|()| Some(format))
 }
 
 /// Checks that another node, which runs `release` and reads formats up to `highest`, can read the data of a

@@ -33,6 +33,9 @@ use crate::{checked_file, damage, durable_fs, release};
 /// Test: `voter_with_disk_fault_stops_and_rejoins`.
 pub const REOPEN_FREE_SEGMENTS: u64 = 4;
 
+/// Name of the file that keeps a single server from opening a folder that `sterna salvage` is writing.
+pub const UNFINISHED_SALVAGE: &str = "salvage.unfinished";
+
 /// Settings of the local engine.
 #[derive(Debug, Clone)]
 pub struct LocalConfig {
@@ -104,7 +107,7 @@ impl LocalEngine {
     /// Like [`Self::open`], for the metadata of a single server, which writes the newest data format at once.
     /// Records that format in the folder. Fails with `Invalid` if the folder has a later one.
     pub async fn open_single_server(config: LocalConfig) -> Result<Arc<Self>> {
-        in_blocking_pool(move || Self::open_with_format(config)).await
+        in_blocking_pool(move || Self::open_with_format(config)).await.map_err(damage::with_salvage)
     }
 
     /// Like [`Self::open`], with [`wal::Config::tolerates_lost_end`].
@@ -113,18 +116,18 @@ impl LocalEngine {
     }
 
     fn open_with_format(config: LocalConfig) -> Result<Arc<Self>> {
-        // The file has the format's octet, then the version of the program.
-        let path = config.path.join("format");
-        let stored = checked_file::read(&path)?.unwrap_or_default();
-        let format = DataFormat::stated(stored.first());
-        let writer = stored.get(1..).map(String::from_utf8_lossy);
-        release::check_readable(&path.display().to_string(), format, writer.as_deref())?;
+        if config.path.join(UNFINISHED_SALVAGE).try_exists()? {
+            let text = "`sterna salvage` has not finished this folder: empty it, and repeat the command";
+            return Err(Error::Invalid(format!("{}: {text}", config.path.display()).into()));
+        }
+        let path = config.path.join(release::FORMAT_FILE);
+        let format = release::check_format_file(&config.path)?;
         let log = config.path.join("log");
-        if !stored.is_empty() && !log.try_exists()? {
+        if format.is_some() && !log.try_exists()? {
             return Err(damage::refusal(&log, "the folder is missing"));
         }
         let engine = Self::open_blocking(config, false)?;
-        if format < DataFormat::CURRENT {
+        if format < Some(DataFormat::CURRENT) {
             checked_file::write(
                 &path,
                 &[&[DataFormat::CURRENT.octet()][..], release::VERSION.as_bytes()].concat(),

@@ -8,7 +8,7 @@
 mod engine;
 mod pipeline;
 
-pub use engine::{LocalConfig, LocalEngine};
+pub use engine::{LocalConfig, LocalEngine, UNFINISHED_SALVAGE};
 
 #[cfg(test)]
 mod tests;

@@ -23,6 +23,10 @@ pub(super) struct ListedTable {
     pub(super) checksum: u128,
     /// Added to the sequence numbers of its items.
     pub(super) seqno: u64,
+    /// The number of its run, counted through all levels.
+    pub(super) run: usize,
+    /// Whether it is in level 0.
+    pub(super) is_top: bool,
 }
 
 /// Returns the tables of the tree in `folder`; none if there is no tree yet. Fails with `Corrupt` if the manifest
@@ -41,28 +45,36 @@ pub(super) fn read(folder: &Path) -> Result<Vec<ListedTable>> {
     let either =
         |state: &str| refusal(&path, format!("the manifest is {state}, or {} is damaged", current.display()));
     let manifest = read_unchecked(&path)?.ok_or_else(|| either("missing"))?;
-    let mut hasher = ChecksummedWriter::new(io::sink());
-    hasher.write_all(&manifest)?;
-    if hasher.checksum().into_u128() != pointer.get_u128_le() {
+    if checksum(&manifest) != pointer.get_u128_le() {
         return Err(either("damaged"));
     }
     tables(&manifest).ok_or_else(|| refusal(&path, "another release wrote this manifest"))
 }
 
+/// Returns the checksum that `lsm_tree` gives a file or a block.
+pub(super) fn checksum(octets: &[u8]) -> u128 {
+    let mut hasher = ChecksummedWriter::new(io::sink());
+    hasher.write_all(octets).expect("a sink takes everything");
+    hasher.checksum().into_u128()
+}
+
 /// Decodes format 3 of `lsm_tree`.
-fn tables(manifest: &[u8]) -> Option<Vec<ListedTable>> {
+pub(super) fn tables(manifest: &[u8]) -> Option<Vec<ListedTable>> {
     // The crate's version is text. The tree's type (0), the number of levels and the kind of hash follow.
     let rest = manifest.strip_prefix(&[3])?;
     let mut rest = rest.get(rest.iter().position(|octet| *octet == 0)? + 3..)?;
     let mut tables = Vec::new();
-    for _level in 0..rest.try_get_u8().ok()? {
+    let mut run = 0;
+    for level in 0..rest.try_get_u8().ok()? {
         for _run in 0..rest.try_get_u8().ok()? {
             for _table in 0..rest.try_get_u32_le().ok()? {
                 let id = rest.try_get_u64_le().ok()?;
                 let _checksum_kind = rest.try_get_u8().ok()?;
                 let checksum = rest.try_get_u128_le().ok()?;
-                tables.push(ListedTable { id, checksum, seqno: rest.try_get_u64_le().ok()? });
+                let seqno = rest.try_get_u64_le().ok()?;
+                tables.push(ListedTable { id, checksum, seqno, run, is_top: level == 0 });
             }
+            run += 1;
         }
     }
     Some(tables)

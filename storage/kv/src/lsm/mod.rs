@@ -7,7 +7,8 @@
 //! `written_keys` (finds conflicts), `flush` with `value_gc` (maintenance), `compaction` with
 //! `compaction_plan`, `reclaim` and `interrupt`, [`workers`] (the maintenance threads), [`bulk_load`] (fills a
 //! tree from another store), [`resources`] (sizes for a machine), [`scan`] with `key_journal` (for backups),
-//! [`manifest`] and [`stored_tree`] (the checks before a store opens), [`scrub`] (those of an open store).
+//! [`manifest`] and [`stored_tree`] (the checks before a store opens), [`scrub`] (those of an open store),
+//! [`salvage`] (reads a damaged one).
 
 pub mod bulk_load;
 pub mod commit_queue;
@@ -25,6 +26,7 @@ pub mod read;
 mod reclaim;
 pub mod resolver;
 pub mod resources;
+pub mod salvage;
 pub mod scan;
 pub mod scrub;
 pub mod store;

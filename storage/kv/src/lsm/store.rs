@@ -178,6 +178,11 @@ pub(crate) fn item_seqno(version: u64) -> u64 {
     version << SEQNO_GAP_BITS
 }
 
+/// Returns the version that wrote an item.
+pub(super) fn version_of(seqno: u64) -> u64 {
+    seqno >> SEQNO_GAP_BITS
+}
+
 /// Returns the sequence number for a read at `version`. The read sees the items and files with lower sequence
 /// numbers.
 pub(super) fn snapshot_seqno(version: u64) -> u64 {

@@ -43,7 +43,7 @@ impl StoredTree {
         let cache = Arc::new(Cache::with_capacity_bytes(CHECK_CACHE_OCTETS));
         let descriptors = Some(Arc::new(DescriptorTable::new(resources::open_tables())));
         let mut tree = Self { folder: folder.to_owned(), tables: Vec::new(), applied: 0 };
-        for ListedTable { id, checksum, seqno } in manifest::read(folder)? {
+        for ListedTable { id, checksum, seqno, .. } in manifest::read(folder)? {
             let checksum = Checksum::from_raw(checksum);
             let path = tree.table_path(id);
             let table =

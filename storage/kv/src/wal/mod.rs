@@ -3,11 +3,12 @@
 //!
 //! Reading order: `FileSystem` and `File`, the record format, the format and recovery of a segment,
 //! `SegmentList`, the scan of a file, `EndFile`, recovery of the whole log, `WriteQueue`, `Writer` (which appends
-//! and syncs), `SegmentCheck`, `Log`.
+//! and syncs), `SegmentCheck`, `Log`, `DamagedLog`.
 
 pub mod file_system;
 pub mod log;
 pub mod record;
+pub(crate) mod salvage;
 pub mod segment;
 #[cfg(test)]
 mod tests;

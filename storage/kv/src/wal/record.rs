@@ -97,8 +97,12 @@ impl Header {
     /// Returns whether `octets` begin with a complete and undamaged record with this header.
     pub fn checks(&self, octets: &[u8]) -> bool {
         let payload = octets.get(HEADER_OCTETS..).and_then(|rest| rest.get(..self.length));
-        self.header_is_valid(octets)
-            && payload.is_some_and(|payload| crc32c::crc32c_append(self.header_crc, payload) == self.crc)
+        self.header_is_valid(octets) && payload.is_some_and(|payload| self.checksum_difference(payload) == 0)
+    }
+
+    /// Returns the bits in which the checksum of `payload` differs from the stored one.
+    pub(super) fn checksum_difference(&self, payload: &[u8]) -> u32 {
+        crc32c::crc32c_append(self.header_crc, payload) ^ self.crc
     }
 }
 

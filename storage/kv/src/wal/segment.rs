@@ -164,7 +164,7 @@ fn was_synced(octets: &[u8], damaged: usize, next: u64) -> bool {
 
 /// Returns whether a power loss explains the damage at `at`: at least one sector of the unsynced record is
 /// all zeros.
-fn is_torn_write(octets: &[u8], at: usize) -> bool {
+pub(super) fn is_torn_write(octets: &[u8], at: usize) -> bool {
     let rest = &octets[at..];
     let header = Header::read(rest).filter(|header| header.header_is_valid(rest));
     // Without a valid header the record's length is unknown.
@@ -177,7 +177,7 @@ fn is_torn_write(octets: &[u8], at: usize) -> bool {
     std::iter::once(first).chain(others.chunks(SECTOR_OCTETS)).any(is_zeros)
 }
 
-fn is_zeros(octets: &[u8]) -> bool {
+pub(super) fn is_zeros(octets: &[u8]) -> bool {
     // A file can end with megabytes of zeros, so whole sectors are compared at once.
     const ZEROS: [u8; SECTOR_OCTETS] = [0; SECTOR_OCTETS];
     octets.chunks(SECTOR_OCTETS).all(|sector| *sector == ZEROS[..sector.len()])

@@ -55,7 +55,7 @@ impl SyncedEnd {
         octets
     }
 
-    fn decode(octets: &[u8; END_OCTETS]) -> Option<Self> {
+    pub(super) fn decode(octets: &[u8; END_OCTETS]) -> Option<Self> {
         let mut rest = &octets[MAGIC.len()..];
         let [index, term, segment, allocated] = [(); 4].map(|()| rest.get_u64_le());
         Some(Self { index, term, segment, allocated }).filter(|end| end.encode() == octets[..])
