@@ -89,11 +89,12 @@ async fn open_group(
             Group::open(settings, transport.clone()).await
         }
         Err(error) if damage::is_damaged_content(&error) && is_dispensable(&settings, transport).await => {
+            let old_copy = folder.old_copy();
+            tokio::task::spawn_blocking(move || folder.replace()).await??;
             // Meaning: a [file of the replica](docs/operate/damaged-files.md) is damaged or missing. The node does
             // not vote until it has the group's state again.
             // Remedy: check the disk, and let the other voters run.
-            tracing::error!(%error, folder = %folder.old_copy().display(), "unreadable replica moved aside");
-            tokio::task::spawn_blocking(move || folder.replace()).await??;
+            tracing::error!(%error, folder = %old_copy.display(), "unreadable replica moved aside");
             Group::open(settings, transport.clone()).await
         }
         opened => opened,

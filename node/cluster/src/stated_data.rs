@@ -34,11 +34,6 @@ struct State {
 }
 
 impl StatedData {
-    /// Returns the generation of this node's data.
-    pub(crate) fn generation(&self) -> Option<u64> {
-        self.0.lock().own.generation
-    }
-
     /// Sets the generation of this node's data.
     pub(crate) fn set_generation(&self, generation: u64) {
         self.0.lock().own.generation = Some(generation);

@@ -10,7 +10,7 @@ pub(crate) const DAMAGED_TABLE: &str = "table is damaged";
 /// Part of the error for a record of the log with a wrong checksum.
 pub(crate) const DAMAGED_RECORD: &str = "damaged record";
 /// Part of the error for a sound file that this release cannot read.
-pub(crate) const OTHER_RELEASE: &str = "another release wrote";
+pub const OTHER_RELEASE: &str = "another release wrote";
 const ADVICE: &str = "Keep this data folder, and see docs/operate/damaged-files.md";
 const OUTDATED: &str = "is outdated or missing";
 

@@ -10,7 +10,9 @@ const SIMULATED: &str = "STERNA_SIMULATED";
 
 /// Returns `usual`, or the lower limit that a test has set under this name.
 pub fn lowered(name: &str, usual: u64) -> u64 {
-    read(LIMITS, name).map_or(usual, |limit| limit.min(usual))
+    let Some(limit) = read(LIMITS, name).filter(|limit| *limit < usual) else { return usual };
+    tracing::info!(name, limit, "limit lowered by {LIMITS}");
+    limit
 }
 
 /// Returns the number that a variable has for a name.

@@ -8,6 +8,7 @@ use anyhow::{Result, bail};
 use serde_json::Value;
 
 use crate::installation::{DamagedObject, Installation, Node, Place, Replica, is_body};
+use crate::plan::Kind;
 
 const LOOK_INTERVAL: Duration = Duration::from_millis(250);
 /// Covers several scrubs, and the time until backups expire and garbage is deleted.
@@ -51,10 +52,11 @@ pub(crate) async fn follow_damage(it: Rc<Installation>) {
 /// Returns how a damage has ended, if it has.
 fn outcome(it: &Installation, damage: &DamagedObject) -> Option<&'static str> {
     let DamagedObject { replica, original, damaged, at, .. } = damage;
-    // Keys and a backup's metadata are encrypted anew when they are written again.
-    let is_sound = |content: &Vec<u8>| {
-        content == original || !is_body(&replica.key) && Some(content) != damaged.as_ref()
-    };
+    // A backup's metadata is encrypted anew when it is written again, and a key after a rotation.
+    let is_key = replica.key.starts_with("keys/");
+    let has_rotated = it.history.borrow().had(Duration::ZERO, Duration::MAX, |kind| kind == Kind::Rotation);
+    let may_change = if is_key { has_rotated } else { !is_body(&replica.key) };
+    let is_sound = |content: &Vec<u8>| content == original || may_change && Some(content) != damaged.as_ref();
     let others: Vec<_> =
         it.other_replicas(replica).iter().filter_map(|other| it.read_object(other)).collect();
     // A backup or a standby keeps what is left of an object that it has not copied before.
@@ -63,12 +65,13 @@ fn outcome(it: &Installation, damage: &DamagedObject) -> Option<&'static str> {
     }
     match it.read_object(replica) {
         Some(content) => is_sound(&content).then_some("repaired"),
-        None if replica.key.starts_with("keys/") => None,
+        None if is_key => None,
         None => {
             let was_asked = |index: usize| it.buckets[index].was_asked_to_delete(&replica.key, *at);
             let is_deleted =
                 damaged.is_some() || matches!(replica.place, Place::Bucket(index) if was_asked(index));
-            (is_deleted || others.is_empty()).then_some("deleted as garbage")
+            (is_deleted && replica.place == it.places()[0] || others.is_empty())
+                .then_some("deleted as garbage")
         }
     }
 }

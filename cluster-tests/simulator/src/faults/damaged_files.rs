@@ -9,6 +9,7 @@ use super::corruption::FileKind::{self, Anchor, Log, LogEnd, Manifest, NodeFact,
 use super::corruption::{FileDamage, Mode, choose_file};
 use super::strike::Strike;
 use crate::installation::{DATA, Node};
+use crate::plan::Kind;
 
 const KINDS: [FileKind; 10] =
     [Table, Table, Log, Log, Manifest, Manifest, LogEnd, Anchor, StoreFact, NodeFact];
@@ -16,10 +17,8 @@ const KINDS: [FileKind; 10] =
 const SCRUB_TIME: Duration = Duration::from_secs(40);
 /// How long a repair may take under further faults.
 const REPAIR_TIMEOUT: Duration = Duration::from_secs(500);
-/// The operator steps in once a node has asked for that so long, while no other fault is active.
-const OPERATOR_DELAY: Duration = Duration::from_secs(15);
-/// What the node says if the manual demands its replacement.
-const DEMANDS: [&str; 2] = ["replace this node", "ends with"];
+/// The operator steps in once a node has been unsound for so long, while all others are ready.
+const OPERATOR_DELAY: Duration = Duration::from_secs(25);
 
 impl Strike {
     /// Damages a running or stopped node. Waits until an earlier such fault is repaired.
@@ -38,7 +37,7 @@ impl Strike {
             }
             let damages = self.damage_node(node);
             if is_running {
-                self.await_scrub(&damages).await;
+                self.await_scrub(node, &damages).await;
                 self.take_down(node).await;
             }
             it.release(node);
@@ -97,27 +96,45 @@ impl Strike {
         damages
     }
 
-    /// Waits until a running node has replaced the damaged files, and counts those that are left.
-    async fn await_scrub(&self, damages: &[FileDamage]) {
-        let world = &self.it.world;
-        world.within(SCRUB_TIME, world.until(|| !damages.iter().any(FileDamage::persists))).await;
-        for damage in damages.iter().filter(|damage| damage.persists()) {
-            world.count(format!("damage left until the next start: {}", FileKind::of(&damage.path).name()));
+    /// Waits until a running node has replaced the damaged files. Only a start reads the small ones.
+    async fn await_scrub(&self, node: &Node, damages: &[FileDamage]) {
+        let it = &self.it;
+        let began = it.world.now();
+        it.world.within(SCRUB_TIME, it.world.until(|| !damages.iter().any(FileDamage::persists))).await;
+        let findings = it.list(node, "/damage").await;
+        let is_unnoticed = findings.is_ok_and(|all| all.iter().all(|finding| finding["place"] != "node"));
+        let is_other = |kind| !matches!(kind, Kind::FileDamage | Kind::ObjectDamage);
+        let was_calm = !it.history.borrow().had(began, it.world.now(), is_other);
+        for FileDamage { path, mode, .. } in damages.iter().filter(|damage| damage.persists()) {
+            let kind = FileKind::of(path);
+            it.world.count(format!("damage left until the next start: {}", kind.name()));
+            // A missing file may be one that the store was about to delete.
+            let is_scrubbed =
+                (matches!(kind, Table | Log) || path.ends_with("current")) && *mode != Mode::Delete;
+            if is_scrubbed && is_unnoticed && was_calm {
+                it.world.fail(
+                    "I14: no scrub finds a damaged file",
+                    "",
+                    format!("{} of {}", path.display(), node.name),
+                );
+            }
         }
     }
 
-    /// Waits until a node that has started again is sound, and replaces it if it demands that.
+    /// Waits until a node that has started again is sound, and replaces it where the manual demands that.
     pub(super) async fn await_repair(&self, node: &Node, damages: &[FileDamage]) {
         let it = &self.it;
         let mut demanded = None;
+        let mut cause = damages.iter().find_map(|damage| needs_operator(node, &damage.path));
         let is_sound = async || {
             let Err(error) = self.check_repaired(node, damages).await else { return Ok(()) };
             let now = it.world.now();
-            let is_demand = DEMANDS.iter().any(|words| format!("{error:#}").contains(words));
+            let is_demand = cause.is_some() && !error.to_string().contains("is being rebuilt");
             demanded = (is_demand && self.has_running_peers(node).await).then(|| demanded.unwrap_or(now));
             if demanded.take_if(|since| now >= *since + OPERATOR_DELAY).is_some() {
                 self.tell(format!("the operator replaces {}: {error:#}", node.name));
-                it.world.count(format!("damage that needs the operator: {}", cause(damages, &error)));
+                it.world
+                    .count(format!("damage that needs the operator: {}", cause.take().unwrap_or_default()));
                 it.wipe(node);
             }
             Err(error)
@@ -156,12 +173,12 @@ impl Strike {
     }
 }
 
-/// Names what has made a node ask for the operator.
-fn cause(damages: &[FileDamage], error: &anyhow::Error) -> String {
-    let text = format!("{error:#}");
-    if text.contains(DEMANDS[0]) {
-        return "replica of a standby".into();
+/// Returns the kind of a file for which the manual demands a command, although a sound quorum exists.
+fn needs_operator(node: &Node, path: &Path) -> Option<&'static str> {
+    match FileKind::of(path) {
+        NodeFact => Some(NodeFact.name()),
+        _ if path.ends_with("identity") => Some("identity"),
+        _ if !path.starts_with("groups") => Some("store of a backup region"),
+        _ => (!node.is_primary.get()).then_some("replica in a backup region"),
     }
-    let is_named = |damage: &&FileDamage| text.contains(&*damage.path.to_string_lossy());
-    damages.iter().find(is_named).or(damages.first()).map_or("", |it| FileKind::of(&it.path).name()).into()
 }

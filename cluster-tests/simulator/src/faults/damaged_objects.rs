@@ -116,15 +116,19 @@ impl Strike {
     async fn back_up_damage(&self, uncopied: &[(Replica, Vec<u8>)]) {
         let it = &self.it;
         let node = self.console();
+        let list = async || {
+            Some(it.call(node, "GET /backups", Value::Null).await.ok()?["items"].as_array()?.clone())
+        };
+        let Some(before) = list().await else { return };
         let Ok(backup) = it.call(node, "POST /backups", Value::Null).await else { return };
         let is_copied =
             |(copy, damaged): &&(Replica, Vec<u8>)| it.read_object(copy).as_ref() == Some(damaged);
         let Some((copy, _)) = uncopied.iter().find(is_copied) else { return };
         it.world.count("phase: backup of a damaged object");
         // An automatic backup may have copied it just before.
-        let Ok(all) = it.call(node, "GET /backups", Value::Null).await else { return };
-        if all["items"].as_array().into_iter().flatten().chain([&backup]).all(|it| it["missing_objects"] == 0)
-        {
+        let Some(mut new) = list().await else { return };
+        new.retain(|new| before.iter().all(|old| old["at"] != new["at"]));
+        if new.iter().chain([&backup]).all(|it| it["missing_objects"] == 0) {
             it.world.fail("I14: a backup with a damaged copy counts as good", &copy.key, it.describe(copy));
         }
     }

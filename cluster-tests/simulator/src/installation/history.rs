@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::objects::{DamagedObject, is_body};
+use super::objects::DamagedObject;
 use crate::plan::Kind;
 use crate::world::MachineId;
 
@@ -63,11 +63,6 @@ pub(crate) struct History {
 }
 
 impl History {
-    /// Returns whether an object with bodies was damaged at any moment since a time.
-    pub(crate) fn had_damaged_bodies(&self, since: Duration) -> bool {
-        self.damaged.iter().any(|it| is_body(&it.replica.key) && it.ended.is_none_or(|end| end >= since))
-    }
-
     /// Records the start of a fault, and returns its number for [`Self::end`].
     pub(crate) fn begin(&mut self, kind: Kind, now: Duration) -> usize {
         self.faults.push(Span { kind, from: now, until: None });

@@ -106,6 +106,14 @@ impl Installation {
         vec![Replica { place: *place, key }]
     }
 
+    /// Returns whether the original of an object with bodies was damaged at any moment since a time.
+    pub(crate) fn had_damaged_original(&self, since: Duration) -> bool {
+        let originals = self.places()[0];
+        self.history.borrow().damaged.iter().any(|DamagedObject { replica, ended, .. }| {
+            replica.place == originals && is_body(&replica.key) && ended.is_none_or(|end| end >= since)
+        })
+    }
+
     /// Returns whether each damaged object with bodies keeps an intact copy if the place of the originals is destroyed.
     pub(crate) fn can_lose_originals(&self) -> bool {
         let history = self.history.borrow();

@@ -63,6 +63,9 @@ impl Company {
             this.spawn(async |this, random| drop(this.use_calendars(random).await))
         });
         self.repeat(1.0, async |this, random| this.follow_any(random).await);
+        if self.it.shape.periods.scrub_seconds.is_some() {
+            self.repeat(0.6, async |this, random| this.read_during_damage(random).await);
+        }
         for _ in 0..RUSHING_CLIENTS {
             self.spawn(async |this, random| this.rush(random).await);
         }

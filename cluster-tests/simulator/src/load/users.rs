@@ -24,6 +24,10 @@ struct Session<'a> {
     mailbox: String,
 }
 
+fn uid_and_number(envelope: &Response) -> Option<(u64, usize)> {
+    Some((word_after(&envelope.line, "UID")?.parse().ok()?, number_in(envelope.line.split('"').nth(3)?)?))
+}
+
 impl Company {
     async fn session<'a>(&self, node: &'a Node, account: &'static str) -> Result<Session<'a>> {
         let imap = self.it.within(CLIENT_TIMEOUT, self.it.imap(node, account, PASSWORD)).await?;
@@ -128,10 +132,7 @@ impl Company {
         let first = last.saturating_sub(WINDOW) + 1;
         let envelopes = session.imap.command(&format!("FETCH {first}:{last} (UID ENVELOPE)")).await?;
         listing.acknowledged = Some(self.it.world.now());
-        let parse = |it: &Response| {
-            Some((word_after(&it.line, "UID")?.parse().ok()?, number_in(it.line.split('"').nth(3)?)?))
-        };
-        let listed: Vec<(u64, usize)> = envelopes.iter().filter_map(parse).collect();
+        let listed: Vec<(u64, usize)> = envelopes.iter().filter_map(uid_and_number).collect();
         listed.iter().for_each(|(uid, number)| self.see(session, *uid, *number, listing));
         let Some(&(uid, number)) = listed.choose(random) else { return Ok(()) };
         match [Edit::Flag, Edit::Move, Edit::Copy, Edit::Expunge].get(random.random_range(0..8)) {
@@ -140,6 +141,21 @@ impl Company {
             }
             _ => self.read(session, uid, number).await,
         }
+    }
+
+    /// Reads many messages of an account if an original is damaged now, so that reads meet the damage before its repair.
+    pub(super) async fn read_during_damage(&self, random: &mut StdRng) -> Result<()> {
+        ensure!(self.it.had_damaged_original(self.it.world.now()), "nothing is damaged");
+        let node = self.it.serving().choose(random).expect("a node");
+        let session = self.session(node, ACCOUNTS.choose(random).expect("an account")).await?;
+        session.imap.command("EXAMINE INBOX").await?;
+        let envelopes = session.imap.command("UID FETCH 1:* (ENVELOPE)").await?;
+        for (uid, number) in
+            envelopes.iter().filter_map(uid_and_number).choose_multiple(random, WINDOW as usize)
+        {
+            drop(self.read(&session, uid, number).await);
+        }
+        Ok(())
     }
 
     fn see(&self, session: &Session<'_>, uid: u64, number: usize, listing: Attempt) {
@@ -184,19 +200,21 @@ impl Company {
         let result = session.imap.command(&format!("UID FETCH {uid} BODY.PEEK[]")).await;
         let message = self.ledger().messages[number].clone();
         let place = format!("{} in {} at {}", message.name(), session.mailbox, session.node.name);
+        let is_wrong = |it: &Response| {
+            let is_whole = it.literal.contains(&format!("Subject: {} ", message.name()))
+                && it.literal.ends_with(&message.body());
+            // A message that another client has just removed has no text.
+            it.line.contains("BODY[]") && !is_whole && !(it.literal.is_empty() && message.edit.is_some())
+        };
         match &result {
-            Ok(responses)
-                if responses
-                    .iter()
-                    .any(|it| !it.literal.is_empty() && !it.literal.ends_with(&message.body())) =>
-            {
+            Ok(responses) if responses.iter().any(is_wrong) => {
                 self.it.world.fail("I1: a message has changed", &message.name(), place);
             }
             // After a promotion, a body that the standby had not copied is missing until it is written again.
             Err(error) if error.to_string().contains("[CORRUPTION]") => {
                 let arrived = message.seen.and_then(|seen| seen.acknowledged).unwrap_or(self.it.world.now());
                 let history = self.it.history.borrow();
-                if history.had_damaged_bodies(began) {
+                if self.it.had_damaged_original(began) {
                     self.it.world.count("phase: read of a damaged body refused");
                 } else if !history.had_loss(message.sent.began, arrived) {
                     self.it.world.fail("I1: a body is missing", &message.name(), format!("{place}: {error}"));

@@ -15,6 +15,7 @@ use std::time::Duration;
 use anyhow::Context;
 use sterna_node_config::{Config, body_storage};
 use sterna_storage_bodies::Bucket;
+use sterna_storage_kv::damage;
 use sterna_storage_kv::shards::{Outcome, Worker};
 use sterna_storage_raft::ReplicaFolder;
 use sterna_storage_types::{Error, Result};
@@ -164,8 +165,7 @@ impl Generation {
     async fn raise(&self) -> Result<()> {
         let witnessed = self.witnessed().await?;
         let folders = self.folders.clone();
-        let own = self.stated.generation().filter(|_| self.is_compared.load(Ordering::Acquire));
-        let known = blocking(move || generations(&folders, own)).await?;
+        let known = blocking(move || generations(&folders)).await?;
         let is_created = |folder: &ReplicaFolder| self.created.contains(&folder.old_copy());
         let is_old_copy = |(folder, generation): &(ReplicaFolder, Option<u64>)| {
             is_old(*generation, witnessed) && !(generation.is_none() && is_created(folder))
@@ -213,11 +213,13 @@ async fn ensure_owned(bucket: &Bucket) -> Result<()> {
     bucket.owner().await?.map(drop).ok_or_else(lacks)
 }
 
-/// Returns the existing folders with their generations. `own` is the one that this process has last written, and
-/// stands in for a damaged file. Without it, such a folder counts as an old copy if the other voters can rebuild it.
-fn generations(folders: &[ReplicaFolder], own: Option<u64>) -> Result<Vec<(ReplicaFolder, Option<u64>)>> {
+/// Returns the existing folders with their generations. Both get the same one, so that of the other folder stands in for
+/// a damaged file.
+fn generations(folders: &[ReplicaFolder]) -> Result<Vec<(ReplicaFolder, Option<u64>)>> {
+    let sound = folders.iter().filter_map(|folder| folder.generation().ok().flatten());
+    let other = sound.min().filter(|generation| *generation != ReplicaFolder::CURRENT);
     let generation = |folder: &ReplicaFolder| match folder.generation() {
-        Err(Error::Corrupt(_)) if own.is_some() || folder.is_rebuildable() => Ok(own),
+        Err(error) if other.is_some() && damage::is_damaged_content(&error) => Ok(other),
         read => read,
     };
     let existing = folders.iter().filter(|folder| folder.exists());
@@ -237,7 +239,7 @@ fn next_generation(known: &[(ReplicaFolder, Option<u64>)], witnessed: Option<u64
 /// Replaces old copies by empty folders, and writes the next generation to the other folders. Returns that
 /// generation.
 fn replace_or_raise(folders: &[ReplicaFolder], witnessed: u64) -> Result<u64> {
-    let known = generations(folders, None)?;
+    let known = generations(folders)?;
     let next = next_generation(&known, Some(witnessed));
     for (folder, generation) in known {
         if !is_old(generation, Some(witnessed)) {
@@ -333,14 +335,16 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn running_node_rewrites_damaged_generation() {
+    async fn damaged_generation_comes_from_other_folder() {
         let data = Data::new().await;
-        let generation = data.start();
-        generation.raise().await.expect("raises");
-        std::fs::write(data.groups[1].path.join("generation"), "damaged").expect("writes");
-        data.start().begin(ready(())).await.expect_err("no other voter can rebuild it");
-        generation.raise().await.expect("raises");
+        data.start().raise().await.expect("raises");
+        let damage =
+            |group: &GroupConfig| std::fs::write(group.path.join("generation"), "x").expect("writes");
+        damage(&data.groups[1]);
         data.start().begin(ready(())).await.expect("begins");
+        assert_eq!(data.folders()[1].generation().expect("reads"), data.witnessed().await);
+        data.groups.iter().for_each(damage);
+        data.start().begin(ready(())).await.expect_err("both are damaged");
         assert_eq!(data.old_copies(), [false, false]);
     }
 

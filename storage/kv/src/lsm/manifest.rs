@@ -2,15 +2,16 @@
 //! of the manifest, but `lsm_tree` ignores that checksum, and deletes each table that it does not find listed.
 
 use std::fs;
-use std::io::{self, Write};
+use std::io::{self, Read, Write};
 use std::path::Path;
 
-use bytes::Buf;
+use bytes::{Buf, Bytes};
 use lsm_tree::checksum::ChecksummedWriter;
 use sterna_storage_types::Result;
 
 use crate::checked_file::read_unchecked;
 use crate::damage::{OTHER_RELEASE, refusal};
+use crate::disk_reader::DiskReader;
 
 /// Name of the file that points to the manifest.
 pub const CURRENT: &str = "current";
@@ -49,6 +50,21 @@ pub(super) fn read(folder: &Path) -> Result<Vec<ListedTable>> {
         return Err(either("damaged"));
     }
     tables(&manifest).ok_or_else(|| refusal(&path, format!("{OTHER_RELEASE} this manifest")))
+}
+
+/// Compares the manifest with its checksum, on the disk and past the caches.
+pub(super) fn check(folder: &Path) -> io::Result<()> {
+    let read = |name: &str| {
+        let mut octets = Vec::new();
+        DiskReader::new(&folder.join(name)).read_to_end(&mut octets).map(|_| Bytes::from(octets))
+    };
+    let mut pointer = read(CURRENT)?;
+    if pointer.len() == CURRENT_OCTETS
+        && checksum(&read(&format!("v{}", pointer.get_u64_le()))?) == pointer.get_u128_le()
+    {
+        return Ok(());
+    }
+    Err(io::Error::new(io::ErrorKind::InvalidData, "the manifest or the file `current` is damaged"))
 }
 
 /// Returns the checksum that `lsm_tree` gives a file or a block.

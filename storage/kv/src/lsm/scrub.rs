@@ -132,13 +132,7 @@ impl Check {
         match &mut self.content {
             Content::Log(check) => check.step(&mut self.reader),
             // Only a start reads it otherwise. All voters could have lost theirs by then.
-            Content::Manifest => match self.path.parent().map(manifest::read) {
-                Some(Err(Error::Corrupt(_))) => Err(io::Error::new(
-                    ErrorKind::InvalidData,
-                    "the manifest or the file `current` is damaged",
-                )),
-                _ => Ok(None),
-            },
+            Content::Manifest => self.path.parent().map_or(Ok(()), manifest::check).map(|()| None),
             Content::Table { expected, hasher, .. } => {
                 match io::copy(&mut self.reader.by_ref().take(READ_OCTETS as u64), hasher)? {
                     0 if hasher.checksum() == *expected => Ok(None),

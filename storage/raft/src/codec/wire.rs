@@ -5,6 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::{BufMut, Bytes, BytesMut};
+use sterna_storage_kv::damage::OTHER_RELEASE;
 use sterna_storage_types::{Error, Result};
 
 /// Encodes a record.
@@ -36,7 +37,7 @@ pub(crate) fn decode<T: Wire>(format: u8, octets: &Bytes) -> Result<T> {
     match input.octet()? {
         found if found == format => {}
         found => {
-            let text = format!("record of format {found}, expected {format}: another release wrote it");
+            let text = format!("record of format {found}, expected {format}: {OTHER_RELEASE} it");
             return Err(Error::Corrupt(text.into()));
         }
     }
