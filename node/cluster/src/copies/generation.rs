@@ -15,6 +15,7 @@ use std::time::Duration;
 use anyhow::Context;
 use sterna_node_config::{Config, body_storage};
 use sterna_storage_bodies::Bucket;
+use sterna_storage_kv::damage;
 use sterna_storage_kv::shards::{Outcome, Worker};
 use sterna_storage_raft::ReplicaFolder;
 use sterna_storage_types::{Error, Result};
@@ -212,10 +213,17 @@ async fn ensure_owned(bucket: &Bucket) -> Result<()> {
     bucket.owner().await?.map(drop).ok_or_else(lacks)
 }
 
-/// Returns the existing folders with their generations.
+/// Returns the existing folders with their generations. Both get the same one, so that of the other folder stands in for
+/// a damaged file.
 fn generations(folders: &[ReplicaFolder]) -> Result<Vec<(ReplicaFolder, Option<u64>)>> {
+    let sound = folders.iter().filter_map(|folder| folder.generation().ok().flatten());
+    let other = sound.min().filter(|generation| *generation != ReplicaFolder::CURRENT);
+    let generation = |folder: &ReplicaFolder| match folder.generation() {
+        Err(error) if other.is_some() && damage::is_damaged_content(&error) => Ok(other),
+        read => read,
+    };
     let existing = folders.iter().filter(|folder| folder.exists());
-    existing.map(|folder| Ok((folder.clone(), folder.generation()?))).collect()
+    existing.map(|folder| Ok((folder.clone(), generation(folder)?))).collect()
 }
 
 fn is_old(generation: Option<u64>, witnessed: Option<u64>) -> bool {
@@ -323,6 +331,20 @@ mod tests {
             }
         }
         data.start().begin(ready(())).await.expect("begins");
+        assert_eq!(data.old_copies(), [false, false]);
+    }
+
+    #[tokio::test]
+    async fn damaged_generation_comes_from_other_folder() {
+        let data = Data::new().await;
+        data.start().raise().await.expect("raises");
+        let damage =
+            |group: &GroupConfig| std::fs::write(group.path.join("generation"), "x").expect("writes");
+        damage(&data.groups[1]);
+        data.start().begin(ready(())).await.expect("begins");
+        assert_eq!(data.folders()[1].generation().expect("reads"), data.witnessed().await);
+        data.groups.iter().for_each(damage);
+        data.start().begin(ready(())).await.expect_err("both are damaged");
         assert_eq!(data.old_copies(), [false, false]);
     }
 
