@@ -8,6 +8,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
+use sterna_storage_kv::test_limits::lowered;
 use sterna_storage_kv::{Engine, checked_file};
 use sterna_storage_raft::{Group, NodeId, Role};
 use sterna_storage_types::{Backoff, Error, Result, Timestamp, spawn_blocking};
@@ -142,7 +143,8 @@ impl Rebuild {
         let last = last_rebuild(group).await.filter(|last| !last.is_first_attempt_on(group));
         let Some(last) = last.map(|last| last.time) else { return false };
         let Ok(now) = self.node.mail_database().now().await else { return true };
-        last.minus(REBUILD_INTERVAL) < now && now < last.plus(REBUILD_INTERVAL)
+        let interval = Duration::from_secs(lowered("rebuild_seconds", REBUILD_INTERVAL.as_secs()));
+        last.minus(interval) < now && now < last.plus(interval)
     }
 
     /// Withdraws the replica and requests the restart. After a failure the replica takes part as before.
