@@ -16,6 +16,9 @@ use crate::records::segment_format::{
 use crate::records::tables::BODIES;
 use crate::store::BodyStore;
 
+/// [`ObjectDamage::what`] of an object in which nothing but bodies is damaged.
+pub(crate) const BODY_FAILS: &str = "a body fails its authentication";
+
 /// What [`BodyStore::authenticate`] has found.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ObjectHealth {
@@ -34,6 +37,25 @@ pub struct ObjectDamage {
     pub what: String,
     /// The bodies that cannot be read from the object. Empty if the damage is outside of all bodies.
     pub bodies: Vec<BodyId>,
+}
+
+/// The entries by which the bodies of an object were authenticated, by ascending offset. They are those of the
+/// footer, unless that is damaged.
+pub(crate) struct ReadEntries(pub(crate) Vec<SegmentEntry>);
+
+impl ReadEntries {
+    /// Returns whether a body was read at the offset and with the key that its record has.
+    pub(crate) fn has(&self, recorded: &SegmentEntry) -> bool {
+        let found = self.0.binary_search_by_key(&recorded.offset, |entry| entry.offset);
+        found.is_ok_and(|at| self.0[at].id == recorded.id && self.0[at].header == recorded.header)
+    }
+}
+
+/// The footer of an object.
+pub(crate) struct Footer {
+    /// Its offset in the object.
+    start: u64,
+    pub(crate) entries: Vec<SegmentEntry>,
 }
 
 /// A pass through an object that hashes each octet once.
@@ -67,13 +89,37 @@ impl BodyStore {
         name: ObjectName,
         rate: &TransferRate,
     ) -> Result<ObjectHealth> {
+        Ok(self.authenticate_entries(objects, name, rate).await?.0)
+    }
+
+    /// Like [`Self::authenticate`], for an object that was just written with this length. Saves one request.
+    pub async fn authenticate_written(
+        &self,
+        objects: &ObjectClient,
+        name: ObjectName,
+        octets: u64,
+        rate: &TransferRate,
+    ) -> Result<ObjectHealth> {
+        Ok(self.authenticate_window(&mut ObjectWindow::new(objects, name, octets, rate)).await?.0)
+    }
+
+    /// Like [`Self::authenticate`], and also returns the entries by which the bodies were read.
+    pub(crate) async fn authenticate_entries(
+        &self,
+        objects: &ObjectClient,
+        name: ObjectName,
+        rate: &TransferRate,
+    ) -> Result<(ObjectHealth, ReadEntries)> {
         match ObjectWindow::open(objects, name, rate).await? {
             Some(mut window) => self.authenticate_window(&mut window).await,
             None => Err(Error::NotFound(format!("object {}", name.path()).into())),
         }
     }
 
-    pub(crate) async fn authenticate_window(&self, window: &mut ObjectWindow<'_>) -> Result<ObjectHealth> {
+    pub(crate) async fn authenticate_window(
+        &self,
+        window: &mut ObjectWindow<'_>,
+    ) -> Result<(ObjectHealth, ReadEntries)> {
         let (entries, mut what) = match self.footer_entries(window).await? {
             Ok(entries) => (entries, None),
             Err(what) => (self.recorded_entries(window.name).await?, Some(what)),
@@ -86,12 +132,13 @@ impl BodyStore {
         for entry in &entries {
             if !self.is_authentic(entry, &mut pass).await? {
                 bodies.push(entry.id);
-                what.get_or_insert("a body fails its authentication");
+                what.get_or_insert(BODY_FAILS);
             }
         }
         pass.hash_until(u64::MAX).await?;
         let damage = what.map(|what| ObjectDamage { what: what.to_owned(), bodies });
-        Ok(ObjectHealth { octets: pass.window.octets, hash: pass.hasher.finalize(), damage })
+        let health = ObjectHealth { octets: pass.window.octets, hash: pass.hasher.finalize(), damage };
+        Ok((health, ReadEntries(entries)))
     }
 
     /// Returns the entries of the footer, or what is wrong with it.
@@ -99,13 +146,13 @@ impl BodyStore {
         &self,
         window: &mut ObjectWindow<'_>,
     ) -> Result<Result<Vec<SegmentEntry>, &'static str>> {
-        let Some((body_end, entries)) = read_footer(window).await? else {
+        let Ok(Footer { start, entries }) = read_footer(window).await? else {
             return Ok(Err("it is truncated, or its footer is damaged"));
         };
         let end = entries.iter().try_fold(SINGLE_BODY_OFFSET, |end, entry| {
             (entry.offset == end).then(|| end + entry.header.sealed_octets())
         });
-        if end != Some(body_end) {
+        if end != Some(start) {
             return Ok(Err("its length does not match its footer"));
         }
         // A sound object under a wrong name passes all other checks.
@@ -118,24 +165,30 @@ impl BodyStore {
     /// Returns the bodies that the metadata places in the object, by ascending offset and without their owners.
     pub(crate) async fn recorded_entries(&self, name: ObjectName) -> Result<Vec<SegmentEntry>> {
         let mut entries = Vec::new();
+        for (_, entry) in self.records_in(name).await? {
+            entries.extend(entry?);
+        }
+        entries.compact_sort_by_key(|entry| entry.offset);
+        Ok(entries)
+    }
+
+    /// Returns the bodies that are listed for the object and still have a record. Each has the entry that its record
+    /// gives, `None` if the record names another place, or an error if the record cannot be decoded.
+    pub(crate) async fn records_in(
+        &self,
+        name: ObjectName,
+    ) -> Result<Vec<(BodyId, Result<Option<SegmentEntry>>)>> {
+        let mut records = Vec::new();
         let bodies = bodies_in(&mut self.inner.db.begin(), name).await?;
         for ids in bodies.chunks(BODIES_BATCH) {
             let mut tx = self.inner.db.begin();
             Self::read_records_ahead(&mut tx, ids.iter().copied());
             for &id in ids {
-                let Some(BodyRecord { header, place }) = BODIES.at(id).get_snapshot(&mut tx).await? else {
-                    continue;
-                };
-                let offset = match place {
-                    BodyLocation::Segment(segment, offset) if name == ObjectName::Segment(segment) => offset,
-                    BodyLocation::Object if name == ObjectName::Body(id) => SINGLE_BODY_OFFSET,
-                    _ => continue,
-                };
-                entries.push(SegmentEntry { id, offset, header, owners: Vec::new() });
+                let Some(value) = tx.get_snapshot(&BODIES.key(id)).await? else { continue };
+                records.push((id, BodyRecord::decode(&value).map(|record| entry_in(name, id, record))));
             }
         }
-        entries.compact_sort_by_key(|entry| entry.offset);
-        Ok(entries)
+        Ok(records)
     }
 
     async fn is_authentic(&self, entry: &SegmentEntry, pass: &mut HashingPass<'_, '_>) -> Result<bool> {
@@ -158,12 +211,26 @@ impl BodyStore {
     }
 }
 
-/// Returns the offset and the entries of the footer, or `None` if it is damaged.
-async fn read_footer(window: &mut ObjectWindow<'_>) -> Result<Option<(u64, Vec<SegmentEntry>)>> {
-    let Some(end) = window.octets.checked_sub(TRAILER_OCTETS as u64) else { return Ok(None) };
-    let trailer = window.read(end..window.octets).await?.unwrap_or_default();
-    let Ok(trailer) = Trailer::decode(&trailer) else { return Ok(None) };
-    let Some(start) = end.checked_sub(trailer.footer_octets as u64) else { return Ok(None) };
+/// Returns the entry of a body, if its record places it in the object `name`.
+fn entry_in(name: ObjectName, id: BodyId, record: BodyRecord) -> Option<SegmentEntry> {
+    let offset = match record.place {
+        BodyLocation::Segment(segment, offset) if name == ObjectName::Segment(segment) => offset,
+        BodyLocation::Object if name == ObjectName::Body(id) => SINGLE_BODY_OFFSET,
+        _ => return None,
+    };
+    Some(SegmentEntry { id, offset, header: record.header, owners: Vec::new() })
+}
+
+/// Reads the footer. The outer error is that of a request, and the inner one says how the footer is damaged.
+pub(crate) async fn read_footer(window: &mut ObjectWindow<'_>) -> Result<Result<Footer>> {
+    let name = window.name;
+    let short = || Ok(Err(Error::Corrupt(format!("object {} is too short", name.path()).into())));
+    let Some(end) = window.octets.checked_sub(TRAILER_OCTETS as u64) else { return short() };
+    let trailer = match Trailer::decode(&window.read(end..window.octets).await?.unwrap_or_default()) {
+        Ok(trailer) => trailer,
+        Err(damage) => return Ok(Err(damage)),
+    };
+    let Some(start) = end.checked_sub(trailer.footer_octets as u64) else { return short() };
     let footer = window.read(start..end).await?.unwrap_or_default();
-    Ok(trailer.decode_footer(&footer).ok().map(|entries| (start, entries)))
+    Ok(trailer.decode_footer(&footer).map(|entries| Footer { start, entries }))
 }

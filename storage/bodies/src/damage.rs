@@ -1,7 +1,7 @@
 //! Records damaged bodies and objects. A failed read is only a suspicion: the original is read again, and a finding
 //! needs an object store that answers and metadata that still refers to what was read.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::{BTreeSet, HashMap, HashSet};
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
@@ -11,6 +11,8 @@ use sterna_storage_kv::shards::{Duty, Outcome, Shard, Shards, Work, Worker};
 use sterna_storage_types::{BodyId, Error, Result, Timestamp, boxed};
 use tokio::time::Instant;
 
+use crate::authenticate::{BODY_FAILS, ObjectDamage, ReadEntries};
+use crate::damaged_keys::IN_METADATA;
 use crate::named_objects::{bodies_in, naming_key, object_named_by};
 use crate::objects::TransferRate;
 use crate::records::body::{BodyLocation, BodyRecord};
@@ -24,8 +26,6 @@ const REVIEW_INTERVAL: Duration = Duration::from_secs(60);
 const REREAD_PAUSE: Duration = Duration::from_secs(24 * 60 * 60);
 /// Time for which suspected bodies are collected, so that repeated reads of one cause one check.
 const COLLECTING_TIME: Duration = Duration::from_secs(1);
-/// Start of the name of a finding about a body's record or its staged octets. The body's id follows.
-const IN_METADATA: &str = "metadata/";
 
 /// When the review last read an object for a finding, by the finding's name and time.
 pub(crate) type Rereads = HashMap<(String, Timestamp), Instant>;
@@ -125,6 +125,9 @@ impl BodyStore {
         if record.extent(Place::Bodies, &in_metadata(id)).await?.is_some() {
             return Ok(false);
         }
+        if self.has_damaged_keys(&value).await? {
+            return Ok(true);
+        }
         let (object, path) = location_of(id, &value);
         if record.overflows(Place::Bodies, &path).await? {
             // No finding would remember the check, so each read by a client would repeat it.
@@ -144,18 +147,48 @@ impl BodyStore {
 
     /// Authenticates an object, and records or resolves its finding. Returns the bodies that have lost their octets.
     pub(crate) async fn check_object(&self, name: ObjectName, rate: &TransferRate) -> Result<Vec<BodyId>> {
-        match self.authenticate(&self.inner.objects, name, rate).await.map(|health| health.damage) {
-            Ok(None) => {
-                self.damage_record().resolve(Place::Bodies, name.path().as_ref()).await.map(|()| Vec::new())
-            }
-            Ok(Some(damage)) => self.report_object(name, &damage.what, Some(damage.bodies)).await,
+        let (health, read) = match self.authenticate_entries(&self.inner.objects, name, rate).await {
             Err(Error::NotFound(_)) => {
                 // A missing bucket and an unmounted folder give the same answer.
                 self.inner.objects.ensure_marked().await?;
-                self.report_object(name, "it is missing", None).await
+                return self.report_object(name, "it is missing", None).await;
             }
-            Err(error) => Err(error),
+            found => found?,
+        };
+        // Clients read a body by its record, not by the footer.
+        for (id, entry) in self.records_in(name).await? {
+            if !entry.is_ok_and(|entry| entry.is_some_and(|entry| read.has(&entry))) {
+                self.check_in_metadata(id).await?;
+            }
         }
+        let Some(ObjectDamage { what, bodies }) = health.damage else {
+            self.damage_record().resolve(Place::Bodies, name.path().as_ref()).await?;
+            return Ok(Vec::new());
+        };
+        let bodies = self.with_sound_keys(&read, bodies).await?;
+        if bodies.is_empty() && what == BODY_FAILS {
+            return Ok(bodies);
+        }
+        self.report_object(name, &what, Some(bodies)).await
+    }
+
+    /// Returns those of the failed bodies whose domain has sound keys. Records the damaged keys of the others.
+    async fn with_sound_keys(&self, read: &ReadEntries, failed: Vec<BodyId>) -> Result<Vec<BodyId>> {
+        let failed = HashSet::<BodyId>::from_iter(failed);
+        let mut entries: Vec<_> = read.0.iter().filter(|entry| failed.contains(&entry.id)).collect();
+        let domains: BTreeSet<_> = entries.iter().map(|entry| entry.header.domain).collect();
+        for domain in domains {
+            if self.check_key_record(domain).await? {
+                entries.retain(|entry| entry.header.domain != domain);
+            }
+        }
+        Ok(entries.into_iter().map(|entry| entry.id).collect())
+    }
+
+    /// Returns whether the keys for the body with this record are damaged, and records that.
+    async fn has_damaged_keys(&self, value: &Bytes) -> Result<bool> {
+        let Ok(record) = BodyRecord::decode(value) else { return Ok(false) };
+        self.check_key_record(record.header.domain).await
     }
 
     /// Records an object as damaged, if bodies are still in it. `damaged` is `None` if none of them can be read.
@@ -204,6 +237,7 @@ impl BodyStore {
             {
                 Ok(())
             }
+            Err(Error::Corrupt(_)) if self.has_damaged_keys(&value).await? => Ok(()),
             Err(error @ (Error::Corrupt(_) | Error::NotFound(_))) => {
                 self.damage_record().report_bodies(Place::Bodies, &name, &error.to_string(), &[id]).await
             }
@@ -240,7 +274,12 @@ impl BodyStore {
             }
             return Ok(());
         }
-        let id = finding.name.strip_prefix(IN_METADATA).and_then(|id| u128::from_str_radix(id, 16).ok());
+        let in_metadata = finding.name.strip_prefix(IN_METADATA);
+        let path = in_metadata.unwrap_or(&finding.name);
+        if let Some(ObjectName::DomainKey(domain)) = ObjectName::from_path(&path.into()) {
+            return if may_read() { self.check_keys(domain).await } else { Ok(()) };
+        }
+        let id = in_metadata.and_then(|id| u128::from_str_radix(id, 16).ok());
         let Some(id) = id.map(|id| BodyId(id.to_be_bytes())) else { return Ok(()) };
         let place = self.record(&mut self.inner.db.begin(), id).await.map(|body| body.place);
         if place.as_ref().is_ok_and(|place| !place.is_staged()) && !may_read() {

@@ -86,6 +86,38 @@ impl DomainKeys {
         open_with_any(&ring.keys, body, wrapped)
     }
 
+    /// Reads and unwraps the stored keys, even if they are cached. Fails with `Corrupt` if they are damaged.
+    pub(crate) async fn reload(&self, domain: DomainId) -> Result<()> {
+        self.rings.load(&self.db, domain).await.map(drop)
+    }
+
+    /// Replaces a damaged record by `copy`, if that opens and has the key of the last rotation.
+    pub(crate) async fn restore(&self, domain: DomainId, copy: &WrappedKeys) -> Result<()> {
+        let open = |keys: &WrappedKeys| keys.open(&self.cluster_key, domain).map(drop);
+        if copy.rotations != self.cluster_key.rotations() || open(copy).is_err() {
+            return Ok(());
+        }
+        let key = DOMAIN_KEYS.key(domain);
+        let replace = self.db.run_idempotent(async |tx| {
+            let Some(value) = tx.get(&key).await? else { return Ok(()) };
+            let is_damaged = match WrappedKeys::decode(domain, &value) {
+                // Another node may have used a cluster key that this one has not got yet.
+                Ok(stored) => stored.rotations <= copy.rotations && open(&stored).is_err(),
+                Err(error) => matches!(error, Error::Corrupt(_)),
+            };
+            if is_damaged {
+                tx.set(key.clone(), copy.encode());
+            }
+            Ok(())
+        });
+        replace.await
+    }
+
+    /// Makes the next [`Self::back_up`] write the copy again.
+    pub(crate) fn forget_copy(&self, domain: DomainId) {
+        self.copied.lock().remove(&domain);
+    }
+
     async fn load(&self, domain: DomainId) -> Result<WrappedKeys> {
         match self.db.begin().get_snapshot(&DOMAIN_KEYS.key(domain)).await? {
             Some(value) => WrappedKeys::decode(domain, &value),
@@ -139,7 +171,7 @@ impl DomainKeys {
             })
             .await?;
         self.rings.evict(domain);
-        self.copied.lock().remove(&domain);
+        self.forget_copy(domain);
         objects.delete(name).await
     }
 }

@@ -15,6 +15,7 @@ mod background;
 mod cache_allowance;
 mod config;
 mod damage;
+mod damaged_keys;
 mod disk_cache;
 mod domain_keys;
 mod encryption;

@@ -10,12 +10,13 @@ use futures::{Stream, StreamExt, TryStreamExt, stream};
 use sterna_storage_kv::key_ring::PlainKey;
 use sterna_storage_types::{BodyId, ClusterKey, DomainId, Error, Result};
 
+use super::authenticate::read_footer;
 use super::encryption::frame::{self, plain_octets};
 use super::encryption::keys::{BodyKey, open_with_any};
-use super::objects::{Bucket, ObjectClient};
+use super::objects::{Bucket, ObjectClient, ObjectWindow, TransferRate};
 use super::records::body::Owner;
 use super::records::object_name::ObjectName;
-use super::records::segment_format::{PlacedFrame, SegmentEntry, TRAILER_OCTETS, Trailer};
+use super::records::segment_format::{PlacedFrame, SegmentEntry};
 use super::records::wrapped_keys::{DOMAIN_KEY_COPY_OCTETS, WrappedKeys};
 
 /// An object store that is read without its metadata.
@@ -104,9 +105,7 @@ impl BucketRecovery {
 
 /// Reads the footer of an object.
 pub(super) async fn footer(objects: &ObjectClient, name: ObjectName, size: u64) -> Result<Vec<SegmentEntry>> {
-    let short = || Error::Corrupt(format!("object {} is too short", name.path()).into());
-    let at = size.checked_sub(TRAILER_OCTETS as u64).ok_or_else(short)?;
-    let trailer = Trailer::decode(&objects.get(name, at..size).await?)?;
-    let start = at.checked_sub(trailer.footer_octets as u64).ok_or_else(short)?;
-    trailer.decode_footer(&objects.get(name, start..at).await?)
+    let rate = TransferRate::default();
+    let mut window = ObjectWindow::new(objects, name, size, &rate).without_read_ahead();
+    Ok(read_footer(&mut window).await??.entries)
 }

@@ -114,7 +114,8 @@ impl BodyStore {
 
     /// Returns whether a copy is sound, and has each body where its record places it.
     async fn is_whole(&self, copy: &mut ObjectWindow<'_>, entries: &[SegmentEntry]) -> Result<bool> {
-        if self.authenticate_window(copy).await?.damage.is_some() {
+        let (health, read) = self.authenticate_window(copy).await?;
+        if health.damage.is_some() {
             return Ok(false);
         }
         for entry in entries {
@@ -122,7 +123,7 @@ impl BodyStore {
                 Err(Error::Corrupt(_)) => return Ok(false),
                 key => key?,
             };
-            let Some(key) = key else { continue };
+            let Some(key) = key.filter(|_| !read.has(entry)) else { continue };
             for PlacedFrame { number, range } in entry.frames() {
                 tokio::task::coop::consume_budget().await;
                 if !copy.read(range).await?.is_some_and(|sealed| frame::is_authentic(&key, number, &sealed)) {
@@ -298,10 +299,8 @@ impl<'a> Copies<'a> {
         let key = self.bodies.key_of(&entry).await?;
         let owners = owners(&mut bodies.inner.db.begin(), entry.id).await?;
         let moved = SegmentEntry { offset: SINGLE_BODY_OFFSET, owners, ..entry.clone() };
-        bodies.back_up_key(entry.header.domain).await?;
-        let segment = bodies.intend_segment().await?;
-        let upload = async {
-            let mut upload = ObjectUpload::begin(bodies.clone(), ObjectName::Segment(segment)).await?;
+        let domain = entry.header.domain;
+        let write = |segment, mut upload: ObjectUpload| async move {
             let mut sealed = Vec::new();
             for frame in entry.frames() {
                 sealed.extend_from_slice(&self.located_frame(&entry, key.as_ref(), &frame).await?);
@@ -315,12 +314,8 @@ impl<'a> Copies<'a> {
             } else {
                 bodies.require_standbys(segment).await?;
             }
-            bodies.inner.db.run(async |tx| bodies.point_to(tx, segment, &moved).await).await
+            Ok(moved)
         };
-        let written = Box::pin(upload).await;
-        if written.is_err() {
-            bodies.abandon_or_leave(ObjectName::Segment(segment)).await;
-        }
-        written
+        bodies.move_to_own_segment(domain, write).await
     }
 }

@@ -3,7 +3,7 @@
 
 use futures::TryStreamExt;
 use sterna_storage_kv::Transaction;
-use sterna_storage_types::{BodyId, Error, Result, boxed};
+use sterna_storage_types::{BodyId, DomainId, Error, Result, boxed};
 
 use super::records::object_name::ObjectName;
 use super::write::object_upload::ObjectUpload;
@@ -40,10 +40,7 @@ impl BodyStore {
         }
         let owners = owners(&mut self.inner.db.begin(), id).await?;
         let (key, wrapped) = self.inner.domains.new_body_key(domain, id).await?;
-        self.inner.domains.back_up(&self.inner.objects, domain).await?;
-        let segment = self.intend_segment().await?;
-        let upload = async {
-            let mut upload = ObjectUpload::begin(self.clone(), ObjectName::Segment(segment)).await?;
+        let write = |_, mut upload: ObjectUpload| async move {
             let mut header = Header { domain, key: wrapped, size, frames: Default::default() };
             let mut sealer = Sealer::new(key);
             let mut sealed = Vec::new();
@@ -56,6 +53,24 @@ impl BodyStore {
             }
             let entry = SegmentEntry { id, offset: SINGLE_BODY_OFFSET, header, owners };
             upload.finish(&mut sealed, &entry).await?;
+            Ok(entry)
+        };
+        self.move_to_own_segment(domain, write).await
+    }
+}
+
+impl BodyStore {
+    /// Gives a body of `domain` a new segment. `write` uploads the body to it, and returns its entry.
+    pub(crate) async fn move_to_own_segment<F: Future<Output = Result<SegmentEntry>>>(
+        &self,
+        domain: DomainId,
+        write: impl FnOnce(SegmentId, ObjectUpload) -> F,
+    ) -> Result<()> {
+        self.back_up_key(domain).await?;
+        let segment = self.intend_segment().await?;
+        let upload = async {
+            let upload = ObjectUpload::begin(self.clone(), ObjectName::Segment(segment)).await?;
+            let entry = write(segment, upload).await?;
             self.inner.db.run(async |tx| self.point_to(tx, segment, &entry).await).await
         };
         let written = Box::pin(upload).await;

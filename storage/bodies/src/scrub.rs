@@ -1,5 +1,5 @@
-//! The scrub of bodies: walks the records of bodies and segments, and authenticates each staged body and each object.
-//! Every node walks all records, and reads the objects of its shards. Each shard has a stored cursor.
+//! The scrub of bodies: walks the records of bodies, segments and keys, and authenticates each staged body and each
+//! object. Every node walks all records, and reads the objects of its shards. Each shard has a stored cursor.
 
 use std::time::Duration;
 
@@ -18,7 +18,7 @@ use crate::objects::TransferRate;
 use crate::records::body::BodyRecord;
 use crate::records::object_name::ObjectName;
 use crate::records::scrub_state::ScrubState;
-use crate::records::tables::{BODIES, BODY_SCRUB, SEGMENTS};
+use crate::records::tables::{BODIES, BODY_SCRUB, DOMAIN_KEYS, SEGMENTS};
 use crate::store::BodyStore;
 
 /// Interval at which a node looks whether a scrub is due or requested, and at which it retries after a failure.
@@ -227,7 +227,7 @@ impl Scrubber {
     /// Handles the records from `cursor` on until a checkpoint is due, and advances `cursor` past them.
     async fn walk(&self, state: &ScrubState, owned: ShardSet, cursor: &mut Bytes) -> Result<()> {
         let begun = Instant::now();
-        for table in [BODIES.all(), SEGMENTS.all()] {
+        for table in [BODIES.all(), SEGMENTS.all(), DOMAIN_KEYS.all()] {
             let mut left = KeyRange::new(table.begin.max(cursor.clone()), table.end);
             while !left.is_empty() {
                 let page = self.store.inner.db.begin().page(&left, PageOptions::pairs(BODIES_BATCH)).await?;
@@ -253,6 +253,10 @@ impl Scrubber {
     async fn scrub_record(&self, key: &[u8], value: &Bytes) -> Result<()> {
         if let Ok(Some((name, _))) = object_named_by(key, value) {
             return self.scrub_object(name).await;
+        }
+        if let Ok(domain) = DOMAIN_KEYS.parse(key) {
+            self.rate.wait_for(REQUEST_OCTETS).await;
+            return self.store.check_keys(domain).await;
         }
         let Ok(id) = BODIES.parse(key) else { return Ok(()) };
         match BodyRecord::decode(value) {
@@ -318,7 +322,8 @@ mod tests {
     use std::sync::atomic::Ordering;
 
     use super::*;
-    use crate::testing::{Fixture, config, noise, owner};
+    use crate::records::body::BodyLocation;
+    use crate::testing::{DOMAIN, Fixture, config, noise, owner};
 
     fn scrubber(fixture: &Fixture, interval: Option<Duration>, region: &str) -> Scrubber {
         let config = ScrubConfig { interval, octets_per_second: u64::MAX, region: Some(region.to_owned()) };
@@ -416,6 +421,106 @@ mod tests {
             }
             assert_eq!(places(&fixture).await, [Place::Bodies; 2]);
         }
+    }
+
+    /// Runs a whole scrub with empty caches. Returns the names of the findings.
+    async fn scrub(fixture: &Fixture) -> Vec<String> {
+        let config = ScrubConfig { interval: None, octets_per_second: 0, region: None };
+        let mut scrubber = Scrubber::new(fixture.reopened().await, config);
+        fixture.bodies.start_scrub().await.unwrap();
+        while fixture.bodies.is_scrubbing().await.unwrap() {
+            scrubber.round(&Shards::all()).await.unwrap();
+        }
+        fixture.bodies.damage_record().all().await.unwrap().into_iter().map(|finding| finding.name).collect()
+    }
+
+    async fn set(fixture: &Fixture, key: Bytes, value: Bytes) {
+        let mut tx = fixture.db.begin();
+        tx.set(key, value);
+        tx.commit().await.unwrap();
+    }
+
+    #[tokio::test]
+    async fn scrub_finds_wrong_record_of_packed_body() {
+        let fixture = Fixture::new().await;
+        segment(&fixture, 1).await;
+        let (key, sound) = fixture.pairs(BODIES.all()).await.remove(0);
+        let record = BodyRecord::decode(&sound).unwrap();
+        let BodyLocation::Segment(segment, offset) = record.place else { panic!("not packed") };
+        let mut wrong_key = record.clone();
+        wrong_key.header.key.0[0] ^= 1;
+        let wrong_offset = BodyRecord { place: BodyLocation::Segment(segment, offset + 1), ..record };
+        for wrong in [wrong_key, wrong_offset] {
+            set(&fixture, key.clone(), wrong.encode()).await;
+            let name = format!("metadata/{}", BODIES.parse(&key).unwrap());
+            assert_eq!(scrub(&fixture).await, std::slice::from_ref(&name));
+            fixture.bodies.damage_record().resolve(Place::Bodies, &name).await.unwrap();
+        }
+    }
+
+    #[tokio::test]
+    async fn damaged_domain_key_is_blamed_on_no_object() {
+        let fixture = Fixture::new().await;
+        segment(&fixture, 1).await;
+        fixture.put(b"staged", owner(2)).await;
+        let (key, sound) = fixture.pairs(DOMAIN_KEYS.all()).await.remove(0);
+        let mut damaged = sound.to_vec();
+        damaged[10] ^= 1;
+        set(&fixture, key.clone(), damaged.into()).await;
+        let copy = fixture.folder.path().join("objects/keys/0000000000000001");
+        let aside = fixture.folder.path().join("aside");
+        std::fs::rename(&copy, &aside).unwrap();
+        assert_eq!(scrub(&fixture).await, ["metadata/keys/0000000000000001"]);
+        std::fs::rename(&aside, &copy).unwrap();
+        assert_eq!(scrub(&fixture).await, [""; 0]);
+        assert_eq!(
+            fixture.pairs(DOMAIN_KEYS.all()).await,
+            [(key, sound)],
+            "the copy has repaired the record"
+        );
+    }
+
+    #[tokio::test]
+    async fn scrub_writes_copy_of_keys_again() {
+        let fixture = Fixture::new().await;
+        segment(&fixture, 1).await;
+        let file = fixture.folder.path().join("objects").join(ObjectName::DomainKey(DOMAIN).path().as_ref());
+        let sound = std::fs::read(&file).unwrap();
+        for damage in ["cut", "remove", "loop"] {
+            std::fs::remove_file(&file).unwrap();
+            match damage {
+                "cut" => std::fs::write(&file, &sound[..30]).unwrap(),
+                "loop" => std::os::unix::fs::symlink(&file, &file).unwrap(),
+                _ => {}
+            }
+            assert_eq!(scrub(&fixture).await, [""; 0], "{damage}");
+            assert_eq!(std::fs::read(&file).unwrap(), sound, "{damage}");
+        }
+        fixture.bodies.erase_domain_key(DOMAIN).await.unwrap();
+        assert!(scrub(&fixture).await.is_empty() && !file.exists());
+    }
+
+    #[test]
+    fn scrub_of_tenfold_store_needs_same_memory() {
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
+        let [small, large] = [1, 10].map(|segments| {
+            let fixture = runtime.block_on(Box::pin(async {
+                let fixture = Fixture::new().await;
+                // Each segment fills the pages in which the scrub reads the records.
+                for uid in 1..=segments * 2 * BODIES_BATCH as u32 {
+                    fixture.put(b"text", owner(uid)).await;
+                    if (uid as usize).is_multiple_of(2 * BODIES_BATCH) {
+                        fixture.bodies.pack_once().await.unwrap();
+                    }
+                }
+                fixture
+            }));
+            let used = allocation_counter::measure(|| {
+                assert_eq!(runtime.block_on(Box::pin(scrub(&fixture))), [""; 0]);
+            });
+            used.bytes_max
+        });
+        assert!(large <= small + small / 10, "{small} and {large} octets");
     }
 
     #[tokio::test]

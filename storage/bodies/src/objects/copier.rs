@@ -3,9 +3,11 @@
 //! which ones were copied.
 
 use std::ops::Range;
+use std::pin::pin;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use futures::future::{Either, select};
 use object_store::PutPayload;
 use sterna_storage_types::{Error, Result, boxed};
 
@@ -29,6 +31,17 @@ pub enum CopySide {
 /// Result of a copy. An error includes the bucket in which it occurred.
 pub type CopyResult<T> = Result<T, (CopySide, Error)>;
 
+/// Where [`ObjectCopier::look_up`] has found an object, and its length there.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Presence {
+    /// The target has it, and perhaps the source too.
+    InTarget(u64),
+    /// The target lacks it.
+    InSource(u64),
+    /// Both lack it.
+    Nowhere,
+}
+
 /// Copies objects between two buckets.
 pub struct ObjectCopier {
     /// The bucket that is read.
@@ -43,6 +56,26 @@ pub struct ObjectCopier {
 
 #[boxed]
 impl ObjectCopier {
+    /// Asks both buckets for an object at once. Waits for the source only if the target lacks the object. If
+    /// `source_octets` is given, the source is assumed to have it.
+    pub async fn look_up(&self, name: ObjectName, source_octets: Option<u64>) -> CopyResult<Presence> {
+        let in_target = pin!(self.target.size(name));
+        let in_source = pin!(async {
+            if source_octets.is_some() { Ok(source_octets) } else { self.source.size(name).await }
+        });
+        let (present, stored) = match select(in_target, in_source).await {
+            Either::Left((Ok(None), in_source)) => (Ok(None), in_source.await),
+            Either::Left((present, _)) => (present, Ok(None)),
+            Either::Right((stored, in_target)) => (in_target.await, stored),
+        };
+        match present.map_err(|error| (CopySide::Target, error))? {
+            Some(octets) => Ok(Presence::InTarget(octets)),
+            None => Ok(stored
+                .map_err(|error| (CopySide::Source, error))?
+                .map_or(Presence::Nowhere, Presence::InSource)),
+        }
+    }
+
     /// Copies an object of length `octets` and reads the copy back. Returns the hash of its content. Fails
     /// with `NotFound` on the source side if the object was deleted after it was listed. Fails with `Corrupt`
     /// if the copy differs. The callback `record_upload` must store the id of a multipart upload, so that a
@@ -54,11 +87,14 @@ impl ObjectCopier {
         record_upload: impl Fn(Bytes) -> F,
     ) -> CopyResult<blake3::Hash> {
         let hash = self.write(name, octets, record_upload).await?;
-        if self.hash(CopySide::Target, name, octets).await? != hash {
-            let text = format!("the copy of {} differs from the source when read back", name.path());
-            return Err((CopySide::Target, Error::Corrupt(text.into())));
+        match self.hash_of_start(CopySide::Target, name, octets).await {
+            Ok(read) if read == hash => Ok(hash),
+            Ok(_) | Err((_, Error::NotFound(_))) => {
+                let text = format!("the copy of {} differs from the source when read back", name.path());
+                Err((CopySide::Target, Error::Corrupt(text.into())))
+            }
+            Err(error) => Err(error),
         }
-        Ok(hash)
     }
 
     /// Like [`Self::copy`], for a caller that reads the copy back by itself.
@@ -121,6 +157,10 @@ impl ObjectCopier {
             let text = format!("object {} {found}, expected {octets} octets", name.path());
             return Err((side, Error::Corrupt(text.into())));
         }
+        self.hash_of_start(side, name, octets).await
+    }
+
+    async fn hash_of_start(&self, side: CopySide, name: ObjectName, octets: u64) -> CopyResult<blake3::Hash> {
         let mut hasher = blake3::Hasher::new();
         for range in parts(octets) {
             hasher.update(&self.read(side, name, range).await?);

@@ -25,6 +25,7 @@ mod multipart;
 mod named_object;
 mod ownership;
 mod probe;
+mod read_errors;
 mod reservation;
 mod service_url;
 mod source;
@@ -39,7 +40,7 @@ pub use metrics::{RequestKind, RequestMetrics, RequestTotals};
 
 pub(crate) use circuit_breaker::Failures;
 pub use client::ObjectClient;
-pub use copier::{CopyResult, CopySide, ObjectCopier};
+pub use copier::{CopyResult, CopySide, ObjectCopier, Presence};
 pub use expected_owner::BucketOwnerId;
 pub use expected_owner::ExpectedOwner;
 pub use expected_owner::set_owner;

@@ -8,6 +8,9 @@ use sterna_storage_types::{Result, boxed};
 use super::client::ObjectClient;
 use super::error::into_storage_error;
 
+/// A longer object is requested a second time, with a timeout that allows for its length.
+const SHORT_OBJECT_OCTETS: u64 = 4 << 20;
+
 #[boxed]
 impl ObjectClient {
     /// Writes an object. It is durable when this returns.
@@ -27,7 +30,20 @@ impl ObjectClient {
     /// Reads an object without checking the bucket's owner.
     pub(super) async fn read_named(&self, name: &Path) -> object_store::Result<Bytes> {
         let path = self.at(name);
-        let read = self.retried(0, || async { self.store().get(&path).await?.bytes().await }).await;
+        let read_if_short = || async {
+            let found = self.store().get(&path).await?;
+            match found.meta.size {
+                ..=SHORT_OBJECT_OCTETS => found.bytes().await.map(Ok),
+                octets => Ok(Err(octets)),
+            }
+        };
+        let read = match self.retried(0, read_if_short).await {
+            Ok(Ok(content)) => Ok(content),
+            Ok(Err(octets)) => {
+                self.retried(octets, || async { self.store().get(&path).await?.bytes().await }).await
+            }
+            Err(error) => Err(error),
+        };
         self.record_read(&read);
         read
     }

@@ -40,12 +40,29 @@ pub(crate) struct ObjectWindow<'a> {
     pub(crate) name: ObjectName,
     /// Length of the object.
     pub(crate) octets: u64,
+    /// Octets that one request reads, if the object has so many.
+    ahead_octets: u64,
     /// Offset of `held` in the object.
     start: u64,
     held: Bytes,
 }
 
 impl<'a> ObjectWindow<'a> {
+    /// Opens an object whose length is known, without a request.
+    pub(crate) fn new(
+        source: &'a dyn ObjectSource,
+        name: ObjectName,
+        octets: u64,
+        rate: &'a TransferRate,
+    ) -> Self {
+        Self { source, rate, name, octets, ahead_octets: WINDOW_OCTETS, start: 0, held: Bytes::new() }
+    }
+
+    /// Makes each request read only the range that is asked for.
+    pub(crate) fn without_read_ahead(self) -> Self {
+        Self { ahead_octets: 0, ..self }
+    }
+
     /// Looks up the object. Returns `None` if the source does not have it.
     pub(crate) async fn open(
         source: &'a dyn ObjectSource,
@@ -53,7 +70,7 @@ impl<'a> ObjectWindow<'a> {
         rate: &'a TransferRate,
     ) -> Result<Option<Self>> {
         let octets = source.size(name).await?;
-        Ok(octets.map(|octets| Self { source, rate, name, octets, start: 0, held: Bytes::new() }))
+        Ok(octets.map(|octets| Self::new(source, name, octets, rate)))
     }
 
     /// Returns a range, or `None` if the object ends before it does. An object of at most [`WINDOW_OCTETS`] is read
@@ -66,8 +83,8 @@ impl<'a> ObjectWindow<'a> {
             return Ok(Some(Bytes::new()));
         }
         if range.start < self.start || range.end > self.start + self.held.len() as u64 {
-            let start = if self.octets <= WINDOW_OCTETS { 0 } else { range.start };
-            let end = (start + WINDOW_OCTETS).clamp(range.end, self.octets);
+            let start = if self.octets <= self.ahead_octets { 0 } else { range.start };
+            let end = (start + self.ahead_octets).clamp(range.end, self.octets);
             self.held = Bytes::new();
             self.rate.wait_for(end - start).await;
             let read = self.source.get(self.name, start..end).await?;

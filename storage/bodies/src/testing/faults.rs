@@ -4,6 +4,7 @@ use std::fmt;
 use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
 
 use async_trait::async_trait;
 use bytes::Bytes;
@@ -16,6 +17,8 @@ use object_store::{
 };
 use parking_lot::Mutex;
 
+use crate::ObjectName;
+
 /// Selects what fails.
 #[derive(Debug, Default)]
 pub struct Switch {
@@ -27,6 +30,8 @@ pub struct Switch {
     pub silent: AtomicBool,
     /// Every request fails with "not found", as if a proxy in front of the service had answered.
     pub missing: AtomicBool,
+    /// Reads below this path fail.
+    pub throttled: Mutex<Option<Path>>,
     /// Deletions below this path fail.
     pub kept: Mutex<Option<Path>>,
     /// The next listing comes in descending order, and fails after this many objects.
@@ -35,6 +40,37 @@ pub struct Switch {
     pub sent: Mutex<Vec<usize>>,
     /// All ranges that were read.
     pub ranges: Mutex<Vec<Range<u64>>>,
+    /// Whether a read takes 30 ms and a write 80 ms, as in a cloud.
+    pub distant: AtomicBool,
+    /// The requests for bodies and segments while `distant` was set.
+    pub traffic: Mutex<Traffic>,
+}
+
+/// Counts of requests.
+#[derive(Debug, Default, Clone, Copy)]
+pub struct Traffic {
+    pub requests: usize,
+    pub in_flight: usize,
+    pub most_in_flight: usize,
+}
+
+/// A request that is counted as in flight until this is dropped.
+struct InFlight<'a>(&'a Mutex<Traffic>);
+
+impl<'a> InFlight<'a> {
+    fn begin(traffic: &'a Mutex<Traffic>) -> Self {
+        let mut counts = traffic.lock();
+        counts.requests += 1;
+        counts.in_flight += 1;
+        counts.most_in_flight = counts.most_in_flight.max(counts.in_flight);
+        Self(traffic)
+    }
+}
+
+impl Drop for InFlight<'_> {
+    fn drop(&mut self) {
+        self.0.lock().in_flight -= 1;
+    }
 }
 
 #[derive(Debug)]
@@ -61,6 +97,13 @@ impl Faulty {
 }
 
 impl Switch {
+    async fn travel(&self, location: &Path, delay_ms: u64) {
+        if self.distant.load(Ordering::SeqCst) {
+            let _counted = ObjectName::from_path(location).map(|_| InFlight::begin(&self.traffic));
+            tokio::time::sleep(Duration::from_millis(delay_ms)).await;
+        }
+    }
+
     fn find(&self, location: &Path) -> Result<()> {
         let missing = || Error::NotFound { path: location.to_string(), source: "404".into() };
         if self.missing.load(Ordering::SeqCst) { Err(missing()) } else { Ok(()) }
@@ -77,6 +120,7 @@ impl Switch {
 impl ObjectStore for Faulty {
     async fn put_opts(&self, location: &Path, payload: PutPayload, opts: PutOptions) -> Result<PutResult> {
         self.check(location)?;
+        self.switch.travel(location, 80).await;
         self.inner.put_opts(location, payload, opts).await
     }
 
@@ -92,9 +136,12 @@ impl ObjectStore for Faulty {
 
     async fn get_opts(&self, location: &Path, options: GetOptions) -> Result<GetResult> {
         self.switch.find(location)?;
-        if self.switch.silent.load(Ordering::SeqCst) {
+        let is_throttled =
+            self.switch.throttled.lock().as_ref().is_some_and(|it| location.prefix_matches(it));
+        if is_throttled || self.switch.silent.load(Ordering::SeqCst) {
             return Err(fault());
         }
+        self.switch.travel(location, 30).await;
         let read = self.inner.get_opts(location, options).await?;
         self.switch.ranges.lock().push(read.range.clone());
         Ok(read)

@@ -1,0 +1,71 @@
+//! Checks the keys of a domain: their record in the metadata, and their copy in the object store. If the record is
+//! damaged, no body of the domain can be authenticated, and that is no fault of their objects.
+
+use sterna_storage_kv::damage_record::Place;
+use sterna_storage_types::{DomainId, Error, Result};
+
+use crate::records::object_name::ObjectName;
+use crate::records::wrapped_keys::{DOMAIN_KEY_COPY_OCTETS, WrappedKeys};
+use crate::store::BodyStore;
+
+/// Start of the name of a finding about a record or about staged octets. The id of a body follows, or the path of
+/// the copy of a domain's keys.
+pub(crate) const IN_METADATA: &str = "metadata/";
+
+impl BodyStore {
+    /// Opens the record of a domain's keys, and records or resolves its finding. Returns whether it is damaged.
+    pub(crate) async fn check_key_record(&self, domain: DomainId) -> Result<bool> {
+        let name = format!("{IN_METADATA}{}", ObjectName::DomainKey(domain).path());
+        match self.inner.domains.reload(domain).await {
+            Ok(()) | Err(Error::NotFound(_)) => {
+                self.damage_record().resolve(Place::Bodies, &name).await.map(|()| false)
+            }
+            Err(Error::Corrupt(_)) => {
+                let what = "the keys of a domain are damaged, so none of its mail can be read";
+                self.damage_record().report(Place::Bodies, &name, what).await.map(|()| true)
+            }
+            Err(error) => Err(error),
+        }
+    }
+
+    /// Checks the record and the copy. If one of them is sound, it replaces the other.
+    pub(crate) async fn check_keys(&self, domain: DomainId) -> Result<()> {
+        let name = ObjectName::DomainKey(domain);
+        let objects = &self.inner.objects;
+        let is_record_damaged = self.check_key_record(domain).await?;
+        let copy = match self.sound_key_copy(domain).await {
+            Err(error) => objects.lasting_read_error(name).await?.map(|_| None).ok_or(error)?,
+            Ok(copy) => copy,
+        };
+        if is_record_damaged {
+            let Some(copy) = copy else { return Ok(()) };
+            self.inner.domains.restore(domain, &copy).await?;
+            return self.check_key_record(domain).await.map(drop);
+        }
+        if copy.is_none() {
+            self.inner.domains.forget_copy(domain);
+            if let Err(error) = self.back_up_key(domain).await {
+                objects.ensure_available().await?;
+                let what = format!("it is damaged or missing, and cannot be written again: {error}");
+                return self.damage_record().report(Place::Bodies, name.path().as_ref(), &what).await;
+            }
+        }
+        self.damage_record().resolve(Place::Bodies, name.path().as_ref()).await
+    }
+
+    async fn sound_key_copy(&self, domain: DomainId) -> Result<Option<WrappedKeys>> {
+        let name = ObjectName::DomainKey(domain);
+        let Some(octets) = self.inner.objects.size(name).await? else { return Ok(None) };
+        let mut copy = None;
+        if (1..=DOMAIN_KEY_COPY_OCTETS).contains(&octets) {
+            let decoded = WrappedKeys::decode_copy(&self.inner.objects.get(name, 0..octets).await?);
+            copy = decoded.ok().and_then(|(owner, keys)| (owner == domain).then_some(keys));
+        }
+        if copy.is_none() {
+            // Meaning: the scrub has found it, and writes it again from the metadata.
+            // Remedy: check the disk or the service of the bodies.
+            tracing::warn!(object = %name.path(), "damaged copy of a domain's keys");
+        }
+        Ok(copy)
+    }
+}
