@@ -1,5 +1,7 @@
 //! Opens a backup so that the stores can read it as they read a running installation.
 
+use std::sync::atomic::Ordering;
+
 use sterna_storage_auxiliary::spam::SpamStore;
 use sterna_storage_bodies::{BodyStore, BodyStoreConfig};
 use sterna_storage_directory::Directory;
@@ -39,6 +41,13 @@ pub struct BackupContents {
     pub(super) target: BackupTarget,
     /// Id of the object list, which names the objects that hold message bodies.
     pub(super) objects: BlobId,
+}
+
+impl BackupContents {
+    /// Returns whether some of the metadata that was read so far had to come from a spare.
+    pub fn has_used_spare(&self) -> bool {
+        self.target.has_used_spare.as_ref().is_some_and(|flag| flag.load(Ordering::Relaxed))
+    }
 }
 
 #[boxed]

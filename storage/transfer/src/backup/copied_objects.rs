@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
+use futures::stream::TryChunksError;
 use futures::{StreamExt, TryStreamExt, stream};
 use sterna_storage_bodies::objects::ObjectClient;
 use sterna_storage_bodies::{BodyStore, ObjectName};
@@ -25,6 +26,9 @@ const BACKUP_PROGRESS_OBJECTS: usize = if cfg!(test) { 2 } else { 64 };
 
 /// Objects that a backup needs, each with its length if that is known.
 type Wanted = BTreeMap<ObjectName, Option<u64>>;
+
+/// An object, and its entry if the target has it now.
+type Attempted = (ObjectName, Option<CopiedObject>);
 
 /// Objects that exist in the target, with the hashes of their content.
 pub(super) struct CopiedObjects {
@@ -145,7 +149,8 @@ impl CopiedObjects {
         Ok(())
     }
 
-    /// Copies an object, and reports a damaged source. Returns `None` if neither source nor target has it.
+    /// Copies an object, and reports a damaged source. Returns `None` if the target lacks it, and the source lacks it
+    /// too or cannot read it.
     async fn copy(&self, name: ObjectName, octets: Option<u64>) -> Result<Option<CopiedObject>> {
         match self.copier.copy(name, octets, &self.bodies).await? {
             CopyOutcome::Sound(copied) => Ok(Some(copied)),
@@ -154,6 +159,10 @@ impl CopiedObjects {
             CopyOutcome::Missing(Some(octets)) => {
                 Findings::new(&self.db, Place::Bodies).report(&name.path(), "it is missing").await;
                 Ok(Some(CopiedObject::damaged(octets)))
+            }
+            CopyOutcome::Unreadable { octets, what } => {
+                Findings::new(&self.db, Place::Bodies).report(&name.path(), &what).await;
+                Ok(octets.map(CopiedObject::damaged))
             }
             CopyOutcome::Damaged { octets, what, .. } => {
                 // Meaning: the backup has the readable bodies of `object`, and is `incomplete`.
@@ -179,41 +188,30 @@ impl CopiedObjects {
             .map(|(name, octets)| (*name, *octets))
             .collect();
         progress((wanted.len() - missing.len()) as u64);
-        let mut gone = BTreeSet::new();
-        let mut added = BTreeMap::new();
         let this = &*self;
         let copies = missing.into_iter().map(|(name, octets)| async move {
             let copied = Box::pin(this.copy(name, octets)).await?;
+            copied.into_iter().for_each(|_| progress(1));
             Ok::<_, Error>((name, copied))
         });
-        let mut copies = stream::iter(copies).buffer_unordered(BACKUP_CONCURRENCY);
-        let mut all = Vec::new();
-        let mut outcome = Ok(());
-        loop {
-            match copies.try_next().await {
-                Ok(Some((name, Some(copied)))) => {
-                    added.insert(name, copied);
-                    progress(1);
-                }
-                Ok(Some((name, None))) => drop(gone.insert(name)),
-                Ok(None) => break,
-                Err(error) => {
-                    outcome = Err(error);
-                    break;
-                }
+        let copies = stream::iter(copies).buffer_unordered(this.copier.window.width);
+        // The copies go on while their progress is saved.
+        let batches = copies.try_chunks(BACKUP_PROGRESS_OBJECTS);
+        let saves = batches.map(|batch| async move {
+            match batch {
+                Ok(batch) => save_progress(target, &batch).await.map(|()| batch),
+                Err(TryChunksError(batch, error)) => save_progress(target, &batch).await.and(Err(error)),
             }
-            if added.len() >= BACKUP_PROGRESS_OBJECTS {
-                save_progress(target, &added).await?;
-                all.extend(std::mem::take(&mut added));
+        });
+        let all: Vec<Attempted> = saves.buffered(BACKUP_CONCURRENCY).try_concat().await?;
+        let mut gone = BTreeSet::new();
+        for (name, copied) in all {
+            match copied {
+                Some(copied) => drop(self.known.insert(name, copied)),
+                None => drop(gone.insert(name)),
             }
         }
-        drop(copies);
-        if !added.is_empty() {
-            save_progress(target, &added).await?;
-            all.extend(added);
-        }
-        self.known.extend(all);
-        outcome.map(|()| gone)
+        Ok(gone)
     }
 
     /// Returns the entries of a list for those wanted objects that are known.
@@ -322,10 +320,11 @@ fn add_pairs(objects: &mut HashMap<ObjectName, CopiedObject>, pairs: Vec<Pair>) 
 }
 
 /// Saves which objects were copied, so that an interrupted backup need not copy them again.
-async fn save_progress(target: &BackupTarget, added: &BTreeMap<ObjectName, CopiedObject>) -> Result<()> {
+async fn save_progress(target: &BackupTarget, batch: &[Attempted]) -> Result<()> {
+    let added: BTreeMap<_, _> = batch.iter().filter_map(|(name, copied)| Some((*name, (*copied)?))).collect();
     let mut chunker = Chunker::default();
-    for (name, copied) in added {
-        let (key, value) = pair(&(*name, *copied));
+    for entry in added {
+        let (key, value) = pair(&entry);
         if let Some(chunk) = chunker.push(&key, &value) {
             target.put_unfinished(&chunk.content).await?;
         }

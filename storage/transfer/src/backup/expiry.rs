@@ -12,6 +12,7 @@ use sterna_storage_types::{Error, Result, Timestamp};
 use super::copied_objects::skip_damage;
 use super::findings::Findings;
 use super::keep_rule::KeepRule;
+use super::lacked_objects::IncompleteBackups;
 use super::moment::Moment;
 use super::records::CopiedObject;
 use super::sealing::BlobId;
@@ -39,28 +40,36 @@ fn expired(moments: &[Moment], keep: KeepRule) -> Vec<Moment> {
     moments.iter().copied().filter(|moment| !is_kept(*moment)).collect()
 }
 
-/// Removes from `old` each backup that lacks fewer objects than all later ones. It may have the only sound copy of
-/// some mail, in an object that was repacked since. Only the acceptance of all losses ends that, not an empty record
-/// of damage, which a restore leaves too.
+/// Removes from `old` each backup that may have mail which the later ones lack, in an object that was repacked since.
+/// That is so unless a later backup lacks only objects that this one lacks too. Only the acceptance of all losses ends
+/// that, not an empty record of damage, which a restore leaves too.
 async fn keep_more_complete(
     target: &BackupTarget,
     db: &Database,
     moments: &[Moment],
     old: &mut Vec<Moment>,
 ) -> Result<()> {
-    if old.is_empty() || Findings::new(db, Place::Bodies).has_only_accepted().await? {
+    let findings = Findings::new(db, Place::Bodies);
+    let Some(oldest) = old.iter().copied().find(|moment| !moment.is_point) else { return Ok(()) };
+    if findings.has_only_accepted().await? {
         return Ok(());
     }
-    let mut fewest = u64::MAX;
-    for moment in moments.iter().rev().filter(|moment| !moment.is_point) {
+    let target = target.with_spares();
+    let mut later = IncompleteBackups::new(&target, findings.paths().await?);
+    for moment in moments.iter().rev().filter(|moment| !moment.is_point && **moment >= oldest) {
         let Some(manifest) = skip_damage(target.manifest_of(*moment).await)? else { continue };
-        if manifest.summary.missing_objects < fewest {
-            fewest = manifest.summary.missing_objects;
-            old.retain(|other| other != moment);
+        let is_complete = manifest.summary.missing_objects == 0;
+        if !is_complete
+            && !later.is_empty()
+            && (!old.contains(moment) || skip_damage(later.supersede(&manifest).await)? == Some(true))
+        {
+            continue;
         }
-        if fewest == 0 {
+        old.retain(|other| other != moment);
+        if is_complete {
             break;
         }
+        later.keep(manifest);
     }
     Ok(())
 }
@@ -181,9 +190,8 @@ pub(super) async fn delete_unneeded(target: &BackupTarget) -> Result<Needed> {
             Ok(ObjectName::from_path(&path).filter(|name| !needed.objects.contains(name)))
         });
         let unneeded: Vec<_> = unneeded.try_collect().await?;
-        for name in unneeded {
-            target.objects.delete(name).await?;
-        }
+        let deletions = unneeded.into_iter().map(|name| target.objects.delete(name));
+        stream::iter(deletions).buffer_unordered(BACKUP_CONCURRENCY).try_collect::<Vec<()>>().await?;
     }
     Ok(needed)
 }

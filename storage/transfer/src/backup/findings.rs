@@ -26,6 +26,11 @@ impl Findings {
         log_failure(object, self.record.resolve(self.place, object.as_ref()).await);
     }
 
+    /// Ends the finding that stands for those without room.
+    pub(crate) async fn resolve_overflow(&self) -> Result<()> {
+        self.record.resolve(self.place, OVERFLOW_NAME).await
+    }
+
     /// Returns whether an object has a finding, or may be one of those for which there was no room.
     pub(crate) async fn may_have(&self, object: &Path) -> Result<bool> {
         let findings = self.record.list(Some(self.place), None, FINDINGS_PER_PLACE + 1).await?;

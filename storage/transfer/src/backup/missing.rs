@@ -27,6 +27,8 @@ pub(super) struct MessageCopy {
 pub(super) struct Unmatched {
     /// Unmatched messages of the backup.
     pub(super) backup: Vec<MessageCopy>,
+    /// The other messages of the backup.
+    pub(super) matched: Vec<MessageCopy>,
     /// Unmatched messages that the account has now. Some may come from an earlier restore, which gave them a
     /// new body.
     pub(super) present: CopiesByText,
@@ -46,9 +48,10 @@ pub(super) fn match_bodies(backup: Vec<MessageCopy>, present: Vec<MessageCopy>) 
         here.entry((copy.body, copy.folder)).or_default().push(copy);
     }
     let mut take = |key| here.get_mut(&key).and_then(Vec::pop).is_some();
-    let left: Vec<_> = backup.into_iter().filter(|copy| !take((copy.body, copy.folder))).collect();
+    let (matched, left): (Vec<_>, Vec<_>) =
+        backup.into_iter().partition(|copy| take((copy.body, copy.folder)));
     let mut elsewhere: HashMap<BodyId, Vec<MessageCopy>> = HashMap::new();
-    let mut unmatched = Unmatched::default();
+    let mut unmatched = Unmatched { matched, ..Unmatched::default() };
     for copy in here.into_values().flatten() {
         match copy.may_have_moved {
             true => elsewhere.entry(copy.body).or_default().push(copy),
@@ -56,7 +59,9 @@ pub(super) fn match_bodies(backup: Vec<MessageCopy>, present: Vec<MessageCopy>) 
         }
     }
     let mut take = |body| elsewhere.get_mut(&body).and_then(Vec::pop).is_some();
-    unmatched.backup = left.into_iter().filter(|copy| !take(copy.body)).collect();
+    for copy in left {
+        if take(copy.body) { unmatched.matched.push(copy) } else { unmatched.backup.push(copy) }
+    }
     elsewhere.into_values().flatten().for_each(|copy| unmatched.present.add(copy));
     unmatched
 }

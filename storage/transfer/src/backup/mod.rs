@@ -7,10 +7,11 @@
 //!
 //! Reading order: `sealing` (encryption and names), `table` (pieces of sorted pairs), `records`, `moment`, `target`
 //! (layout of the bucket or folder), `layers` and `patch` (changes of tables), `metadata_reader` and `inventory`
-//! (the source), `run` (one backup) with `snapshot`, `metadata_copier`, `recorded_copier`, `copied_objects`,
-//! `keep_rule` and `expiry`; `findings`, `plan`, `verify`, `scrub` and `affected` (find damage);
+//! (the source), `run` (one backup) with `snapshot`, `metadata_copier`, `copy_window`, `recorded_copier`,
+//! `copied_objects`, `keep_rule`, `lacked_objects` and `expiry`;
+//! `findings`, `plan`, `verify`, `scrub` and `affected` (find damage);
 //! `engine` and `contents` (open a backup like a database),
-//! `foreign_message`, `missing`, `copied_tables`, `preferences` and `restore` (accounts),
+//! `foreign_message`, `missing`, `copied_tables`, `preferences`, `damaged_bodies` and `restore` (accounts),
 //! `restore_objects`, `gaps`, `damage` and `losses` (a whole installation);
 //! `state`, `lease` and `request` (shared by the nodes).
 
@@ -18,7 +19,9 @@ mod affected;
 mod contents;
 mod copied_objects;
 mod copied_tables;
+mod copy_window;
 mod damage;
+mod damaged_bodies;
 mod engine;
 mod expiry;
 mod findings;
@@ -28,6 +31,7 @@ pub(crate) mod fuzzing;
 mod gaps;
 mod inventory;
 mod keep_rule;
+mod lacked_objects;
 mod layers;
 mod lease;
 mod losses;
@@ -61,7 +65,7 @@ pub use damage::MetadataHealth;
 pub(crate) use findings::Findings;
 pub use keep_rule::KeepRule;
 pub use lease::BackupLease;
-pub(crate) use recorded_copier::{CopyOutcome, RecordedCopier};
+pub(crate) use recorded_copier::{ADOPTED, CopyOutcome, RecordedCopier};
 pub(crate) use records::CopiedObject;
 pub use records::{BackupProgress, BackupSummary};
 pub use request::BackupRequest;

@@ -1,14 +1,14 @@
 //! Lists the objects that the backups and restore points need, each once, in an order in which a verification can
-//! resume. Keeps the names of the pieces of metadata in memory, but only a few pieces of the lists of body objects.
+//! resume. Keeps only a window of that order in memory, and reads the indexes of all tables again for the next one.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashSet};
 
 use bytes::Bytes;
 use object_store::path::Path;
 use sterna_storage_bodies::ObjectName;
 use sterna_storage_bodies::objects::TransferRate;
 use sterna_storage_kv::record::Record;
-use sterna_storage_types::{CompactSort, Result};
+use sterna_storage_types::{Error, Result};
 
 use super::foreign_message::is_damage;
 use super::moment::Moment;
@@ -22,11 +22,16 @@ const METADATA: u8 = 0;
 /// First octet of the position of a body object. Its key follows.
 const OBJECTS: u8 = 1;
 
+/// Entries in a window, about 250 octets each. So many pieces hold 8 GB of metadata.
+const WINDOW_ENTRIES: usize = if cfg!(test) { 16 } else { 32_768 };
+
 /// An object of the target.
 pub(super) struct Item {
     pub(super) path: Path,
     /// The earliest backup or restore point that needs it.
     pub(super) moment: Moment,
+    /// Whether it is a piece of a table.
+    pub(super) is_piece: bool,
     /// For a body object, its name and its entry in the latest list.
     pub(super) listed: Option<(ObjectName, CopiedObject)>,
 }
@@ -41,11 +46,15 @@ impl Item {
     }
 }
 
-/// A piece of a list of body objects.
-struct ListPiece {
-    first: Vec<u8>,
-    id: BlobId,
-    moment: Moment,
+/// What is to do at a position.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Entry {
+    /// Return a manifest or the index of a table.
+    Index,
+    /// Return a piece of a table.
+    Piece,
+    /// Load the body objects that this piece of a list has.
+    List(BlobId),
 }
 
 /// What the loaded pieces say about a body object.
@@ -59,23 +68,26 @@ struct Listed {
 pub(super) struct Plan {
     target: BackupTarget,
     rate: TransferRate,
-    after: Vec<u8>,
-    /// Whether metadata that gives read errors counts as damaged.
+    /// Whether metadata that gives read errors is left out, with all that it lists.
     pub(super) accepts_read_errors: bool,
     /// Number of backups, without restore points.
     pub(super) backups: u64,
-    /// Number of pieces of all tables.
-    pub(super) pieces: u64,
     /// The moments of which something was damaged or missing. If one has expired, the plan may be incomplete.
     pub(super) doubted: Vec<Moment>,
-    metadata: BTreeMap<Path, Moment>,
-    /// The pieces that are not loaded yet, by descending first key.
-    lists: Vec<ListPiece>,
+    /// What was left out because of read errors.
+    pub(super) unread: Vec<(Path, Error)>,
+    /// The first position of the window.
+    begin: Vec<u8>,
+    /// The first position of the next window, if there is one.
+    end: Option<Vec<u8>>,
+    /// The entries of the window, each with the earliest moment that has it.
+    entries: BTreeMap<(Vec<u8>, Entry), Moment>,
+    /// The body objects of the loaded pieces, by position.
     objects: BTreeMap<Vec<u8>, Listed>,
 }
 
 impl Plan {
-    /// Reads all manifests and the indexes of their tables.
+    /// Reads the window behind the position `after`.
     pub(super) async fn read(
         target: &BackupTarget,
         rate: &TransferRate,
@@ -85,57 +97,79 @@ impl Plan {
         let mut plan = Self {
             target: target.clone(),
             rate: rate.clone(),
-            after: after.to_vec(),
             accepts_read_errors,
             backups: 0,
-            pieces: 0,
             doubted: Vec::new(),
-            metadata: BTreeMap::new(),
-            lists: Vec::new(),
+            unread: Vec::new(),
+            begin: [after, &[0]].concat(),
+            end: None,
+            entries: BTreeMap::new(),
             objects: BTreeMap::new(),
         };
-        for moment in target.restorable_moments().await? {
-            plan.backups += u64::from(!moment.is_point);
-            plan.add(moment.path(), moment);
-            let Some(manifest) = plan.load(&moment.path(), moment).await? else { continue };
-            let manifest = Manifest::decode(&manifest)?;
-            for id in manifest.tables() {
-                plan.add_table(id, moment, id == manifest.objects).await?;
-            }
-        }
-        plan.metadata.retain(|path, _| metadata_position(path)[..] > *after);
-        plan.lists.compact_sort_by(|one, other| other.first.cmp(&one.first));
+        plan.fill().await?;
         Ok(plan)
     }
 
-    /// Returns whether the manifest or piece is new.
-    fn add(&mut self, path: Path, moment: Moment) -> bool {
-        let known = self.metadata.len();
-        self.metadata.entry(path).or_insert(moment);
-        self.metadata.len() > known
+    /// Reads all manifests and the indexes of their tables, and keeps the first entries from `begin` on.
+    async fn fill(&mut self) -> Result<()> {
+        self.entries.clear();
+        self.backups = 0;
+        let mut tables = HashSet::new();
+        for moment in self.target.restorable_moments().await? {
+            self.backups += u64::from(!moment.is_point);
+            self.add(metadata_position(&moment.path()), Entry::Index, moment);
+            let Some(manifest) = self.load(&moment.path(), moment).await? else { continue };
+            let manifest = Manifest::decode(&manifest)?;
+            for id in manifest.tables() {
+                let lists_objects = id == manifest.objects;
+                let is_needed = lists_objects || self.begin[0] == METADATA;
+                if is_needed && tables.insert(id) {
+                    self.add_table(id, moment, lists_objects).await?;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    fn is_in_window(&self, position: &[u8]) -> bool {
+        self.begin[..] <= *position && self.end.as_deref().is_none_or(|end| position < end)
+    }
+
+    fn add(&mut self, position: Vec<u8>, entry: Entry, moment: Moment) {
+        if !self.is_in_window(&position) {
+            return;
+        }
+        self.entries.entry((position, entry)).or_insert(moment);
+        // The entries at the first position stay, so that the window is never empty. Each moment has at most one.
+        if self.entries.len() > WINDOW_ENTRIES
+            && let Some(last) = self.entries.last_entry().filter(|last| last.key().0 > self.begin)
+        {
+            let ((position, _), _) = last.remove_entry();
+            self.end = Some(position);
+        }
     }
 
     async fn add_table(&mut self, id: BlobId, moment: Moment, lists_objects: bool) -> Result<()> {
-        if !self.add(blob_path(id), moment) {
-            return Ok(());
-        }
+        self.add(metadata_position(&blob_path(id)), Entry::Index, moment);
         let Some(index) = self.load(&blob_path(id), moment).await? else { return Ok(()) };
         let mut chunks = TableIndex::decode(&index)?.chunks.into_iter().peekable();
         while let Some(chunk) = chunks.next() {
-            if !self.add(blob_path(chunk.id), moment) {
-                continue;
+            self.add(metadata_position(&blob_path(chunk.id)), Entry::Piece, moment);
+            if lists_objects && chunks.peek().is_none_or(|next| object_position(&next.first) > self.begin) {
+                self.add(
+                    object_position(&chunk.first).max(self.begin.clone()),
+                    Entry::List(chunk.id),
+                    moment,
+                );
             }
-            self.pieces += 1;
-            if lists_objects && chunks.peek().is_none_or(|next| object_position(&next.first) > self.after) {
-                self.lists.push(ListPiece { first: chunk.first, id: chunk.id, moment });
-            }
+            tokio::task::coop::consume_budget().await;
         }
         Ok(())
     }
 
     /// Reads a manifest or a piece, or else its spare. Returns `None` if both are damaged or missing.
     async fn load(&mut self, path: &Path, moment: Moment) -> Result<Option<Bytes>> {
-        let mut outcome = Ok(None);
+        let mut read_error = None;
         for copy in [path, &spare_path(path)] {
             // The read errors of one copy must not open the circuit breaker for the other.
             match self.target.with_brief_retries().read_copy(path, copy).await {
@@ -143,40 +177,55 @@ impl Plan {
                     self.rate.wait_for(content.len() as u64).await;
                     return Ok(Some(content));
                 }
-                Err(error) if is_damage(&error) || self.accepts_read_errors => {}
-                Err(error) => outcome = Err(error),
+                Err(error) if is_damage(&error) => {}
+                Err(error) => read_error = Some(error),
             }
         }
         self.doubted.push(moment);
-        outcome
+        match read_error {
+            Some(error) if !self.accepts_read_errors => return Err(error),
+            Some(error) => self.unread.push((path.clone(), error)),
+            None => {}
+        }
+        Ok(None)
     }
 
     /// Returns the next item, or `None` after the last one.
     pub(super) async fn next(&mut self) -> Result<Option<Item>> {
-        if let Some((path, moment)) = self.metadata.pop_first() {
-            return Ok(Some(Item { path, moment, listed: None }));
-        }
         loop {
-            let lowest = self.objects.keys().next();
-            match self.lists.pop_if(|piece| lowest.is_none_or(|lowest| piece.first <= *lowest)) {
-                Some(piece) => self.load_list(piece).await?,
-                None => break,
+            let is_due = self.entries.first_key_value().is_some_and(|((position, _), _)| {
+                self.is_in_window(position)
+                    && self.objects.keys().next().is_none_or(|lowest| position <= lowest)
+            });
+            if is_due && let Some(((position, entry), moment)) = self.entries.pop_first() {
+                let Entry::List(id) = entry else {
+                    let path = Path::from(&*String::from_utf8_lossy(&position[1..]));
+                    return Ok(Some(Item { path, moment, is_piece: entry == Entry::Piece, listed: None }));
+                };
+                self.load_list(id, moment).await?;
+            } else if let Some((position, Listed { earliest, entry, .. })) = self.objects.pop_first() {
+                let name = ObjectName::of_key(&position[1..])?;
+                let listed = Some((name, entry));
+                return Ok(Some(Item { path: name.path(), moment: earliest, is_piece: false, listed }));
+            } else if let Some(end) = self.end.take() {
+                self.begin = end;
+                self.fill().await?;
+            } else {
+                return Ok(None);
             }
         }
-        let Some((key, listed)) = self.objects.pop_first() else { return Ok(None) };
-        let name = ObjectName::of_key(&key)?;
-        Ok(Some(Item { path: name.path(), moment: listed.earliest, listed: Some((name, listed.entry)) }))
     }
 
-    async fn load_list(&mut self, ListPiece { id, moment, .. }: ListPiece) -> Result<()> {
+    async fn load_list(&mut self, id: BlobId, moment: Moment) -> Result<()> {
         let Some(content) = self.load(&blob_path(id), moment).await? else { return Ok(()) };
         for (key, value) in decode_pairs(content)? {
-            if object_position(&key) <= self.after {
+            let position = object_position(&key);
+            if !self.is_in_window(&position) {
                 continue;
             }
             let entry = CopiedObject::decode(&value)?;
             let new = Listed { earliest: moment, latest: moment, entry };
-            let listed = self.objects.entry(key.to_vec()).or_insert(new);
+            let listed = self.objects.entry(position).or_insert(new);
             listed.earliest = listed.earliest.min(moment);
             if moment > listed.latest {
                 listed.latest = moment;

@@ -4,21 +4,24 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use sterna_storage_bodies::objects::{CopySide, ObjectClient, ObjectCopier, TransferRate};
+use sterna_storage_bodies::objects::{
+    CopyResult, CopySide, ObjectClient, ObjectCopier, Presence, TransferRate,
+};
 use sterna_storage_bodies::{BodyStore, ObjectHealth, ObjectName};
 use sterna_storage_kv::Database;
 use sterna_storage_types::{Error, Result};
 
+use super::copy_window::CopyWindow;
 use super::foreign_message::is_damage;
 use super::records::CopiedObject;
 use super::state::BACKUP_UPLOADS;
 use crate::upload_records::UploadRecords;
 
 /// Longest object that a backup copies with one request, in octets: longer than a segment.
-const BACKUP_WHOLE_OCTETS: u64 = 16 << 20;
+pub(super) const BACKUP_WHOLE_OCTETS: u64 = 16 << 20;
 
 /// Placeholder hash of an object that was found in the target, and not read by this node.
-const ADOPTED: [u8; 32] = [1; 32];
+pub(crate) const ADOPTED: [u8; 32] = [1; 32];
 
 /// The name that error messages use for the target of a backup.
 pub(super) const BACKUP_TARGET: &str = "the backup target";
@@ -38,6 +41,13 @@ pub(crate) enum CopyOutcome {
     },
     /// No sound copy, and the source lacks the object. Has the length of the damaged copy, if there is one.
     Missing(Option<u64>),
+    /// No sound copy, and the source gives read errors although its bucket answers.
+    Unreadable {
+        /// Length of the damaged copy, if there is one.
+        octets: Option<u64>,
+        /// What is wrong with the source.
+        what: String,
+    },
 }
 
 /// Copies objects to one target. Only one copier may exist for each target and database.
@@ -47,6 +57,7 @@ pub(crate) struct RecordedCopier {
     /// Name of the target in error messages.
     target_name: &'static str,
     written_octets: AtomicU64,
+    pub(super) window: CopyWindow,
 }
 
 impl RecordedCopier {
@@ -60,7 +71,7 @@ impl RecordedCopier {
     ) -> Self {
         let copier = ObjectCopier { source, target, whole_octets: BACKUP_WHOLE_OCTETS, rate };
         let uploads = UploadRecords { db, table: &BACKUP_UPLOADS };
-        Self { copier, uploads, target_name, written_octets: AtomicU64::new(0) }
+        Self { copier, uploads, target_name, written_octets: AtomicU64::new(0), window: CopyWindow::new() }
     }
 
     /// Returns the length of all objects that this copier has written.
@@ -77,29 +88,53 @@ impl RecordedCopier {
         octets: Option<u64>,
         keys: &BodyStore,
     ) -> Result<CopyOutcome> {
-        let mut copy = match self.health(CopySide::Target, name, keys).await {
-            Ok(copy) => copy,
-            // A copy that cannot be read may be the last sound one, so only a sound source replaces it.
-            Err(error) => {
-                let source = self.health(CopySide::Source, name, keys).await?;
-                let source = source.filter(|source| source.damage.is_none()).ok_or(error)?;
-                return self.replace(name, &source, keys).await.map(CopyOutcome::Sound);
-            }
+        let error = match Box::pin(self.try_copy(name, octets, keys)).await {
+            Err((CopySide::Source, error @ Error::Unavailable(_))) => error,
+            outcome => return outcome.map_err(|(_, error)| error),
         };
-        if copy.is_none() {
-            let octets = if octets.is_some() { octets } else { self.copier.source.size(name).await? };
-            let Some(octets) = octets else { return Ok(CopyOutcome::Missing(None)) };
-            // Nothing can be overwritten, so it suffices to authenticate the source through its copy.
-            copy = self.write(name, octets, keys).await?;
+        match self.copier.source.lasting_read_error(name).await {
+            Ok(Some(error)) => {
+                let what = format!("it cannot be read: {error}");
+                Ok(CopyOutcome::Unreadable { octets: self.size_in_target(name).await?, what })
+            }
+            // The errors of another object may have opened the circuit breaker.
+            Ok(None) => Box::pin(self.try_copy(name, octets, keys)).await.map_err(|(_, error)| error),
+            Err(_) => Err(error),
         }
-        if let Some(copied) = copy.as_ref().and_then(entry_if_sound) {
+    }
+
+    async fn try_copy(
+        &self,
+        name: ObjectName,
+        octets: Option<u64>,
+        keys: &BodyStore,
+    ) -> CopyResult<CopyOutcome> {
+        let presence = self.copier.look_up(name, octets).await;
+        let held_octets = match presence {
+            Ok(Presence::InSource(octets) | Presence::InTarget(octets)) => octets.min(BACKUP_WHOLE_OCTETS),
+            Ok(Presence::Nowhere) | Err(_) => 0,
+        };
+        let _memory = self.window.reserve(held_octets).await;
+        let copy = match presence {
+            Ok(Presence::Nowhere) => return Ok(CopyOutcome::Missing(None)),
+            // Nothing can be overwritten, so it suffices to authenticate the source through its copy.
+            Ok(Presence::InSource(octets)) => Ok(self.write(name, octets, keys).await?),
+            Ok(Presence::InTarget(_)) => self.health(CopySide::Target, name, keys).await,
+            Err((CopySide::Target, error)) => Err(self.at_target(error)),
+            Err(at_source) => return Err(at_source),
+        };
+        if let Ok(Some(copied)) = copy.as_ref().map(|copy| copy.as_ref().and_then(entry_if_sound)) {
             return Ok(CopyOutcome::Sound(copied));
         }
-        let Some(source) = self.health(CopySide::Source, name, keys).await? else {
+        let source =
+            self.health(CopySide::Source, name, keys).await.map_err(|error| (CopySide::Source, error))?;
+        if let Some(sound) = source.as_ref().filter(|source| source.damage.is_none()) {
+            return self.replace(name, sound, keys).await.map(CopyOutcome::Sound);
+        }
+        // A copy that cannot be read may be the last sound one, so only a sound source replaces it.
+        let copy = copy.map_err(|error| (CopySide::Target, error))?;
+        let Some(source @ ObjectHealth { damage: Some(damage), .. }) = &source else {
             return Ok(CopyOutcome::Missing(copy.map(|copy| copy.octets)));
-        };
-        let Some(damage) = &source.damage else {
-            return self.replace(name, &source, keys).await.map(CopyOutcome::Sound);
         };
         let has_more = |copy: &ObjectHealth| {
             let lacked = copy.damage.as_ref().map_or(&[][..], |its| &its.bodies);
@@ -109,7 +144,7 @@ impl RecordedCopier {
         };
         let octets = match copy.filter(has_more) {
             Some(copy) => copy.octets,
-            None => self.replace(name, &source, keys).await?.octets,
+            None => self.replace(name, source, keys).await?.octets,
         };
         let what = damage.what.clone();
         Ok(CopyOutcome::Damaged { source_octets: source.octets, octets, what })
@@ -132,24 +167,31 @@ impl RecordedCopier {
     }
 
     /// Writes a copy and reads it back. Returns `None` if the source does not have so many octets.
-    async fn write(&self, name: ObjectName, octets: u64, keys: &BodyStore) -> Result<Option<ObjectHealth>> {
+    async fn write(
+        &self,
+        name: ObjectName,
+        octets: u64,
+        keys: &BodyStore,
+    ) -> CopyResult<Option<ObjectHealth>> {
+        let at_target = |error| (CopySide::Target, self.at_target(error));
         let record = |id| self.uploads.record(name, id);
         let hash = match self.copier.write(name, octets, record).await {
             Ok(hash) => hash,
             Err((CopySide::Source, error)) if is_damage(&error) => return Ok(None),
-            Err((CopySide::Source, error)) => return Err(error),
-            Err((CopySide::Target, error)) => return Err(self.at_target(error)),
+            Err((CopySide::Target, error)) => return Err(at_target(error)),
+            Err(at_source) => return Err(at_source),
         };
         self.written_octets.fetch_add(octets, Ordering::Relaxed);
         if octets > BACKUP_WHOLE_OCTETS {
-            self.uploads.forget(name).await?;
+            self.uploads.forget(name).await.map_err(|error| (CopySide::Target, error))?;
         }
-        match self.health(CopySide::Target, name, keys).await? {
-            Some(copy) if copy.hash == hash => Ok(Some(copy)),
-            _ => {
+        match keys.authenticate_written(&self.copier.target, name, octets, &self.copier.rate).await {
+            Ok(copy) if copy.hash == hash => Ok(Some(copy)),
+            Ok(_) | Err(Error::NotFound(_)) => {
                 let text = format!("the copy of {} differs from the source when read back", name.path());
-                Err(self.at_target(Error::Corrupt(text.into())))
+                Err(at_target(Error::Corrupt(text.into())))
             }
+            Err(error) => Err(at_target(error)),
         }
     }
 
@@ -159,11 +201,12 @@ impl RecordedCopier {
         name: ObjectName,
         source: &ObjectHealth,
         keys: &BodyStore,
-    ) -> Result<CopiedObject> {
+    ) -> CopyResult<CopiedObject> {
         match self.write(name, source.octets, keys).await? {
             Some(copy) if copy.hash == source.hash => Ok(entry(&copy)),
             _ => {
-                Err(Error::Unavailable(format!("object {} changed while it was copied", name.path()).into()))
+                let text = format!("object {} changed while it was copied", name.path());
+                Err((CopySide::Source, Error::Unavailable(text.into())))
             }
         }
     }
@@ -204,7 +247,7 @@ impl RecordedCopier {
         }
         // Both can pass and still differ, in bodies whose key was erased. Then the checksum decides.
         match source.filter(|source| copy.is_none() || Some(entry(source)) == listed) {
-            Some(source) => self.replace(name, &source, keys).await.map(Some),
+            Some(source) => self.replace(name, &source, keys).await.map(Some).map_err(|(_, error)| error),
             None => {
                 // Meaning: the object is damaged in the backup, and deleted, damaged or unreadable on the server.
                 // Remedy: run `sterna bodies verify`; see

@@ -1,7 +1,7 @@
 //! Restores an account, a mailbox or single messages into the running installation. Adds what is missing, and
-//! changes nothing that already exists. What was taken away since the backup does not return (invariant I13).
+//! changes nothing that exists and can be read. What was taken away since the backup does not return (invariant I13).
 
-use std::collections::HashSet;
+use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
 
 use futures::TryStreamExt;
@@ -22,8 +22,9 @@ use sterna_storage_types::{
 
 use super::contents::BackupContents;
 use super::copied_tables::copy_account;
+use super::damaged_bodies::{check_all, rewrite_from};
 use super::foreign_message::{self, CopiedBody, MessageBatch, ensure_mailbox, has_text, hash, is_damage};
-use super::missing::{CopiesByText, MessageCopy, match_bodies};
+use super::missing::{CopiesByText, MessageCopy, Unmatched, match_bodies};
 use super::preferences::restore_preferences;
 use crate::migrate::InstallationDatabases;
 
@@ -55,7 +56,7 @@ pub struct RestoreSelection {
 pub struct RestoredFolder {
     /// Name of the mailbox to which the messages were restored.
     pub name: MailboxName,
-    /// Messages restored.
+    /// Messages restored, including those whose damaged body was written again.
     pub restored: u64,
     /// Messages that the account already had.
     pub present: u64,
@@ -76,6 +77,8 @@ pub struct RestoreTotals {
     pub is_password_removed: bool,
     /// Whether its active script is now inactive, because it may send mail and was changed since the backup.
     pub is_script_inactive: bool,
+    /// Why not all messages that the account still had were checked for damage.
+    pub check_failure: Option<String>,
     /// The result for each mailbox.
     pub folders: Vec<RestoredFolder>,
     /// The result for calendars and address books. Only the restore of a whole account has them.
@@ -184,19 +187,26 @@ impl AccountRestore<'_> {
             domain: account.domain,
             listed_recalls: self.mail.listed_recalls(account.domain).await?,
         };
-        let (missing, mut by_text) = messages.compare(&mut folders).await?;
+        let Unmatched { backup: missing, matched, present: mut by_text } =
+            messages.compare(&mut folders).await?;
+        let mut results = BTreeMap::new();
         for (number, folder) in folders.into_iter().enumerate() {
             if !selection.includes(&folder.old.name) {
                 continue;
             }
             let of_folder = missing.iter().filter(|copy| copy.folder == Some(number)).copied().collect();
-            let restored = messages.restore_folder(folder, of_folder, &mut by_text).await?;
-            totals.folders.push(restored);
+            results.insert(number, messages.restore_folder(folder, of_folder, &mut by_text).await?);
         }
         // They come last, so that damage to them keeps no mail from returning.
         if selection.folder.is_none() && selection.filter.is_none() && selection.into.is_none() {
             totals.groupware = self.groupware.restore(&self.backup.groupware, old.id, account.id).await?;
         }
+        // The search for one message must not read all others.
+        if selection.filter.is_none() {
+            totals.check_failure =
+                messages.repair(matched, &mut results).await.err().map(|error| error.to_string());
+        }
+        totals.folders = results.into_values().collect();
         Ok(totals)
     }
 
@@ -444,9 +454,9 @@ impl RestoreSelection {
 }
 
 impl Messages<'_> {
-    /// Compares the messages by body id. Returns the backup's messages that have no match. Also returns the
-    /// unmatched current messages, which may have the same text as an unmatched message of the backup.
-    async fn compare(&self, folders: &mut [Folder]) -> Result<(Vec<MessageCopy>, CopiesByText)> {
+    /// Compares the messages by body id. An unmatched current message
+    /// may have the same text as an unmatched message of the backup.
+    async fn compare(&self, folders: &mut [Folder]) -> Result<Unmatched> {
         let is_apart = self.selection.into.is_some();
         let mut here = Vec::new();
         for (place, mailbox) in self.present.iter().enumerate() {
@@ -463,8 +473,37 @@ impl Messages<'_> {
             let copies = self.copies_in_backup(folder, place).await?.into_iter();
             backup.extend(copies.map(|copy| MessageCopy { folder: Some(place), ..copy }));
         }
-        let unmatched = match_bodies(backup, here);
-        Ok((unmatched.backup, unmatched.present))
+        Ok(match_bodies(backup, here))
+    }
+
+    /// Writes the damaged bodies of `matched` messages again, and corrects the counts. `results` has the selected
+    /// mailboxes by their places in the backup.
+    async fn repair(
+        &self,
+        matched: Vec<MessageCopy>,
+        results: &mut BTreeMap<usize, RestoredFolder>,
+    ) -> Result<()> {
+        let AccountRestore { backup, bodies, progress, .. } = self.restore;
+        let mut places = BTreeMap::<BodyId, Vec<usize>>::new();
+        for copy in matched.iter().filter(|copy| results.contains_key(&copy.place)) {
+            places.entry(copy.body).or_default().push(copy.place);
+        }
+        let mut damaged = Vec::new();
+        let mut checks = check_all(bodies, places.keys().copied().collect());
+        while let Some((body, is_damaged)) = checks.try_next().await? {
+            progress(places[&body].len() as u64);
+            damaged.extend(is_damaged.then_some(body));
+        }
+        for body in damaged {
+            let is_restored = rewrite_from(&backup.bodies, bodies, body).await?;
+            for place in &places[&body] {
+                let Some(result) = results.get_mut(place) else { continue };
+                result.present = result.present.saturating_sub(1);
+                result.restored += u64::from(is_restored);
+                result.unreadable += u64::from(!is_restored);
+            }
+        }
+        Ok(())
     }
 
     /// Lists the messages of a mailbox in the backup. Passes over damaged metadata in steps that double.
@@ -515,7 +554,6 @@ impl Messages<'_> {
             unreadable: u64::from(all).saturating_sub(readable),
             recalled: 0,
         };
-        (self.restore.progress)(result.present);
         if self.selection.filter.is_none() {
             self.ensure_folder(&mut folder).await?;
         }

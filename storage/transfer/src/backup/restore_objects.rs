@@ -7,17 +7,18 @@ use std::sync::Arc;
 use futures::{StreamExt, TryStreamExt, stream};
 use parking_lot::Mutex;
 use sterna_storage_bodies::objects::{
-    BucketOwnerId, CopyResult, CopySide, ExpectedOwner, ObjectClient, ObjectCopier, TransferRate,
+    BucketOwnerId, CopyResult, CopySide, ExpectedOwner, ObjectClient, ObjectCopier, Presence, TransferRate,
 };
 use sterna_storage_bodies::{BODIES_BATCH, Bucket, ObjectName, naming_ranges, object_named_by};
 use sterna_storage_kv::{Engine, PageOptions, Pager, Version};
 use sterna_storage_types::{Error, Result, boxed};
 
 use super::contents::BackupContents;
+use super::copy_window::CopyWindow;
 use super::engine::BackupEngine;
 use super::foreign_message::is_damage;
 use super::records::CopiedObject;
-use super::target::{BACKUP_CONCURRENCY, BackupTarget};
+use super::target::BackupTarget;
 use crate::migrate::retry::MIGRATION_TIMEOUT;
 
 /// Where and how the objects of a backup are restored.
@@ -50,6 +51,7 @@ struct Copying<'a> {
     list: Mutex<Option<Arc<BackupEngine>>>,
     /// The objects that a verification or an earlier restore has found damaged.
     marked: HashSet<ObjectName>,
+    window: CopyWindow,
 }
 
 #[boxed]
@@ -76,7 +78,10 @@ impl BackupContents {
             list => Some(list?),
         };
         let marked = self.target.damaged().await?.iter().filter_map(ObjectName::from_path).collect();
-        let copying = Copying { restore, backups: &self.target, bodies, list: Mutex::new(list), marked };
+        // A timeout that many requests at once have caused must not cost an object.
+        let window = if restore.skips_unreadable { CopyWindow::narrow() } else { CopyWindow::new() };
+        let copying =
+            Copying { restore, backups: &self.target, bodies, list: Mutex::new(list), marked, window };
         let mut suspects = Vec::new();
         let mut done = 0;
         for range in naming_ranges() {
@@ -86,7 +91,7 @@ impl BackupContents {
                 named.extend(page.iter().filter_map(|(key, value)| object_named_by(key, value).ok()?));
             }
             let copies = named.into_iter().map(|(name, octets)| copying.restore(name, octets));
-            let mut copies = stream::iter(copies).buffer_unordered(BACKUP_CONCURRENCY);
+            let mut copies = stream::iter(copies).buffer_unordered(copying.window.width);
             while let Some(suspect) = copies.try_next().await? {
                 suspects.extend(suspect);
                 done += 1;
@@ -158,14 +163,26 @@ impl Copying<'_> {
             rate: TransferRate::default(),
         };
         let is_right = |hash: blake3::Hash| listed.is_some_and(|listed| *hash.as_bytes() == listed.hash);
-        let present = copier.target.size(name).await.map_err(|error| (CopySide::Target, error))?;
-        if let Some(listed) = listed.filter(|listed| present == Some(listed.octets)) {
-            let is_trusted = !self.restore.is_resumed && !self.marked.contains(&name);
-            if is_trusted || is_right(copier.hash(CopySide::Target, name, listed.octets).await?) {
-                return Ok(true);
-            }
+        let (present, stored) = match copier.look_up(name, None).await? {
+            Presence::InTarget(present) => (Some(present), None),
+            Presence::InSource(stored) => (None, Some(stored)),
+            Presence::Nowhere => return Ok(false),
+        };
+        let fitting = listed.filter(|listed| present == Some(listed.octets));
+        if fitting.is_some() && !self.restore.is_resumed && !self.marked.contains(&name) {
+            return Ok(true);
         }
-        let stored = copier.source.size(name).await.map_err(|error| (CopySide::Source, error))?;
+        let held_octets = present.max(stored).max(octets).max(listed.map(|listed| listed.octets));
+        let _memory = self.window.reserve(held_octets.unwrap_or(0)).await;
+        if let Some(listed) = fitting
+            && is_right(copier.hash(CopySide::Target, name, listed.octets).await?)
+        {
+            return Ok(true);
+        }
+        let stored = match stored {
+            None => copier.source.size(name).await.map_err(|error| (CopySide::Source, error))?,
+            stored => stored,
+        };
         let Some(stored) = stored else { return Ok(false) };
         // A long body that was truncated when it was listed may have been repaired since.
         let octets = octets.unwrap_or(listed.map_or(stored, |listed| listed.octets.max(stored)));

@@ -244,7 +244,7 @@ async fn take_snapshot(
         // it. Garbage collection cannot be the cause, because it deletes only unreferenced objects.
         if snapshot.gone.is_subset(&missing) && !may_become_exact || snapshots == BACKUP_SNAPSHOTS {
             for name in &snapshot.gone {
-                // Meaning: found while a backup was made.
+                // Meaning: found while a backup was made. The object may also give read errors.
                 // Remedy: run `sterna bodies verify`, then restore the mail from an [earlier
                 // backup](docs/operate/backup.md#restore-mail).
                 tracing::error!(object = %name.path(), "object with message bodies is missing, its mail is lost");

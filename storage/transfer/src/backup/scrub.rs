@@ -62,7 +62,12 @@ impl BackupScrub {
     /// Checks some objects, if a scrub is due and no other node runs it. Returns whether more objects are left.
     pub async fn step(&mut self) -> Result<bool> {
         let db = self.source.databases.mail.clone();
-        let Some(position) = self.due_position().await? else { return Ok(false) };
+        if BackupState::load(&db).await?.last.is_none() {
+            return Ok(false);
+        }
+        let ScrubState { position: Some(position), has_gaps, .. } = self.due_state().await? else {
+            return Ok(false);
+        };
         // The backups of another installation, or an unmounted folder, would seem damaged.
         let is_own = self.target.with_brief_retries().belongs_to(&db).await?;
         if !is_own || !self.lease.acquire(Instant::now).await? {
@@ -87,43 +92,50 @@ impl BackupScrub {
         };
         self.failures = if step.is_ok() { 0 } else { self.failures.saturating_add(1) };
         let step = step?;
-        self.damaged = step.checked.into_iter().filter_map(|(item, problem)| problem.map(|_| item)).collect();
+        self.damaged = step.checked.into_iter().filter_map(|it| it.problem.map(|_| it.item)).collect();
+        let has_gaps = has_gaps || step.has_gaps;
         let position = (!step.is_last).then(|| self.verifier.position().to_vec());
         let save = db.run(async |tx| {
-            if position.is_none() {
+            if position.is_none() && !has_gaps {
                 DamageRecord::complete_scrub(tx, ScrubKind::Backups).await?;
             }
-            let state = ScrubState { saved: tx.now().await?, position: position.clone() };
+            let state = ScrubState { saved: tx.now().await?, position: position.clone(), has_gaps };
             BACKUP_SCRUB.at().set(tx, &state);
             Ok(())
         });
         save.await?;
+        if step.is_last && has_gaps {
+            // Meaning: a list of objects and its spare gave read errors, so the scrub does not count as complete.
+            // Remedy: run `sterna damage list`, and `sterna backup verify` once the list can be read.
+            tracing::warn!("the scrub of backups has left out objects");
+        }
         if step.is_last {
             self.lease.release().await?;
         }
         Ok(!step.is_last)
     }
 
-    /// Returns the position of the running scrub, or the first position if a new one is due.
-    async fn due_position(&self) -> Result<Option<Vec<u8>>> {
+    /// Returns the stored state, or the first state of a new scrub if one is due.
+    async fn due_state(&self) -> Result<ScrubState> {
         let db = &self.source.databases.mail;
-        if BackupState::load(db).await?.last.is_none() {
-            return Ok(None);
-        }
         let state = db.run_idempotent(async |tx| {
             if let Some(state) = BACKUP_SCRUB.at().get(tx).await? {
                 return Ok(state);
             }
-            let state = ScrubState { saved: tx.now().await?, position: None };
+            let state = ScrubState { saved: tx.now().await?, position: None, has_gaps: false };
             BACKUP_SCRUB.at().set(tx, &state);
             Ok(state)
         });
-        let ScrubState { saved, position } = state.await?;
-        let due = match DamageRecord::new(db.clone()).last_scrub(ScrubKind::Backups).await? {
-            Some(last) => last.ended.plus(self.config.interval),
-            None => saved.plus(self.config.interval.min(FIRST_SCRUB_DELAY)),
+        let state = state.await?;
+        let completed = DamageRecord::new(db.clone()).last_scrub(ScrubKind::Backups).await?;
+        let due = match completed.map(|last| last.ended).max(state.has_gaps.then_some(state.saved)) {
+            Some(ended) => ended.plus(self.config.interval),
+            None => state.saved.plus(self.config.interval.min(FIRST_SCRUB_DELAY)),
         };
-        Ok(position.or((db.now().await? >= due).then(Vec::new)))
+        if state.position.is_none() && db.now().await? >= due {
+            return Ok(ScrubState { position: Some(Vec::new()), has_gaps: false, ..state });
+        }
+        Ok(state)
     }
 
     /// Returns whether [`Self::repair`] should run before the next step.

@@ -9,9 +9,9 @@ use data_encoding::HEXLOWER;
 use serde::{Deserialize, Serialize};
 use sterna_storage_types::{ClusterKey, Error, Result, Secret, sealed};
 
-/// Largest object with metadata that is read from a backup, in octets. It is enough for the object that lists
-/// all pieces, even if the database has a terabyte of metadata.
-const BACKUP_BLOB_OCTETS: usize = 512 << 20;
+/// Largest object with metadata, in octets: what its header can state. It is enough for the object that lists all
+/// pieces of about 20 terabytes of metadata. Sterna 1.0 reads at most 512 MiB.
+const BACKUP_BLOB_OCTETS: usize = if cfg!(test) { 1 << 20 } else { u32::MAX as usize };
 
 /// First octets of every object with metadata. The last octet is the version of the format.
 const MAGIC: &[u8; 8] = b"sternaM1";
@@ -72,8 +72,11 @@ impl BackupKey {
     }
 
     /// Compresses and encrypts the content of an object. `context` identifies the object. It is authenticated
-    /// as associated data, but is not stored.
+    /// as associated data, but is not stored. Fails with `TooLarge` if [`Self::open`] would refuse the object.
     pub(super) fn seal(&self, context: &[u8], content: &[u8]) -> Result<Bytes> {
+        if content.len() > BACKUP_BLOB_OCTETS {
+            return Err(Error::TooLarge("the metadata has more pieces than a backup can list".into()));
+        }
         let compressed = zstd::bulk::compress(content, ZSTD_LEVEL)?;
         let plain = [&(content.len() as u32).to_be_bytes()[..], &compressed].concat();
         Ok([&MAGIC[..], &sealed::seal(&encryption_key(&self.0.newest()), context, &plain)].concat().into())
@@ -124,5 +127,14 @@ mod tests {
         let id = key.id(&content);
         assert_eq!(BlobId::parse(&id.to_string()), Some(id));
         assert_eq!(BlobId::parse("backup"), None);
+    }
+
+    #[test]
+    fn object_that_cannot_be_opened_is_not_sealed() {
+        let key = BackupKey::new(ClusterKey::random());
+        let content = vec![0; BACKUP_BLOB_OCTETS + 1];
+        assert!(matches!(key.seal(b"list", &content), Err(Error::TooLarge(_))));
+        let longest = key.seal(b"list", &content[1..]).expect("seals");
+        assert!(key.open(b"list", &longest).expect("opens") == content[1..]);
     }
 }

@@ -71,6 +71,9 @@ pub(crate) struct ScrubState {
     pub(crate) saved: Timestamp,
     /// The position of the last object that was checked; `None` between two scrubs.
     pub(crate) position: Option<Vec<u8>>,
+    /// Whether the running scrub, or else the last one, has left out objects.
+    #[serde(default)]
+    pub(crate) has_gaps: bool,
 }
 
 impl Record for ScrubState {

@@ -15,6 +15,7 @@
 use std::collections::HashSet;
 use std::path::Path as FilePath;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -41,11 +42,14 @@ use super::table::{Chunk, Chunker, Pair, decode_pairs};
 use crate::migrate::identity;
 use crate::migrate::retry::MIGRATION_TIMEOUT;
 
-/// Maximum concurrent requests of a backup. The limit applies both to metadata and to body objects.
-pub(super) const BACKUP_CONCURRENCY: usize = 4;
+/// Maximum concurrent requests of a backup that write metadata or delete objects.
+pub(super) const BACKUP_CONCURRENCY: usize = 16;
+
+/// A list of pieces from this length on is read back, in octets: it may be too long to arrive in time.
+const LONG_LIST_OCTETS: usize = if cfg!(test) { 4 << 10 } else { 4 << 20 };
 
 /// How long a request is retried if the caller can do without its result.
-const BRIEF_RETRIES: Duration = Duration::from_secs(5);
+const BRIEF_RETRIES: Duration = Duration::from_millis(if cfg!(test) { 200 } else { 5000 });
 
 /// Names of the objects and folders that exist only in a backup target.
 const METADATA: &str = "metadata";
@@ -66,8 +70,9 @@ pub struct BackupTarget {
     pub(super) cluster_key: ClusterKey,
     key: BackupKey,
     pub(super) is_read_only: bool,
-    /// Whether a spare stands in for an unreadable object. Backups and verifications must see the damage instead.
-    reads_spares: bool,
+    /// If set, a spare stands in for an unreadable object, and this notes that. Backups and verifications must see
+    /// the damage instead.
+    pub(super) has_used_spare: Option<Arc<AtomicBool>>,
     /// If set, open backups leave out the damaged metadata that they can do without.
     pub(super) gaps: Option<Arc<Gaps>>,
 }
@@ -83,7 +88,7 @@ pub(super) struct TableWriter {
 #[derive(Default)]
 pub(super) struct WrittenBlobs {
     pub(super) known: Mutex<HashSet<BlobId>>,
-    pub(super) octets: std::sync::atomic::AtomicU64,
+    pub(super) octets: AtomicU64,
     pub(super) rate: TransferRate,
 }
 
@@ -128,7 +133,7 @@ impl BackupTarget {
         Self { gaps: Some(Arc::default()), ..self }
     }
 
-    fn new(bucket: Bucket, cluster_key: ClusterKey) -> Self {
+    pub(super) fn new(bucket: Bucket, cluster_key: ClusterKey) -> Self {
         let objects = ObjectClient::new(bucket.clone(), MIGRATION_TIMEOUT, None);
         Self {
             objects,
@@ -136,7 +141,7 @@ impl BackupTarget {
             key: BackupKey::new(cluster_key.clone()),
             cluster_key,
             is_read_only: false,
-            reads_spares: false,
+            has_used_spare: None,
             gaps: None,
         }
     }
@@ -158,7 +163,7 @@ impl BackupTarget {
 
     /// Returns a handle for restores, which reads the spare of each unreadable object.
     pub(super) fn with_spares(&self) -> Self {
-        Self { reads_spares: true, ..self.clone() }
+        Self { has_used_spare: Some(Arc::default()), ..self.clone() }
     }
 
     /// Returns whether the installation with the database `db` has claimed the target, and may write to it.
@@ -311,10 +316,9 @@ impl BackupTarget {
 
     /// Deletes those lists, once a manifest has replaced them.
     pub(super) async fn delete_unfinished(&self) -> Result<()> {
-        for list in self.unfinished().await? {
-            self.objects.delete_named(&list).await?;
-        }
-        Ok(())
+        let lists = self.unfinished().await?.into_iter();
+        let deletions = lists.map(|list| async move { self.objects.delete_named(&list).await });
+        stream::iter(deletions).buffer_unordered(BACKUP_CONCURRENCY).try_collect().await
     }
 
     /// Saves a list of copied objects.
@@ -350,26 +354,24 @@ impl BackupTarget {
     /// Reads and decrypts a manifest, a metadata piece or a list of copied objects. Body objects are not read
     /// this way. Errors include the object's name.
     pub(super) async fn read(&self, path: &Path) -> Result<Bytes> {
-        if !self.reads_spares {
-            return self.read_copy(path, path).await;
-        }
+        let Some(has_used_spare) = &self.has_used_spare else { return self.read_copy(path, path).await };
         // The read errors of one object must not open the circuit breaker for all others.
         let error = match self.with_brief_retries().read_copy(path, path).await {
             Ok(content) => return Ok(content),
             Err(error) => error,
         };
         let spare = spare_path(path);
-        match self.with_brief_retries().read_copy(path, &spare).await {
-            Ok(content) => {
-                // Meaning: the restore loses nothing.
-                // Remedy: [repair the backup](docs/operate/backup-faults.md#repair-a-damaged-backup).
-                tracing::warn!(%error, "cannot read a backup object, using its spare");
-                Ok(content)
-            }
-            Err(_) if !is_damage(&error) => self.read_copy(path, path).await,
-            Err(other) if !is_damage(&other) => self.read_copy(path, &spare).await,
-            Err(_) => Err(error),
-        }
+        let content = match self.with_brief_retries().read_copy(path, &spare).await {
+            Ok(content) => content,
+            Err(_) if !is_damage(&error) => return self.read_copy(path, path).await,
+            Err(other) if !is_damage(&other) => self.read_copy(path, &spare).await?,
+            Err(_) => return Err(error),
+        };
+        // Meaning: the restore loses nothing.
+        // Remedy: [repair the backup](docs/operate/backup-faults.md#repair-a-damaged-backup).
+        tracing::warn!(%error, "cannot read a backup object, using its spare");
+        has_used_spare.store(true, Ordering::Relaxed);
+        Ok(content)
     }
 
     /// Reads the object `path` from `copy`, which is that object or its spare.
@@ -442,7 +444,7 @@ impl BackupTarget {
         }
         written.rate.wait_for(2 * content.len() as u64).await;
         let octets = self.write_twice(&blob_path(id), content).await?;
-        written.octets.fetch_add(octets, std::sync::atomic::Ordering::Relaxed);
+        written.octets.fetch_add(octets, Ordering::Relaxed);
         written.known.lock().insert(id);
         Ok(id)
     }
@@ -485,7 +487,13 @@ impl TableWriter {
     pub(super) async fn finish(&mut self, target: &BackupTarget, written: &WrittenBlobs) -> Result<BlobId> {
         self.cut(target, written).await?;
         let chunks = std::mem::take(&mut self.pieces);
-        target.put_blob(&TableIndex { chunks }.encode(), written).await
+        let list = TableIndex { chunks }.encode();
+        let id = target.put_blob(&list, written).await?;
+        if list.len() >= LONG_LIST_OCTETS {
+            drop(list);
+            target.blob(id).await?;
+        }
+        Ok(id)
     }
 
     async fn write(

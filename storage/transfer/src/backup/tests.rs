@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::task::Poll;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -22,6 +23,9 @@ use sterna_storage_types::{
     AccountId, Address, DomainId, Error, Flags, Result, Secret, SystemFlag, Timestamp, Uid, UidSet,
 };
 use tempfile::TempDir;
+
+mod faults;
+mod scale;
 
 use super::*;
 use crate::migrate::InstallationDatabases;
@@ -468,16 +472,14 @@ async fn interrupted_backup_continues() {
     let home = Installation::new().await;
     let ann = home.account("ann@a.example").await;
     home.append(ann, "INBOX", &texts(12, 300_000)).await;
-    let cut = tokio::sync::Notify::new();
-    let progress = |progress| {
-        if matches!(progress, BackupProgress::Objects(8..)) {
-            cut.notify_one();
-        }
-    };
-    let run = home.run_with(KEEP_ALL, &progress);
+    let is_saved = |file: &&String| !file.contains('#');
+    let saved = || walk(&home.folder.path().join("backup/unfinished")).iter().filter(is_saved).count();
+    // The backup's own steps wake this task.
+    let cut = std::future::poll_fn(|_| if saved() >= 3 { Poll::Ready(()) } else { Poll::Pending });
+    let run = home.run_with(KEEP_ALL, &|_| {});
     tokio::select! {
         biased;
-        () = cut.notified() => {}
+        () = cut => {}
         _ = run => panic!("the backup finished before it was interrupted"),
     }
     assert!(home.target.backups().await.expect("lists").is_empty());

@@ -6,21 +6,27 @@ use sterna_storage_bodies::objects::TransferRate;
 use sterna_storage_bodies::{BodyStore, BodyStoreConfig, ObjectName};
 use sterna_storage_kv::Database;
 use sterna_storage_kv::damage_record::{DamageRecord, Place, ScrubKind};
-use sterna_storage_types::{Error, Result, Timestamp, boxed};
+use sterna_storage_types::{CompactSort, Error, Result, Timestamp, boxed};
 use tokio::sync::Mutex;
 
+use super::copy_window::CopyWindow;
 use super::engine::BackupEngine;
 use super::findings::Findings;
 use super::foreign_message::is_damage;
 use super::moment::Moment;
 use super::plan::{Item, Plan};
+use super::recorded_copier::BACKUP_WHOLE_OCTETS;
 use super::records::CopiedObject;
 use super::run::BackupSource;
 use super::sealing::BlobId;
-use super::target::{BACKUP_CONCURRENCY, BackupTarget, spare_path};
+use super::target::{BackupTarget, spare_path};
 
-/// Most objects in one step of a verification.
-const STEP_ITEMS: usize = if cfg!(test) { 3 } else { 64 };
+/// Most objects in one step of a scrub.
+const SCRUB_STEP_ITEMS: usize = if cfg!(test) { 3 } else { 64 };
+/// Most objects in one step of a verification that an operator waits for.
+const STEP_ITEMS: usize = 1024;
+/// Octets after which such a step ends, and reports its progress.
+const STEP_OCTETS: u64 = 512 << 20;
 /// What a manifest or a piece is assumed to add to a step, with its spare, in octets.
 const METADATA_OCTETS: u64 = 512 << 10;
 
@@ -47,6 +53,8 @@ pub struct BackupVerification {
     pub objects: u64,
     /// Total length of those objects, in octets.
     pub octets: u64,
+    /// Manifests and pieces without a spare, as Sterna 1.0 writes them.
+    pub missing_spares: u64,
     /// Total number of problems.
     pub problem_count: u64,
     /// The first `BACKUP_PROBLEMS_LISTED` problems.
@@ -59,6 +67,8 @@ pub(super) struct Verifier {
     bodies: BodyStore,
     pub(super) findings: Findings,
     rate: TransferRate,
+    window: CopyWindow,
+    step_items: usize,
     /// Whether a body object passes if it has the right length.
     is_quick: bool,
     /// Whether an object that gives read errors counts as damaged, provided that the target can be listed.
@@ -73,11 +83,26 @@ pub(super) struct Verifier {
 
 /// The result of one step.
 pub(super) struct Step {
-    /// The items, each with its problem.
-    pub(super) checked: Vec<(Item, Option<Error>)>,
+    /// The items, in the order of their positions.
+    pub(super) checked: Vec<Checked>,
     pub(super) is_last: bool,
+    /// Whether objects were left out, because what lists them gives read errors.
+    pub(super) has_gaps: bool,
     backups: u64,
-    pieces: u64,
+}
+
+/// An item that was read.
+pub(super) struct Checked {
+    pub(super) item: Item,
+    pub(super) problem: Option<Error>,
+    lacks_spare: bool,
+}
+
+/// A manifest or a piece that is sound.
+pub(super) struct SoundMetadata {
+    /// Length of its content.
+    octets: u64,
+    lacks_spare: bool,
 }
 
 #[boxed]
@@ -93,37 +118,48 @@ impl BackupTarget {
         octets_per_second: Option<u64>,
         progress: &(dyn Fn(u64) + Send + Sync),
     ) -> Result<BackupVerification> {
-        let mut verifier = Verifier { is_quick, ..Verifier::new(source, self, octets_per_second) };
+        let mut verifier = Verifier {
+            is_quick,
+            window: CopyWindow::new(),
+            step_items: STEP_ITEMS,
+            ..Verifier::new(source, self, octets_per_second)
+        };
         let mut report = BackupVerification::default();
         loop {
-            let Step { checked, is_last, backups, pieces } = verifier.step(u64::MAX).await?;
-            checked.into_iter().for_each(|(item, problem)| report.add(&item, problem));
+            let Step { checked, is_last, backups, .. } = verifier.step(STEP_OCTETS).await?;
+            checked.into_iter().for_each(|checked| report.add(checked));
             progress(report.objects);
             if is_last {
                 let record = DamageRecord::new(source.databases.mail.clone());
                 if !is_quick && let Err(error) = record.scrub_completed(ScrubKind::Backups).await {
                     tracing::debug!(%error, "cannot record the verification as a scrub");
                 }
-                return Ok(BackupVerification { backups, pieces, ..report });
+                return Ok(BackupVerification { backups, ..report });
             }
         }
     }
 
-    /// Reads a manifest or a piece, and its spare. Sterna 1.0 has written no spares. Returns the length of the content.
-    pub(super) async fn check_metadata(&self, path: &Path) -> Result<u64> {
+    /// Reads a manifest or a piece, and its spare. Sterna 1.0 has written no spares.
+    pub(super) async fn check_metadata(&self, path: &Path) -> Result<SoundMetadata> {
         let content = match path.filename().and_then(BlobId::parse) {
             Some(id) => self.blob(id).await?,
             None => self.read(path).await?,
         };
+        let octets = content.len() as u64;
+        drop(content);
         match self.read_copy(path, &spare_path(path)).await {
-            Ok(_) | Err(Error::NotFound(_)) => Ok(content.len() as u64),
+            spare @ (Ok(_) | Err(Error::NotFound(_))) => {
+                Ok(SoundMetadata { octets, lacks_spare: spare.is_err() })
+            }
             Err(error) => Err(error),
         }
     }
 }
 
 impl BackupVerification {
-    fn add(&mut self, item: &Item, problem: Option<Error>) {
+    fn add(&mut self, Checked { item, problem, lacks_spare }: Checked) {
+        self.pieces += u64::from(item.is_piece);
+        self.missing_spares += u64::from(lacks_spare);
         if let Some((_, entry)) = item.listed {
             self.objects += 1;
             self.octets += entry.octets;
@@ -136,12 +172,15 @@ impl BackupVerification {
 }
 
 impl Verifier {
+    /// Creates the verifier of a scrub.
     pub(super) fn new(source: &BackupSource, target: &BackupTarget, octets_per_second: Option<u64>) -> Self {
         Self {
             target: target.clone(),
             bodies: source.bodies.clone(),
             findings: Findings::new(&source.databases.mail, Place::Backup),
             rate: TransferRate::new(octets_per_second),
+            window: CopyWindow::narrow(),
+            step_items: SCRUB_STEP_ITEMS,
             is_quick: false,
             accepts_read_errors: false,
             position: Vec::new(),
@@ -178,7 +217,7 @@ impl Verifier {
             }
             let step = self.check_next(&mut plan, most_octets).await?;
             let mut doubted = std::mem::take(&mut plan.doubted);
-            doubted.extend(step.checked.iter().filter(|it| it.1.is_some()).map(|(item, _)| item.moment));
+            doubted.extend(step.checked.iter().filter(|it| it.problem.is_some()).map(|it| it.item.moment));
             // An expiry deletes a manifest before its objects. Then only a new plan shows what is still needed.
             if !doubted.is_empty() {
                 let moments = self.target.restorable_moments().await?;
@@ -187,8 +226,11 @@ impl Verifier {
                 }
             }
             self.record(&step).await?;
-            if let Some((item, _)) = step.checked.last() {
-                self.position = item.position();
+            for (path, error) in std::mem::take(&mut plan.unread) {
+                self.findings.report(&path, &error.to_string()).await;
+            }
+            if let Some(last) = step.checked.last() {
+                self.position = last.item.position();
             }
             self.plan = (!step.is_last).then_some(plan);
             self.opened.get_mut().take_if(|_| step.is_last);
@@ -200,25 +242,22 @@ impl Verifier {
         let mut items = Vec::new();
         let mut octets = 0;
         let mut is_last = false;
-        while items.len() < STEP_ITEMS && octets < most_octets && !is_last {
+        while items.len() < self.step_items && octets < most_octets && !is_last {
             let item = plan.next().await?;
             is_last = item.is_none();
             octets += item.as_ref().and_then(|item| item.listed).map_or(METADATA_OCTETS, |it| it.1.octets);
             items.extend(item);
         }
-        let checks = items.into_iter().map(|item| async move {
-            match Box::pin(self.check(&item)).await {
-                Err(error) if !is_damage(&error) && !self.accepts_read_errors => Err(error),
-                outcome => Ok((item, outcome.err())),
-            }
-        });
-        let checked = stream::iter(checks).buffered(BACKUP_CONCURRENCY).try_collect().await?;
-        Ok(Step { checked, is_last, backups: plan.backups, pieces: plan.pieces })
+        let checks = items.into_iter().map(|item| Box::pin(self.check(item)));
+        let mut checked: Vec<Checked> =
+            stream::iter(checks).buffer_unordered(self.window.width).try_collect().await?;
+        checked.compact_sort_by_key(|checked| checked.item.position());
+        Ok(Step { checked, is_last, has_gaps: !plan.unread.is_empty(), backups: plan.backups })
     }
 
     async fn record(&self, step: &Step) -> Result<()> {
         let reported = self.findings.paths().await?;
-        for (Item { path, listed, .. }, problem) in &step.checked {
+        for Checked { item: Item { path, listed, .. }, problem, .. } in &step.checked {
             if let Some(error) = problem {
                 // A backup would fail on a marked object that it cannot read.
                 if is_damage(error) {
@@ -232,18 +271,31 @@ impl Verifier {
         Ok(())
     }
 
-    async fn check(&self, item: &Item) -> Result<()> {
+    async fn check(&self, item: Item) -> Result<Checked> {
+        match self.read(&item).await {
+            Ok(lacks_spare) => Ok(Checked { item, problem: None, lacks_spare }),
+            Err(error) if !is_damage(&error) && !self.accepts_read_errors => Err(error),
+            Err(error) => Ok(Checked { item, problem: Some(error), lacks_spare: false }),
+        }
+    }
+
+    /// Fails unless the item is sound. Returns whether it lacks its spare.
+    async fn read(&self, item: &Item) -> Result<bool> {
         // The read errors of one object must not open the circuit breaker for the others, or for backups.
         let target = self.target.with_own_client();
         let Some((name, entry)) = item.listed else {
-            let octets = target.check_metadata(&item.path).await?;
+            // An index can be far longer than a piece.
+            let _memory =
+                self.window.reserve(if item.is_piece { METADATA_OCTETS } else { BACKUP_WHOLE_OCTETS }).await;
+            let SoundMetadata { octets, lacks_spare } = target.check_metadata(&item.path).await?;
             self.rate.wait_for(2 * octets).await;
-            return Ok(());
+            return Ok(lacks_spare);
         };
         if self.is_quick && !entry.is_damaged() && target.objects.size(name).await? == Some(entry.octets) {
-            return Ok(());
+            return Ok(false);
         }
-        self.check_object(&target, name, entry, item.moment).await
+        let _memory = self.window.reserve(entry.octets.min(BACKUP_WHOLE_OCTETS)).await;
+        self.check_object(&target, name, entry, item.moment).await.map(|()| false)
     }
 
     async fn check_object(

@@ -75,7 +75,7 @@ enum Attempt {
     Done,
     /// The primary region's bucket lacks the object or its end, or an upload is not readable yet.
     Missing,
-    /// The object is damaged there. The standby has what is left of it.
+    /// The object is damaged there, or gives read errors. The standby has what is left of it.
     Damaged,
 }
 
@@ -500,10 +500,15 @@ impl BodyCopy {
             self.queue.forget_lost(name);
             return Ok(());
         }
-        let is_damaged = self.record_of(name).await? == Some(DAMAGED);
-        let is_back = if is_damaged { self.is_repaired(name).await? } else { self.is_back(name).await? };
-        if is_back {
+        if self.record_of(name).await? != Some(DAMAGED) {
+            if self.is_back(name).await? {
+                self.queue.require(name);
+            }
+        } else if self.is_repaired(name).await? {
+            // From now on it waits like any other object, also if it cannot be written.
+            self.record(name, CopiedObject { octets: 0, hash: BEGUN }).await?;
             self.queue.require(name);
+            self.queue.forget_lost(name);
         }
         Ok(())
     }
@@ -579,14 +584,21 @@ impl BodyCopy {
         if origin == Origin::Uploading {
             return Ok(Attempt::Missing);
         }
-        let CopyOutcome::Damaged { source_octets, what, .. } = outcome else {
-            let text = format!("object {} is missing in the primary region's bucket", name.path());
-            self.note_problem(&Error::NotFound(text.into()));
-            return Ok(Attempt::Missing);
+        let (what, is_truncated) = match outcome {
+            CopyOutcome::Damaged { source_octets, what, .. } => (what, Some(source_octets) < octets),
+            CopyOutcome::Unreadable { what, .. } if self.queue.is_overdue(name) => (what, false),
+            CopyOutcome::Unreadable { what, .. } => {
+                return Err(Error::Unavailable(format!("object {}: {what}", name.path()).into()));
+            }
+            CopyOutcome::Sound(_) | CopyOutcome::Missing(_) => {
+                let text = format!("object {} is missing in the primary region's bucket", name.path());
+                self.note_problem(&Error::NotFound(text.into()));
+                return Ok(Attempt::Missing);
+            }
         };
         Findings::new(&self.metadata, Place::Bodies).report(&name.path(), &what).await;
         // Its length shows when a truncated segment is whole again.
-        if Some(source_octets) < octets {
+        if is_truncated {
             let text = format!("object {} is truncated in the primary region's bucket", name.path());
             self.note_problem(&Error::Corrupt(text.into()));
             return Ok(Attempt::Missing);
@@ -599,7 +611,7 @@ impl BodyCopy {
         Ok(Attempt::Damaged)
     }
 
-    async fn record_of(&self, name: ObjectName) -> Result<Option<CopiedObject>> {
+    pub(super) async fn record_of(&self, name: ObjectName) -> Result<Option<CopiedObject>> {
         STANDBY_OBJECTS.at(name).get_snapshot(&mut self.records.begin()).await
     }
 
@@ -641,6 +653,7 @@ impl BodyCopy {
     async fn compare(&self) -> Result<()> {
         let mut compared = 0;
         let replica = self.replica()?;
+        self.doubt_reported(&replica).await?;
         for range in naming_ranges() {
             let mut pager = Pager::new(range, STANDBY_PAGE);
             while let Some(page) = pager.next(&replica).await? {

@@ -236,7 +236,7 @@ impl CopyQueue {
         self.waiting.lock().lost.len()
     }
 
-    /// Forgets a lost object whose messages were deleted.
+    /// Forgets a lost object that was repaired, or whose messages were deleted.
     pub(super) fn forget_lost(&self, name: ObjectName) {
         self.waiting.lock().lost.remove(&name);
     }

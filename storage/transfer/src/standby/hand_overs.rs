@@ -2,13 +2,15 @@
 //! (`docs/develop/decisions/0017`). The hand-over's transaction also writes a request to each standby. The
 //! standby finds the request in its replica, and deletes it once it has the message for good.
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use object_store::path::Path;
 use serde::{Deserialize, Serialize};
 use sterna_storage_bodies::{body_after, has_body, is_queued, withdraw_standby};
+use sterna_storage_kv::damage_record::Place;
 use sterna_storage_kv::table::Value;
 use sterna_storage_kv::{Database, Pager, RangeOptions, Transaction, data_loss};
 use sterna_storage_types::{BodyId, Result, boxed};
@@ -18,6 +20,7 @@ use super::derived::{self, DerivedBody};
 use super::hand_over_tables::{
     CONFIRMATION_REQUESTS, CONFIRMING_STANDBYS, DERIVATION_PARTS, DERIVATIONS, LONG_DERIVATIONS, Request,
 };
+use crate::backup::Findings;
 
 /// Interval at which a standby looks whether its replica has applied its own answers.
 const APPLIED_INTERVAL: Duration = Duration::from_millis(200);
@@ -170,10 +173,12 @@ impl Confirmer<'_> {
     pub async fn answer_requests(&self) -> Result<()> {
         let mut pager = Pager::new(CONFIRMATION_REQUESTS.of(self.node).range(), STANDBY_PAGE);
         while let Some(page) = pager.next(self.replica).await? {
+            // Another standby with the same bucket may have found damage in a copy that this one counts.
+            let damaged = Findings::new(self.replica, Place::Standby).paths().await?;
             let mut answers = Vec::new();
             for (key, value) in page {
                 let request = Request::from_value(&value)?;
-                match self.protection(request.body).await? {
+                match self.protection(request.body, &damaged).await? {
                     Protection::Safe => answers.push(Answer { key, body: request.body, value: None }),
                     Protection::Staged if !request.is_staged => {
                         let value = Some(Request { is_staged: true, ..request }.to_value());
@@ -187,9 +192,9 @@ impl Confirmer<'_> {
         Ok(())
     }
 
-    async fn protection(&self, body: BodyId) -> Result<Protection> {
+    async fn protection(&self, body: BodyId, damaged: &BTreeSet<Path>) -> Result<Protection> {
         let Some(records) = self.records else { return Ok(Protection::Safe) };
-        let own = self.body_protection(records, body).await?;
+        let own = self.body_protection(records, body, damaged).await?;
         if own != Protection::Safe {
             return Ok(own);
         }
@@ -198,7 +203,7 @@ impl Confirmer<'_> {
         for id in bodies {
             // Delivery may make further bodies from one that is queued.
             if is_queued(&mut self.replica.begin(), id).await?
-                || self.body_protection(records, id).await? != Protection::Safe
+                || self.body_protection(records, id, damaged).await? != Protection::Safe
             {
                 return Ok(Protection::Staged);
             }
@@ -207,11 +212,17 @@ impl Confirmer<'_> {
         Ok(if is_complete { Protection::Safe } else { Protection::Staged })
     }
 
-    async fn body_protection(&self, records: &Database, body: BodyId) -> Result<Protection> {
+    async fn body_protection(
+        &self,
+        records: &Database,
+        body: BodyId,
+        damaged: &BTreeSet<Path>,
+    ) -> Result<Protection> {
         match body_after(&mut self.replica.begin(), body).await?.filter(|(id, _)| *id == body) {
             // The replica has applied the hand-over, so the body was deleted later.
             None => Ok(Protection::Safe),
             Some((_, None)) => Ok(Protection::Staged),
+            Some((_, Some(object))) if damaged.contains(&object.path()) => Ok(Protection::Missing),
             Some((_, Some(object))) if is_copied(records, object).await? => Ok(Protection::Safe),
             Some(_) => Ok(Protection::Missing),
         }

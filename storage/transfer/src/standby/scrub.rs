@@ -5,15 +5,15 @@ use std::time::Duration;
 
 use sterna_storage_bodies::ObjectName;
 use sterna_storage_bodies::objects::TransferRate;
-use sterna_storage_kv::Pager;
 use sterna_storage_kv::damage_record::Place;
-use sterna_storage_types::{Error, Result};
+use sterna_storage_kv::{Database, Pager};
+use sterna_storage_types::{Error, Result, Timestamp};
 
 use super::body_copy::{BodyCopy, STANDBY_PAGE, is_copied};
 use super::lost::is_needed;
 use super::other_standbys::BEGUN;
 use crate::backup::state::{STANDBY_OBJECTS, STANDBY_SCRUB, ScrubState};
-use crate::backup::{CopiedObject, Findings};
+use crate::backup::{ADOPTED, CopiedObject, Findings};
 
 /// Interval at which a standby looks whether a scrub is due, and whether its findings are repaired.
 const SCRUB_CHECK_INTERVAL: Duration = Duration::from_millis(if cfg!(test) { 20 } else { 30_000 });
@@ -39,7 +39,15 @@ impl BodyCopy {
         let rate = TransferRate::new(Some(self.scrub_octets_per_second));
         loop {
             tokio::time::sleep(SCRUB_CHECK_INTERVAL).await;
-            for path in findings.paths().await.unwrap_or_default() {
+            let Ok(paths) = findings.paths().await else { continue };
+            // The damaged copies without a finding wait in the queue too.
+            if paths.is_empty()
+                && !self.is_copying()
+                && let Err(error) = findings.resolve_overflow().await
+            {
+                tracing::debug!(%error, "cannot end the overflow of findings");
+            }
+            for path in paths {
                 let Some(name) = ObjectName::from_path(&path) else { continue };
                 match Box::pin(self.is_settled(name, &rate)).await {
                     Ok(true) if self.owns(name) => findings.resolve(&path).await,
@@ -48,6 +56,19 @@ impl BodyCopy {
                 }
             }
         }
+    }
+
+    /// Takes back the trust in objects that were damaged in the primary region's bucket, and that this node has not
+    /// read. After a switch, that bucket is its own. The new primary region ends those findings within minutes.
+    pub(super) async fn doubt_reported(&self, replica: &Database) -> Result<()> {
+        for path in Findings::new(replica, Place::Bodies).paths().await? {
+            if let Some(name @ (ObjectName::Body(_) | ObjectName::Segment(_))) = ObjectName::from_path(&path)
+                && self.record_of(name).await?.is_none_or(|record| record.hash == ADOPTED)
+            {
+                self.record(name, CopiedObject { octets: 0, hash: BEGUN }).await?;
+            }
+        }
+        Ok(())
     }
 
     /// Returns whether an object with a finding is sound again or deleted. Reads it if it counts as copied, because
@@ -65,7 +86,7 @@ impl BodyCopy {
     async fn scrub_if_due(&self, interval: Duration, failures: &mut u32) -> Result<()> {
         let now = self.metadata.now().await?;
         let state = STANDBY_SCRUB.at().get_snapshot(&mut self.records.begin()).await?;
-        if let Some(ScrubState { saved, position }) = state.filter(|state| state.saved <= now) {
+        if let Some(ScrubState { saved, position, .. }) = state.filter(|state| state.saved <= now) {
             if position.is_none() && now.since(saved) < interval {
                 return Ok(());
             }
@@ -76,16 +97,17 @@ impl BodyCopy {
                     let name = STANDBY_OBJECTS.parse(&key)?;
                     if self.owns(name) && is_copied(&self.records, name).await? {
                         self.scrub_object(name, &rate, failures).await?;
-                        self.save_scrub(ScrubState { saved, position: Some(key.to_vec()) }).await?;
+                        self.save_scrub(saved, Some(key.to_vec())).await?;
                     }
                 }
             }
         }
         let saved = self.metadata.now().await?;
-        self.save_scrub(ScrubState { saved, position: None }).await
+        self.save_scrub(saved, None).await
     }
 
-    async fn save_scrub(&self, state: ScrubState) -> Result<()> {
+    async fn save_scrub(&self, saved: Timestamp, position: Option<Vec<u8>>) -> Result<()> {
+        let state = ScrubState { saved, position, has_gaps: false };
         let save = self.records.run_idempotent(async |tx| {
             STANDBY_SCRUB.at().set(tx, &state);
             Ok(())

@@ -12,7 +12,7 @@ use parking_lot::Mutex;
 use sterna_storage_bodies::{
     BodyStore, BodyStoreConfig, Bucket, ObjectName, announce_standby, standbys_copying_to,
 };
-use sterna_storage_kv::damage_record::Place;
+use sterna_storage_kv::damage_record::{DamageRecord, OVERFLOW_NAME, Place};
 use sterna_storage_kv::shards::{Shard, ShardSet};
 use sterna_storage_kv::testing::intercepted::{EngineCall, InterceptedEngine};
 use sterna_storage_kv::{Database, Engine, MemoryEngine, RangeOptions, read_replica};
@@ -566,4 +566,106 @@ async fn object_in_own_bucket_is_not_lost() {
     let second = region.copy_on(5, Database::new(MemoryEngine::new())).await;
     run_until(&second, |status| status.age == Some(Duration::ZERO)).await;
     assert_eq!((second.status().lost_objects, second.status().copied_objects), (0, 1));
+}
+
+impl Region {
+    /// Adds a long message. Returns its object, and the files of that in the primary region and at the standby.
+    async fn only_object(&self) -> (ObjectName, [PathBuf; 2]) {
+        self.append(LONG, 1).await;
+        let path = self.objects("south").pop_first().expect("an object");
+        let name = ObjectName::from_path(&path.to_str().expect("text").into()).expect("a name");
+        (name, ["south", "north"].map(|region| self.folder.path().join(region).join(&path)))
+    }
+}
+
+fn is_settled_with_one_loss(status: BodyCopyStatus) -> bool {
+    status.age == Some(Duration::ZERO) && status.lost_objects == 1
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn held_mail_is_kept_while_copy_is_damaged() {
+    let region = Region::new().await;
+    let (name, [south, _]) = region.only_object().await;
+    let ObjectName::Body(body) = name else { panic!("not a long body") };
+    let standbys = Standbys::new(Some(NODE.0), |_| true);
+    let receipt = region.db.run(async |tx| standbys.request(tx, body, body).await).await.expect("commits");
+    let protection = async || {
+        let Region { db, records, .. } = &region;
+        let confirmer = Confirmer { node: NODE.0, metadata: db, replica: db, records: Some(records) };
+        confirmer.answer_requests().await.expect("answers");
+        standbys.protection(&mut db.begin(), &[(body, receipt)]).await.expect("reads")[0]
+    };
+    let sound = std::fs::read(&south).expect("reads");
+    std::fs::write(&south, vec![0; sound.len()]).expect("damaged");
+    let copy = region.copy().await;
+    run_until(&copy, is_settled_with_one_loss).await;
+    assert_eq!(protection().await, Protection::Missing, "the object was skipped as damaged");
+
+    std::fs::write(&south, &sound).expect("repaired");
+    run_until(&*region.copy().await, |status| status.copied_objects == 1).await;
+    let findings = Findings::new(&region.db, Place::Standby);
+    findings.report(&name.path(), "found by another standby").await;
+    assert_eq!(protection().await, Protection::Missing);
+    findings.resolve(&name.path()).await;
+    assert_eq!(protection().await, Protection::Safe);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn unreadable_object_does_not_hold_up_standby() {
+    let region = Region::new().await;
+    let (name, [south, _]) = region.only_object().await;
+    // Each read of a link to itself fails.
+    std::fs::remove_file(&south).expect("removed");
+    std::os::unix::fs::symlink(&south, &south).expect("a link");
+    run_until(&*region.copy().await, is_settled_with_one_loss).await;
+    assert!(Findings::new(&region.db, Place::Bodies).paths().await.expect("reads").contains(&name.path()));
+    assert!(!body_copy::is_copied(&region.records, name).await.expect("reads"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn repaired_object_that_cannot_be_written_waits() {
+    let region = Region::new().await;
+    let (name, [south, north]) = region.only_object().await;
+    let sound = std::fs::read(&south).expect("reads");
+    std::fs::write(&south, b"noise").expect("damaged");
+    let copy = region.copy().await;
+    let scenario = async {
+        wait_for("the loss", async || is_settled_with_one_loss(copy.status())).await;
+        // No file can replace a folder.
+        std::fs::remove_file(&north).expect("removed");
+        std::fs::create_dir(&north).expect("made");
+        std::fs::write(&south, &sound).expect("repaired");
+        Findings::new(&region.db, Place::Bodies).resolve(&name.path()).await;
+        wait_for("the problem", async || copy.status().problem.is_some()).await;
+        assert_eq!((copy.status().waiting_objects, copy.status().lost_objects), (1, 0));
+        std::fs::remove_dir(&north).expect("removed");
+        wait_for("the copy", async || copy.status().copied_objects == 1).await;
+    };
+    tokio::select! {
+        () = copy.run() => {}
+        () = scenario => {}
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn former_primary_bucket_is_repaired_after_switch() {
+    let region = Region::new().await;
+    let (name, [south, north]) = region.only_object().await;
+    run_until(&*region.copy().await, |status| status.copied_objects == 1).await;
+    let sound = std::fs::read(&south).expect("reads");
+    std::fs::write(&north, vec![0; sound.len()]).expect("damaged");
+    Findings::new(&region.db, Place::Bodies).report(&name.path(), "found before the switch").await;
+    let mut tx = region.db.begin();
+    FORMER_IDS.at(OWNER).set(&mut tx, &());
+    tx.commit().await.expect("commits");
+    let record = DamageRecord::new(region.db.clone());
+    record.report(Place::Standby, OVERFLOW_NAME, "more is damaged").await.expect("commits");
+
+    let copy = region.copy_on(NODE.0, Database::new(MemoryEngine::new())).await;
+    let has_ended = async || record.list(Some(Place::Standby), None, 1).await.expect("reads").is_empty();
+    tokio::select! {
+        () = copy.run() => {}
+        () = wait_for("the end of the overflow", has_ended) => {}
+    }
+    assert!(std::fs::read(&north).expect("reads") == sound);
 }

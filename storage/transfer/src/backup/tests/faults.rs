@@ -1,0 +1,147 @@
+//! Tests of backups, scrubs and restores that meet damage or read errors.
+
+use std::path::{Path, PathBuf};
+
+use super::*;
+
+/// Replaces a file by a link to itself. Each read then fails, like that of a bad sector. Returns the content.
+fn make_unreadable(file: &Path) -> Vec<u8> {
+    let content = std::fs::read(file).expect("reads");
+    std::fs::remove_file(file).expect("removed");
+    std::os::unix::fs::symlink(file, file).expect("a link");
+    content
+}
+
+fn put_back(file: &Path, content: &[u8]) {
+    std::fs::remove_file(file).expect("removed");
+    std::fs::write(file, content).expect("written");
+}
+
+impl Installation {
+    /// Appends a long message, and returns the file of its body.
+    async fn append_long(&self, account: (AccountId, DomainId)) -> PathBuf {
+        let files = || walk(&self.folder.path().join("bodies/bodies"));
+        let before = files();
+        self.append(account, "INBOX", &texts(1, 300_000)).await;
+        files().into_iter().find(|file| !before.contains(file)).expect("an object").into()
+    }
+}
+
+#[tokio::test]
+async fn backup_outlasts_later_one_with_another_loss() {
+    let home = Installation::new().await;
+    let ann = home.account("ann@a.example").await;
+    let back_up = async || {
+        let summary = home.run_with(KeepRule { last: 1, ..KEEP_ALL }, &|_| {}).await.expect("a backup");
+        assert_eq!(summary.missing_objects, 1);
+        summary.at
+    };
+    let times = async || Vec::from_iter(home.target.backups().await.expect("lists").iter().map(|it| it.at));
+    let missing = home.append_long(ann).await;
+    let sound = std::fs::read(&missing).expect("reads");
+    std::fs::remove_file(&missing).expect("removed");
+    back_up().await;
+    let first = back_up().await;
+    assert_eq!(times().await, [first]);
+
+    std::fs::write(&missing, sound).expect("put back");
+    let name = home.findings(Place::Bodies).await.remove(0);
+    DamageRecord::new(home.db.clone()).resolve(Place::Bodies, &name).await.expect("resolved");
+    flip_bit(&home.append_long(ann).await, 1000);
+    for _ in 0..2 {
+        let last = back_up().await;
+        assert_eq!(times().await, [first, last]);
+    }
+}
+
+#[tokio::test]
+async fn unreadable_object_costs_backup_only_itself() {
+    let home = Installation::new().await;
+    let ann = home.account("ann@a.example").await;
+    let file = home.append_long(ann).await;
+    home.append_long(ann).await;
+    let sound = make_unreadable(&file);
+    let marker = home.folder.path().join("bodies/cluster");
+    std::os::unix::fs::symlink(&marker, &marker).expect("a link");
+    assert!(home.run_with(KEEP_ALL, &|_| {}).await.is_err(), "nothing can be read, so this is an outage");
+    assert_eq!(home.findings(Place::Bodies).await, [""; 0]);
+
+    std::fs::remove_file(&marker).expect("removed");
+    let summary = home.back_up().await;
+    assert_eq!((summary.objects, summary.missing_objects), (1, 1));
+    let found = home.findings(Place::Bodies).await;
+    assert!(matches!(&found[..], [name] if file.ends_with(name)), "{found:?}");
+    put_back(&file, &sound);
+    assert_eq!(home.back_up().await.missing_objects, 0);
+}
+
+#[tokio::test]
+async fn scrub_that_skips_list_is_not_complete() {
+    let home = Installation::new().await;
+    let ann = home.account("ann@a.example").await;
+    home.append_long(ann).await;
+    let list = home.target.manifest(home.back_up().await.at).await.expect("reads").objects;
+    let piece = home.target.table(list).await.expect("reads").chunks[0].id;
+    let copies = ["metadata", "spare/metadata"].map(|folder| format!("backup/{folder}/{piece}"));
+    let copies = copies.map(|copy| home.folder.path().join(copy));
+    let sound = copies.each_ref().map(|copy| make_unreadable(copy));
+    let start = |interval| {
+        let config =
+            BackupScrubConfig { interval, octets_per_second: 1 << 30, node_id: None, single_node: true };
+        BackupScrub::new(home.source(), home.target.clone(), config)
+    };
+    let last_scrub = async || DamageRecord::new(home.db.clone()).last_scrub(ScrubKind::Backups).await;
+    let mut scrub = start(Duration::ZERO);
+    let mut steps = 0;
+    while !matches!(scrub.step().await, Ok(false)) {
+        steps += 1;
+        assert!(steps < 100, "the scrub does not end");
+    }
+    assert!(last_scrub().await.expect("reads").is_none());
+    assert_eq!(home.findings(Place::Backup).await, [format!("metadata/{piece}")]);
+
+    copies.iter().zip(&sound).for_each(|(copy, content)| put_back(copy, content));
+    while scrub.step().await.expect("reads") {}
+    assert!(last_scrub().await.expect("reads").is_some());
+}
+
+#[tokio::test]
+async fn restore_writes_damaged_bodies_again() {
+    let home = Installation::new().await;
+    let ann = home.account("ann@a.example").await;
+    let mut files = Vec::new();
+    for _ in 0..4 {
+        files.push(home.append_long(ann).await);
+    }
+    let at = home.back_up().await.at;
+    let counts = async || {
+        let totals = home.restore(at, selection("ann@a.example")).await;
+        let inbox = totals.folders.iter().find(|folder| folder.name == named("INBOX")).expect("listed");
+        (inbox.restored, inbox.present, inbox.unreadable)
+    };
+    let copy = home.folder.path().join("backup/bodies").join(files[2].file_name().expect("a name"));
+    std::fs::remove_file(&files[0]).expect("removed");
+    [&files[1], &files[2], &copy].into_iter().for_each(|file| flip_bit(file, 1000));
+    assert_eq!(counts().await, (2, 1, 1));
+    flip_bit(&copy, 1000);
+    assert_eq!(counts().await, (1, 3, 0));
+    assert_eq!(counts().await, (0, 4, 0));
+    let backup = home.target.open(Some(at)).await.expect("opens");
+    assert!(mail_of(&home.mail, ann.0).await == mail_of(&backup.mail, ann.0).await);
+}
+
+#[tokio::test]
+async fn missing_and_used_spares_are_reported() {
+    let home = Installation::new().await;
+    home.account("ann@a.example").await;
+    let at = home.back_up().await.at;
+    let verify = async || home.target.verify(&home.source(), true, None, &|_| {}).await.expect("verified");
+    let has_used_spare = async || home.target.open(None).await.expect("opens").has_used_spare();
+    assert_eq!((verify().await.missing_spares, has_used_spare().await), (0, false));
+    let index = home.target.manifest(at).await.expect("reads").directory;
+    std::fs::remove_file(home.folder.path().join(format!("backup/spare/metadata/{index}"))).expect("removed");
+    let report = verify().await;
+    assert_eq!((report.missing_spares, report.problem_count), (1, 0));
+    flip_bit(&home.only_file("backup/backups"), 20);
+    assert!(has_used_spare().await);
+}
