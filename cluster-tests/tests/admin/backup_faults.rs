@@ -249,6 +249,29 @@ fn damaged_objects_cost_only_listed_messages() {
     }
 }
 
+#[test]
+fn restored_server_fetches_object_that_turns_up() {
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    let mut server = TestServer::start_with(&["ann"], &options(folder.path()));
+    deliver(&server, 0..1, 600_000);
+    mail::wait_for_empty_queue(&server);
+    back_up(&server);
+    lose(&mut server);
+    let body = files(&folder.path().join("bodies")).remove(0);
+    let sound = fs::read(&body).expect("reads");
+    fs::remove_file(&body).expect("removed");
+    flip_bit(&files(&folder.path().join("backups")).remove(0));
+    let told = restore_all(&server, &[]).failed().stderr;
+    assert!(told.contains("was read from its spare") && told.contains("All else is restored"), "{told}");
+
+    fs::write(&body, &sound).expect("put back");
+    server.shorten_intervals("repair=1");
+    server.run();
+    let restored = server.data().join("bodies/bodies").join(body.file_name().expect("a name"));
+    wait_for("the repair without a client's read", || (fs::read(&restored).ok()? == sound).then_some(()));
+    assert!(is_readable(&server, 1));
+}
+
 /// Returns the state of the newest backup, and what the checks say about backups.
 fn verdicts(server: &TestServer) -> [String; 2] {
     let list = json(server, &["backup", "list"]);

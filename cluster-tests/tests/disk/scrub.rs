@@ -110,6 +110,8 @@ fn damage_that_client_meets_is_shown_until_accepted() {
     run(&mut server.command(&["damage", "accept", id, "unknown"])).failed();
     assert_eq!(list(&server)["items"][0]["accepted"], false);
     server.cli(&["damage", "accept", id]);
+    let audit = server.cli(&["audit", "--json"]).stdout;
+    assert!(audit.contains(finding["name"].as_str().expect("a path")), "{audit}");
     server.stop();
     server.run();
     assert_eq!(list(&server)["items"][0]["at"], finding["at"]);

@@ -74,6 +74,9 @@ pub struct BackupVerificationView {
     pub objects: u64,
     /// Size of these objects.
     pub octets: u64,
+    /// Manifests and pieces of metadata without a spare. They are no problems: Sterna 1.0 writes no spares.
+    #[serde(default)]
+    pub missing_spares: u64,
     /// Number of problems found.
     pub problem_count: u64,
     /// The problems that were found first. The list may be shorter than `problem_count`.
@@ -122,6 +125,9 @@ pub struct RestoredView {
     /// Without `at`: time of the newest restore point, if it is later than the backup, in milliseconds since 1970.
     #[serde(default)]
     pub later_point: Option<i64>,
+    /// Whether metadata of the backup was damaged, and was read from its spare.
+    #[serde(default)]
+    pub used_spare: bool,
     /// Whether the account had been deleted and the restore created it again.
     pub account_created: bool,
     /// Whether that account is suspended.
@@ -133,6 +139,9 @@ pub struct RestoredView {
     /// Whether its mail filter is inactive, because it may forward mail and was changed since the backup.
     #[serde(default)]
     pub script_inactive: bool,
+    /// Why the messages that the account still had could not all be checked for damage; absent if they were.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub check_failure: Option<String>,
     /// Messages restored.
     pub restored: u64,
     /// Messages that were left out because they were recalled.

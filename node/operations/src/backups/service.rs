@@ -34,6 +34,8 @@ pub struct RestoreOutcome {
     pub is_point: bool,
     /// Time of the newest restore point, if no time was asked for and it is later than the backup.
     pub later_point: Option<Timestamp>,
+    /// Whether damaged metadata was read from its spare.
+    pub has_used_spare: bool,
     /// What was restored.
     pub totals: RestoreTotals,
 }
@@ -359,7 +361,14 @@ impl BackupService {
         })?;
         let messages: u64 = totals.folders.iter().map(|folder| folder.restored).sum();
         tracing::info!(account = %selection.address, messages, "restored from a backup");
-        Ok(RestoreOutcome { at: backup.summary.at, is_point: backup.is_point, later_point, totals })
+        let has_used_spare = backup.has_used_spare();
+        Ok(RestoreOutcome {
+            at: backup.summary.at,
+            is_point: backup.is_point,
+            later_point,
+            has_used_spare,
+            totals,
+        })
     }
 }
 

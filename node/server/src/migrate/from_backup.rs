@@ -46,6 +46,8 @@ pub struct RestoredInstallation {
     pub summary: BackupSummary,
     /// Whether a restore point was restored.
     pub is_point: bool,
+    /// Whether damaged metadata was read from its spare.
+    pub has_used_spare: bool,
     /// What could not be restored.
     pub lost: LostMail,
     /// Whether a later restore will know of this one.
@@ -187,6 +189,7 @@ async fn restore_from(
     Ok(RestoredInstallation {
         summary: backup.summary,
         is_point: backup.is_point,
+        has_used_spare: backup.has_used_spare(),
         lost,
         is_counted,
         uses_standby_bodies,
@@ -287,6 +290,7 @@ impl Restore<'_> {
             );
         }
         mover.carry_clocks().await.map_err(into_anyhow)?;
+        lost.report(&databases.mail).await?;
         match owner {
             Some(owner) if is_trial => set_owner(&databases.mail, owner).await?,
             _ => {

@@ -6,7 +6,9 @@ use std::io::{BufWriter, Write as _};
 use std::path::{Path, PathBuf};
 
 use anyhow::Context as _;
-use sterna_storage_bodies::Bucket;
+use sterna_storage_bodies::{Bucket, ObjectName};
+use sterna_storage_kv::Database;
+use sterna_storage_kv::damage_record::{DamageRecord, FINDINGS_PER_PLACE, Place};
 use sterna_storage_transfer::backup::{BackupContents, SuspectObject};
 
 /// Lost messages that are shown. The file has all.
@@ -25,6 +27,8 @@ pub struct LostMail {
     pub file: PathBuf,
     /// Its first lines.
     pub first: Vec<String>,
+    /// The objects with lost messages, including those that the backup never had.
+    damaged: Vec<ObjectName>,
 }
 
 impl LostMail {
@@ -56,6 +60,7 @@ impl LostMail {
             let messages = backup.lost_messages(bodies.clone(), suspect.name).await?;
             lost.messages += messages.iter().filter(|message| !counted.contains(*message)).count() as u64;
             lost.objects += u64::from(!messages.is_empty() && !suspect.was_missing);
+            lost.damaged.extend(messages.first().map(|_| suspect.name));
             for message in messages {
                 lost.add(&mut out, format!("{}: {message}", suspect.name.path()))?;
             }
@@ -65,6 +70,17 @@ impl LostMail {
             false => out.into_inner()?.sync_all()?,
         }
         Ok(lost)
+    }
+
+    /// Records the objects as damaged in the restored installation, which then repairs them once a copy turns up.
+    pub(super) async fn report(&self, restored: &Database) -> anyhow::Result<()> {
+        let record = DamageRecord::new(restored.clone());
+        for name in self.damaged.iter().take(FINDINGS_PER_PLACE + 1) {
+            record
+                .report(Place::Bodies, name.path().as_ref(), "it was damaged or missing in the backup")
+                .await?;
+        }
+        Ok(())
     }
 
     fn add(&mut self, out: &mut BufWriter<File>, line: String) -> std::io::Result<()> {

@@ -32,6 +32,9 @@ const RESTORED_COLUMNS: &[ApiColumn<RestoredMailboxView>] = &[
     ("RECALLED", |item| shown!(item, recalled)),
 ];
 
+const USED_SPARE: &str =
+    "Some metadata of the backup is damaged, and was read from its spare. Run `sterna backup verify`.";
+
 /// Formats milliseconds since 1970.
 fn time(millis: i64) -> String {
     format_value("at", &serde_json::Value::from(millis))
@@ -83,7 +86,11 @@ pub(in crate::cli) async fn restore_all(
     let has_metadata = ["metadata", "groups"].iter().any(|name| data.join(name).exists());
     if has_metadata && std::fs::read_to_string(&note).is_ok_and(|noted| noted == text) {
         if data.join(LostMail::FILE).exists() {
-            output.warn(format!("{} lists messages that are lost.", data.join(LostMail::FILE).display()))?;
+            output.warn(format!(
+                "{} lists messages that are lost. The running server fetches their objects if they turn up in the \
+                 backups.",
+                data.join(LostMail::FILE).display()
+            ))?;
         }
         return Ok(output.say("This backup is already restored here: start the server.")?);
     }
@@ -117,12 +124,16 @@ fn report_restore(
         "accounts": restored.summary.accounts,
         "messages": restored.summary.messages,
         "objects": restored.summary.objects,
+        "used_spare": restored.has_used_spare,
         "lost_messages": restored.lost.messages,
         "lost_pieces": restored.lost.gaps,
     }))?;
     let moment = restored.summary.at.as_millis();
     output.say(format!("Restored from {}", source_name(moment, restored.is_point)))?;
     warn_if_earlier(output, moment, wanted_ms)?;
+    if restored.has_used_spare {
+        output.warn(USED_SPARE)?;
+    }
     if is_trial {
         output.warn(format!("Note: {}.", trial::NOTICE))?;
     }
@@ -212,6 +223,12 @@ impl ApiCommands {
             BackupCommand::Verify { quick } => {
                 let report = self.follow(&requests::verify_backups(quick), "objects").await?;
                 self.output.value(&report)?;
+                let missing: u64 = field!(report, missing_spares).or_default();
+                if missing > 0 {
+                    self.output.warn(format!(
+                        "{missing} objects with metadata have no spare. The next backup writes those that it needs."
+                    ))?;
+                }
                 match field!(report, problem_count).parse() {
                     Ok(0) => Ok(()),
                     _ => anyhow::bail!("verification found problems"),
@@ -237,6 +254,13 @@ impl ApiCommands {
         if let Some(newest) = later_point.map(time) {
             self.output
                 .warn(format!("--at can choose a later restore point. The newest is that of {newest}."))?;
+        }
+        if field!(report, used_spare).or_default() {
+            self.output.warn(USED_SPARE)?;
+        }
+        let check_failure: Option<String> = field!(report, check_failure).or_default();
+        if let Some(error) = check_failure {
+            self.output.warn(format!("Messages that count as present may be damaged: {error}"))?;
         }
         let mailboxes = field!(report, mailboxes).items();
         let unreadable =

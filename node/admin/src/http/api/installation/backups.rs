@@ -147,6 +147,7 @@ fn verification(report: BackupVerification) -> BackupVerificationView {
         pieces: report.pieces,
         objects: report.objects,
         octets: report.octets,
+        missing_spares: report.missing_spares,
         problem_count: report.problem_count,
         problems: problems
             .map(|one| BackupProblemView { at: one.backup.as_millis(), problem: one.what })
@@ -155,7 +156,7 @@ fn verification(report: BackupVerification) -> BackupVerificationView {
 }
 
 fn restored(outcome: RestoreOutcome) -> RestoredView {
-    let RestoreOutcome { at, is_point, later_point, totals } = outcome;
+    let RestoreOutcome { at, is_point, later_point, has_used_spare, totals } = outcome;
     let mailboxes = totals.folders.into_iter().map(|folder| RestoredMailboxView {
         name: folder.name.to_string(),
         restored: folder.restored,
@@ -168,10 +169,12 @@ fn restored(outcome: RestoreOutcome) -> RestoredView {
         at: at.as_millis(),
         restore_point: is_point,
         later_point: later_point.map(Timestamp::as_millis),
+        used_spare: has_used_spare,
         account_created: totals.is_account_new,
         account_suspended: totals.is_suspended,
         password_removed: totals.is_password_removed,
         script_inactive: totals.is_script_inactive,
+        check_failure: totals.check_failure,
         objects_restored: totals.groupware.restored,
         objects_failed: totals.groupware.failed,
         recalled: mailboxes.iter().map(|mailbox| mailbox.recalled).sum(),

@@ -10,6 +10,7 @@ use sterna_storage_transfer::OwnerNames;
 use crate::http::caller::Caller;
 use crate::http::error::{ApiError, ApiResult};
 use crate::http::extract::{ApiJson, ApiQuery};
+use crate::http::reply::{AuditObjects, Naming};
 use crate::http::state::{ApiState, Context};
 
 /// Findings in one page. Each needs up to three reads for each of its messages.
@@ -65,15 +66,16 @@ pub(in crate::http) async fn list(
 pub(in crate::http) async fn accept(
     state: Context,
     given: ApiJson<DamageAcceptance>,
-) -> ApiResult<Json<Empty>> {
+) -> ApiResult<Naming<Json<Empty>>> {
     let DamageAcceptance { ids, accepted } = given.0;
     let findings = findings_by_id(&state).await?;
     let chosen: Option<BTreeMap<_, _>> = ids.iter().map(|id| findings.get_key_value(id)).collect();
     let chosen = chosen.ok_or_else(|| ApiError::not_found("finding").in_field("ids"))?;
-    for finding in chosen.into_values() {
+    for finding in chosen.values() {
         state.bodies.damage_record().accept(finding.place, &finding.name, accepted).await?;
     }
-    Ok(Json(Empty {}))
+    let names = chosen.values().map(|finding| format!("{}: {}", finding.place.kind(), finding.name));
+    Ok(Naming(AuditObjects(names.collect()), Json(Empty {})))
 }
 
 pub(in crate::http) async fn scrubs(state: Context) -> ApiResult<Json<ScrubsView>> {
