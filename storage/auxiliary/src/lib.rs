@@ -2,6 +2,7 @@
 
 mod all_tables;
 pub mod certificates;
+pub mod consistency;
 pub mod counters;
 pub mod doctor;
 pub mod observations;

@@ -20,7 +20,7 @@ use crate::records::tables::{DOMAIN_KEYS, KEY_CHECK_VALUE, PENDING_OBJECTS};
 
 /// Domain id of the check value. The check value is a wrapped key that is stored only to detect a wrong
 /// cluster key. No real domain has this id.
-const NO_DOMAIN: DomainId = DomainId(u64::MAX);
+pub(crate) const NO_DOMAIN: DomainId = DomainId(u64::MAX);
 
 /// Stores a ring as [`WrappedKeys`]. A damaged one is an error, because a new ring would not open the stored bodies.
 struct BodyRings;

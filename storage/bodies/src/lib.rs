@@ -14,6 +14,7 @@ mod authenticate;
 mod background;
 mod cache_allowance;
 mod config;
+pub mod consistency;
 mod damage;
 mod disk_cache;
 mod domain_keys;

@@ -19,6 +19,7 @@
 //! - the merge of what a former primary region has changed
 //! - resolution of addresses, the search for what refers to an address, and the addresses of an account
 //! - the listing of a domain for its users
+//! - the comparison of derived data with its sources
 
 mod access;
 mod accounts;
@@ -27,6 +28,7 @@ mod age_limit;
 mod batches;
 mod caching;
 mod change_log;
+pub mod consistency;
 mod domains;
 mod filters;
 #[cfg(any(test, fuzzing, feature = "testing"))]

@@ -17,7 +17,7 @@ use crate::tables::{
     ACCOUNTS, ADDRESSES, DOMAINS, GROUP_MEMBERSHIPS, GROUPS, REFERRERS, referrer, referrers_of,
 };
 
-const CONVERSION: &str = "referrers";
+pub(crate) const CONVERSION: &str = "referrers";
 /// Ranges of the index, or records, that one transaction reads. A record can have 64 KiB.
 const READ_BATCH: usize = 64;
 
@@ -51,7 +51,7 @@ pub(crate) fn reindex(tx: &mut Transaction, key: &[u8], old: &[Address], new: &[
 }
 
 /// Returns the addresses that a stored record names.
-fn addresses_in(key: &[u8], value: &[u8]) -> Result<Vec<Address>> {
+pub(crate) fn addresses_in(key: &[u8], value: &[u8]) -> Result<Vec<Address>> {
     Ok(if ACCOUNTS.has(key) {
         Account::from(AccountRecord::decode(value)?).forward
     } else if DOMAINS.has(key) {

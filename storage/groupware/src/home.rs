@@ -30,6 +30,12 @@ const MEMORY_RETENTION: Duration = Duration::from_secs(400 * 24 * 60 * 60);
 /// Tombstones and memories are purged only on every so-manyth day.
 const COARSE_PURGE_DAYS: u32 = 16;
 
+/// Returns the keys of the pieces of so many octets.
+pub(crate) fn piece_keys(account: AccountId, content: u64, size_octets: usize) -> Vec<Bytes> {
+    let pieces = 0..size_octets.div_ceil(PIECE_OCTETS) as u16;
+    pieces.map(|piece| GROUPWARE_PIECES.key(account, content, piece)).collect()
+}
+
 /// An account's collections in a transaction. The commit conflicts with every change of them.
 pub struct Home<'t> {
     pub(crate) tx: &'t mut Transaction,
@@ -107,10 +113,8 @@ impl<'t> Home<'t> {
         self.collections.get(&id).ok_or(Error::NotFound("collection".into()))
     }
 
-    /// Returns the keys of the pieces of so many octets.
     pub(crate) fn piece_keys(&self, content: u64, size_octets: usize) -> Vec<Bytes> {
-        let pieces = 0..size_octets.div_ceil(PIECE_OCTETS) as u16;
-        pieces.map(|piece| GROUPWARE_PIECES.key(self.account.id, content, piece)).collect()
+        piece_keys(self.account.id, content, size_octets)
     }
 
     /// Returns `None` if the pieces are gone.

@@ -4,10 +4,11 @@
 //! Reading order: `model` (what callers see), `records`, `sealing` and `tables` (what is stored), `home` (an account in
 //! a transaction), `store`; then what a home offers: `collections`, `objects`, `write`, `token` and `changes`,
 //! `history`, `memory`, `sharing`, `outbox`; a domain's `listing`;
-//! then the operations: `purge`, `restore`, `merge`.
+//! then the operations: `purge`, `restore`, `merge`, `consistency`.
 
 mod changes;
 mod collections;
+pub mod consistency;
 mod history;
 mod home;
 mod listing;

@@ -9,6 +9,7 @@ use sterna_storage_types::{AccountId, Result, boxed};
 use crate::home::Home;
 use crate::model::{CollectionKind, ETag, Object, ObjectId, Span};
 use crate::records::{DetailsRecord, ObjectRecord};
+use crate::sealing::Keys;
 use crate::tables::{GROUPWARE_OBJECTS, OBJECT_CHANGES, OBJECT_NAMES, OBJECT_TIMES, OBJECT_UIDS};
 
 const DAY_SECONDS: u64 = 24 * 60 * 60;
@@ -28,6 +29,26 @@ pub(crate) fn time_entry(account: AccountId, object: &Object) -> Option<(Bytes, 
     let class = DURATION_CLASSES.iter().position(|longest| end.abs_diff(start) <= *longest)?;
     let of_class = OBJECT_TIMES.of(account).and(object.collection).and(class as u8);
     Some((of_class.and(ordered(start.max(end))).and(object.id).key(), ordered(start.min(end)).to_be_bytes()))
+}
+
+pub(crate) fn decode_object(account: AccountId, keys: &Keys, id: ObjectId, value: &[u8]) -> Result<Object> {
+    let ObjectRecord { collection, sequence, created, content, size_octets, versions, sealed, .. } =
+        ObjectRecord::decode(value)?;
+    let key = GROUPWARE_OBJECTS.key(account, id);
+    let DetailsRecord { attributes, etag, edited, modified } = keys.unseal_record(&key, &sealed)?;
+    Ok(Object {
+        id,
+        collection,
+        attributes,
+        etag,
+        size_octets,
+        modified,
+        edited,
+        sequence,
+        created,
+        content,
+        versions,
+    })
 }
 
 #[boxed]
@@ -174,23 +195,7 @@ impl Home<'_> {
     }
 
     pub(crate) fn decode_object(&self, id: ObjectId, value: &[u8]) -> Result<Object> {
-        let ObjectRecord { collection, sequence, created, content, size_octets, versions, sealed, .. } =
-            ObjectRecord::decode(value)?;
-        let key = GROUPWARE_OBJECTS.key(self.account.id, id);
-        let DetailsRecord { attributes, etag, edited, modified } = self.keys.unseal_record(&key, &sealed)?;
-        Ok(Object {
-            id,
-            collection,
-            attributes,
-            etag,
-            size_octets,
-            modified,
-            edited,
-            sequence,
-            created,
-            content,
-            versions,
-        })
+        decode_object(self.account.id, &self.keys, id, value)
     }
 
     pub(crate) fn encode_object(&self, object: &Object) -> ObjectRecord {

@@ -4,12 +4,13 @@ use bytes::Bytes;
 use sterna_storage_kv::PageOptions;
 use sterna_storage_kv::record::Record;
 use sterna_storage_mail::mailstore::{CollectionId, Quota};
-use sterna_storage_types::{Error, Result, boxed};
+use sterna_storage_types::{AccountId, Error, Result, boxed};
 
 use crate::home::HomeEdit;
 use crate::model::{Attributes, CollectionKind, ETag, Edited, OBJECT_OCTETS, Object, ObjectId, check_size};
 use crate::objects::time_entry;
 use crate::records::{CollectionRecord, Expiring, ObjectRecord, TombstoneRecord, VersionRecord};
+use crate::sealing::Keys;
 use crate::tables::{
     GROUPWARE_OBJECTS, OBJECT_CHANGES, OBJECT_NAMES, OBJECT_TOMBSTONES, OBJECT_UIDS, OBJECT_VERSIONS,
 };
@@ -47,6 +48,19 @@ pub(crate) struct Target<'a> {
     pub(crate) id: ObjectId,
     pub(crate) collection: CollectionId,
     pub(crate) attributes: &'a Attributes,
+}
+
+/// Returns the object's pairs in the indexes and the change log.
+pub(crate) fn index_entries(account: AccountId, keys: &Keys, object: &Object) -> Vec<(Bytes, Vec<u8>)> {
+    let Object { id, collection, attributes, sequence, .. } = object;
+    let name = OBJECT_NAMES.key(account, *collection, keys.digest(&attributes.name));
+    let change = OBJECT_CHANGES.key(account, *collection, *sequence);
+    let mut entries = Vec::from([name, change].map(|key| (key, id.0.to_be_bytes().to_vec())));
+    entries.extend(time_entry(account, object).map(|(key, start)| (key, start.to_vec())));
+    if !attributes.uid.is_empty() {
+        entries.push((OBJECT_UIDS.key(account, keys.digest(&attributes.uid), *collection, *id), Vec::new()));
+    }
+    entries
 }
 
 #[boxed]
@@ -212,27 +226,10 @@ impl HomeEdit<'_> {
         Ok(kind)
     }
 
-    /// Returns the object's pairs in the indexes and the change log.
-    fn index_entries(&self, object: &Object) -> Vec<(Bytes, Vec<u8>)> {
-        let account = self.account.id;
-        let Object { id, collection, attributes, sequence, .. } = object;
-        let name = OBJECT_NAMES.key(account, *collection, self.keys.digest(&attributes.name));
-        let change = OBJECT_CHANGES.key(account, *collection, *sequence);
-        let mut entries = Vec::from([name, change].map(|key| (key, id.0.to_be_bytes().to_vec())));
-        entries.extend(time_entry(account, object).map(|(key, start)| (key, start.to_vec())));
-        if !attributes.uid.is_empty() {
-            entries.push((
-                OBJECT_UIDS.key(account, self.keys.digest(&attributes.uid), *collection, *id),
-                Vec::new(),
-            ));
-        }
-        entries
-    }
-
     /// Adds an object to its collection.
     fn link(&mut self, object: &Object) -> Result<()> {
         let mut record = self.record_of(object.collection)?.clone();
-        for (key, value) in self.index_entries(object) {
+        for (key, value) in index_entries(self.account.id, &self.keys, object) {
             self.home.tx.set(key, value);
         }
         let stored = self.encode_object(object);
@@ -247,7 +244,7 @@ impl HomeEdit<'_> {
     async fn unlink(&mut self, object: &Object, leaves: bool) -> Result<()> {
         let account = self.account.id;
         let mut record = self.record_of(object.collection)?.clone();
-        for (key, _) in self.index_entries(object) {
+        for (key, _) in index_entries(self.account.id, &self.keys, object) {
             self.home.tx.clear(key);
         }
         record.objects = record.objects.saturating_sub(1);

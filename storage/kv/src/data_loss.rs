@@ -71,7 +71,7 @@ pub async fn record_data_losses(database: &Database, losses: u16) -> Result<()> 
 pub(super) struct SkipProgress {
     // Sequence number of the last loss that the allocator has started to handle. If `next` is set, the
     // allocator has not finished handling that loss.
-    losses: u64,
+    pub(super) losses: u64,
     next: Option<Vec<u8>>,
     // Number of losses that the unfinished work covers. Sterna 1.0 stores none, and covers one.
     #[serde(default)]

@@ -122,7 +122,7 @@ pub fn key(operation: OperationId) -> Bytes {
     OPERATION_RESULTS.key(operation)
 }
 
-fn expiry(operation: OperationId, until: Timestamp) -> Row<()> {
+pub(super) fn expiry(operation: OperationId, until: Timestamp) -> Row<()> {
     RESULT_EXPIRIES.at(operation.0[0] % SHARDS, slot(until), operation)
 }
 

@@ -19,6 +19,7 @@
 //!     changes the engine of a running node.
 //! 12. [`table`] declares what is stored. [`Pager`], [`mark`] and [`reseal`] work on any table.
 //! 13. [`damage_record`] lists the damaged files and objects of the whole installation.
+//! 14. [`consistency`] compares derived data with its sources.
 
 mod all_tables;
 pub mod cache_requests;
@@ -55,6 +56,7 @@ mod commit_activity;
 pub mod commit_journal;
 #[cfg(any(test, feature = "testing"))]
 pub mod conformance;
+pub mod consistency;
 pub mod data_format;
 pub mod database;
 pub mod engine;

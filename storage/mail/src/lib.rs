@@ -4,6 +4,7 @@
 pub mod account_index;
 mod account_objects;
 mod all_tables;
+pub mod consistency;
 pub mod former_changes;
 pub mod mailstore;
 pub mod metrics;

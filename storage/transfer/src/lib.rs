@@ -2,6 +2,7 @@
 
 mod all_tables;
 pub mod backup;
+pub mod consistency;
 #[cfg(any(test, fuzzing, feature = "testing"))]
 pub mod fuzzing;
 pub mod migrate;

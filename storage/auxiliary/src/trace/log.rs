@@ -24,17 +24,17 @@ type PeriodTable = Table<(Period,), Counter>;
 type StepTable = Table<(Period, QueueId, Timestamp, u32), StoredSteps<'static>>;
 
 /// Where steps are stored.
-pub(super) struct Log {
-    pub(super) periods: &'static PeriodTable,
-    pub(super) sizes: &'static PeriodTable,
-    pub(super) steps: &'static StepTable,
-    pub(super) terms: &'static Table<(Period, TermHash, QueueId), ()>,
+pub(crate) struct Log {
+    pub(crate) periods: &'static PeriodTable,
+    pub(crate) sizes: &'static PeriodTable,
+    pub(crate) steps: &'static StepTable,
+    pub(crate) terms: &'static Table<(Period, TermHash, QueueId), ()>,
     pub(super) scoped_sizes: &'static PeriodTable,
     pub(super) feed: &'static Table<(QueueId, Timestamp, u32), ()>,
 }
 
 /// The steps of messages.
-pub(super) static TRACE: Log = Log {
+pub(crate) static TRACE: Log = Log {
     periods: &tables::TRACE_PERIODS,
     sizes: &tables::TRACE_SIZES,
     steps: &tables::TRACE_STEPS,
@@ -44,7 +44,7 @@ pub(super) static TRACE: Log = Log {
 };
 
 /// The changes that administrators and users have made.
-pub(super) static AUDIT: Log = Log {
+pub(crate) static AUDIT: Log = Log {
     periods: &tables::AUDIT_PERIODS,
     sizes: &tables::AUDIT_SIZES,
     steps: &tables::AUDIT_STEPS,

@@ -10,7 +10,7 @@
 
 mod expiry;
 mod feed_reader;
-mod log;
+pub(crate) mod log;
 mod merge;
 mod scope;
 mod search;

@@ -46,7 +46,7 @@ impl PersonalAliasRecord {
 
     /// Returns the alias's keys in the owner index and the expiry index. The value stored under each key is
     /// [`Self::key`].
-    fn index_keys(&self) -> impl Iterator<Item = Bytes> {
+    pub(crate) fn index_keys(&self) -> impl Iterator<Item = Bytes> {
         let by_expiry = self.due.map(|due| PERSONAL_ALIASES_BY_TIME.key(due, self.domain, &self.address));
         by_expiry.into_iter().chain([PERSONAL_ALIASES_BY_OWNER.key(self.owner, &self.address)])
     }

@@ -11,7 +11,7 @@ use crate::tables::{DOMAIN_SHARDS_STATE, DOMAINS, DOMAINS_BY_SHARD, domain_in_sh
 /// State of the index while it gets the new domains, but lacks older ones.
 const BUILDING: &[u8] = b"b";
 /// State of the index once it has all domains.
-const COMPLETE: &[u8] = b"c";
+pub(crate) const COMPLETE: &[u8] = b"c";
 
 /// Adds a new domain to the index, if its build has begun.
 pub(crate) async fn add(tx: &mut Transaction, id: DomainId) -> Result<()> {

@@ -87,8 +87,12 @@ impl MemberToken {
     /// Returns the token of a member. `secret` comes from [`Directory::mail_secret`]. Tokens are stored, so
     /// the way they are computed must not change.
     pub fn new(secret: &Secret<Vec<u8>>, group: &AddressGroup, member: &Address) -> Self {
+        Self::of_lookup_key(secret, group.id, &member.lookup_key())
+    }
+
+    pub(crate) fn of_lookup_key(secret: &Secret<Vec<u8>>, group: u64, member: &str) -> Self {
         let key = blake3::derive_key("sterna member of a mailing list", secret.expose());
-        let text = format!("{} {}", group.id, member.lookup_key());
+        let text = format!("{group} {member}");
         let hash = blake3::keyed_hash(&key, text.as_bytes());
         let letter = |octet: &u8| char::from(Self::LETTERS[usize::from(octet % 32)]);
         Self(hash.as_bytes()[..16].iter().map(letter).collect())

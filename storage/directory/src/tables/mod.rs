@@ -22,9 +22,9 @@ pub(crate) use accounts::{
     UNFINISHED_RESTORES, UNSETTLED_ACCOUNTS, former_address, restorable_account, restorable_at,
 };
 pub(crate) use addresses::{
-    ADDRESSES, ALIASES_INDEXED, GROUP_MEMBERSHIPS, GROUPS, MEMBER_TOKENS, PERSONAL_ALIAS_OWNERS,
-    PERSONAL_ALIASES_BY_OWNER, PERSONAL_ALIASES_BY_TIME, REFERRERS, address_of, alias_by_target,
-    aliases_of_target, referrer, referrers_of,
+    ADDRESSES, ALIASES_BY_TARGET, ALIASES_INDEXED, GROUP_MEMBERSHIPS, GROUPS, MEMBER_TOKENS,
+    PERSONAL_ALIAS_OWNERS, PERSONAL_ALIASES_BY_OWNER, PERSONAL_ALIASES_BY_TIME, REFERRERS, address_of,
+    alias_by_target, aliases_of_target, referrer, referrers_of,
 };
 pub(crate) use credentials::{
     ADMIN_ROLES, API_TOKEN_HASHES, APP_PASSWORD_HASHES, BROWSER_SESSIONS, LOGIN_LINKS, PASSWORD_LINKS,
@@ -41,7 +41,7 @@ pub(crate) use links::{GUARDED_SOURCES, LINK_COUNTS, LINKS, LINKS_OF_GROUPS, PEN
 pub use list::TABLES;
 pub(crate) use scim::{
     HELD_SUSPENSIONS, SCIM_COUNTS, SCIM_ENDPOINTS, SCIM_IDS, SCIM_MEMBERS, SCIM_MEMBERSHIPS, SCIM_RESOURCES,
-    SCIM_USERS_OF_ACCOUNTS, scim_term,
+    SCIM_TERMS, SCIM_USERS_OF_ACCOUNTS, scim_term,
 };
 pub(crate) use scripts::{
     ACTIVE_ACCOUNT_SCRIPTS, ACTIVE_DOMAIN_SCRIPTS, SCRIPTS_OF_ACCOUNTS, SCRIPTS_OF_DOMAINS, script_name,

@@ -83,8 +83,12 @@ impl Conversion {
         if !self.may_run() {
             return Ok(false);
         }
-        let stored = self.database.begin().get_snapshot(&marker(self.name)).await?;
-        Ok(stored.as_deref() == Some(DONE))
+        Self::is_marked_done(&mut self.database.begin(), self.name).await
+    }
+
+    /// Returns whether the conversion with this name has ended.
+    pub async fn is_marked_done(tx: &mut Transaction, name: &str) -> Result<bool> {
+        Ok(tx.get_snapshot(&marker(name)).await?.as_deref() == Some(DONE))
     }
 
     /// Makes one step. Returns `false` if the conversion is done, or must wait for the upgrade of a node.

@@ -44,6 +44,7 @@ macro_rules! tables {
                     owner: $crate::table::OwnerKind::$owner,
                     fates: $crate::fates! { $($fates)* },
                     recode: $crate::table::Schema::recoder::<$value>(),
+                    validate: $crate::table::Schema::validator::<$value>(),
                 });
         )+
 

@@ -25,6 +25,11 @@ impl<V: Value> Row<V> {
         self.key
     }
 
+    /// Returns the key, and the stored form of a value.
+    pub fn pair(self, value: &V) -> (Bytes, Bytes) {
+        (self.key, value.to_value())
+    }
+
     /// Reads the value, with a read conflict.
     pub async fn get(&self, tx: &mut Transaction) -> Result<Option<V>> {
         tx.get(&self.key).await?.as_ref().map(V::from_value).transpose()

@@ -75,6 +75,8 @@ pub struct Schema {
     pub fates: Fates,
     /// Decodes a value, and encodes it again. Only builds for tests and fuzzing have it.
     pub recode: Option<Recode>,
+    /// Decodes a value, and discards it.
+    pub validate: fn(&Bytes) -> Result<()>,
 }
 
 impl Schema {
@@ -84,6 +86,11 @@ impl Schema {
             true => Some(|value| Ok(V::from_value(value)?.to_value())),
             false => None,
         }
+    }
+
+    /// Returns [`Self::validate`] for a type of value.
+    pub const fn validator<V: Value>() -> fn(&Bytes) -> Result<()> {
+        |value| V::from_value(value).map(drop)
     }
 
     /// Returns the keys that begin with the table's prefix. Other tables may have keys among them: see [`Self::has`].

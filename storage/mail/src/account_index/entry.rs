@@ -38,7 +38,7 @@ pub struct IndexedAccount {
     domain: u64,
     class: Class,
     /// The lookup key of the address.
-    address: String,
+    pub(super) address: String,
     /// The terms are stored, so that their keys can be cleared after a change of the rules for words.
     terms: Vec<String>,
     quota_octets: Option<u64>,

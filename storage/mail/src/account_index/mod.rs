@@ -1,10 +1,11 @@
 //! The index of accounts, which sorts, filters, counts and searches them without reading all of them
 //! (`docs/develop/decisions/0035`). It is in the mail database, and is derived from the directory and the mail store.
 //!
-//! Reading order: `model`, `words`, `keys`, `entry`, `store`, `refresh`, `build`, `worker`, `merge`, `list`.
+//! Reading order: `model`, `words`, `keys`, `entry`, `store`, `refresh`, `build`, `worker`, `merge`, `list`, `consistency`.
 
 mod all_tables;
 mod build;
+pub(crate) mod consistency;
 mod entry;
 #[cfg(any(test, fuzzing, feature = "testing"))]
 pub mod fuzzing;

@@ -16,12 +16,14 @@
 //! - withheld mail: recall and quarantine
 //! - the index of Emails and Threads
 //! - deferred tasks, recovery after data loss, and the merge of a former primary region
+//! - the comparison of derived data with the messages
 
 mod activity;
 mod all_tables;
 mod checkpoint;
 mod checkpoint_writer;
 mod commands;
+pub(crate) mod consistency;
 mod deferred;
 mod delivery_batches;
 mod email_index;

@@ -12,6 +12,7 @@
 mod all_tables;
 mod claim;
 mod clock_lag;
+pub(crate) mod consistency;
 mod crashes;
 mod due_index;
 mod entry;

@@ -6,6 +6,7 @@
 //! transaction), `store` (reads), `former` (the merge of regions).
 
 mod all_tables;
+pub(crate) mod consistency;
 pub(crate) mod former;
 #[cfg(any(test, fuzzing, feature = "testing"))]
 pub mod fuzzing;

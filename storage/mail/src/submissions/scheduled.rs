@@ -8,7 +8,7 @@ use sterna_storage_types::{AccountId, Error, QueueId, Result};
 
 tables! {
     /// The queue entries of an account that wait for their release.
-    pub(super) SCHEDULED_ENTRIES: Scheduled {
+    pub(crate) SCHEDULED_ENTRIES: Scheduled {
         key: [b"m", account: AccountId, b"\x09", id: QueueId],
         database: Mail, stripe: Part("account"), owner: Account,
         deletion: Cleared,

@@ -464,7 +464,7 @@ pub(in crate::mailstore) async fn replace_mailbox(
     Ok((from, new))
 }
 
-fn next_uid_validity(record: &MailAccountRecord) -> u32 {
+pub(in crate::mailstore) fn next_uid_validity(record: &MailAccountRecord) -> u32 {
     let now = u32::try_from(Timestamp::now().as_secs()).unwrap_or(0);
     now.max(record.last_uid_validity.saturating_add(1))
 }

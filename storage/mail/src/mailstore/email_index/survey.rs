@@ -125,14 +125,7 @@ pub(super) fn follows(
     mailboxes: &BTreeMap<MailboxId, Counters>,
 ) -> bool {
     cursors.keys().eq(mailboxes.keys())
-        && cursors.values().zip(mailboxes.values()).all(|(cursor, counters)| is_at_end(cursor, counters))
-}
-
-fn is_at_end(cursor: &Cursor, counters: &Counters) -> bool {
-    cursor.uid_validity == counters.uid_validity
-        && cursor.modseq == counters.highest_modseq.0
-        && cursor.uid_next >= counters.uid_next
-        && cursor.pending.is_empty()
+        && cursors.values().zip(mailboxes.values()).all(|(cursor, counters)| cursor.is_at_end(counters))
 }
 
 /// Returns a hash of the UIDVALIDITY and the HIGHESTMODSEQ of all mailboxes.

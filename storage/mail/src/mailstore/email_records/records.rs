@@ -5,7 +5,7 @@ use sterna_storage_kv::record::Record;
 use sterna_storage_types::{AccountId, Flags, MailboxId, SystemFlag, Uid};
 
 use super::keys::EmailKey;
-use crate::mailstore::MessageMetadata;
+use crate::mailstore::{Counters, MessageMetadata};
 
 /// Maximum copies of a message in an account that JMAP sees. They are listed in the record of the Email.
 ///
@@ -85,6 +85,14 @@ impl Record for Cursor {
 }
 
 impl Cursor {
+    /// Returns whether the index has all changes of a mailbox with these counters.
+    pub(in crate::mailstore) fn is_at_end(&self, counters: &Counters) -> bool {
+        self.uid_validity == counters.uid_validity
+            && self.modseq == counters.highest_modseq.0
+            && self.uid_next >= counters.uid_next
+            && self.pending.is_empty()
+    }
+
     /// Adds ranges to `pending`. If there are too many, those with the smallest gaps between them are joined.
     pub(in crate::mailstore) fn add_pending(&mut self, ranges: impl IntoIterator<Item = (u32, u32)>) {
         let last_added = self.uid_next.saturating_sub(1);

@@ -72,6 +72,11 @@ impl FlagRanges {
         range.filter(|range| range.first <= uid && range.modseq > modseq)
     }
 
+    /// Returns the highest MODSEQ of a range; 0 if there is none.
+    pub(in crate::mailstore) fn last_modseq(&self) -> u64 {
+        self.0.iter().map(|range| range.modseq).max().unwrap_or(0)
+    }
+
     /// Adds a range in place of those that it overlaps. Returns false if that would leave too many.
     pub(in crate::mailstore) fn insert(&mut self, new: FlagRange) -> bool {
         let below = self.0.iter().filter(|old| old.first < new.first);

@@ -58,7 +58,7 @@ tables! {
 pub(in crate::mailstore) const WHOLE_ACCOUNT: MailboxId = MailboxId(0);
 
 /// Domain and id counters of an account.
-#[derive(Debug, Clone, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(in crate::mailstore) struct MailAccountRecord {
     pub(in crate::mailstore) domain: DomainId,
     pub(in crate::mailstore) next_mailbox: u64,
@@ -93,7 +93,7 @@ pub(in crate::mailstore) async fn read_account(
 }
 
 /// Name, special use and UIDVALIDITY of a mailbox.
-#[derive(Debug, Clone, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(in crate::mailstore) struct MailboxRecord {
     pub(in crate::mailstore) name: MailboxName,
     pub(in crate::mailstore) special_use: Option<SpecialUse>,

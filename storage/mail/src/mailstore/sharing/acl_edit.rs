@@ -131,7 +131,7 @@ async fn domain_of(tx: &mut Transaction, account: AccountId) -> Result<Option<Do
     Ok(MAIL_ACCOUNTS.at(account).get_snapshot(tx).await?.map(|record| record.domain))
 }
 
-fn grant_key(grantee: Grantee, domain: DomainId, mailbox: MailboxKey) -> Bytes {
+pub(in crate::mailstore) fn grant_key(grantee: Grantee, domain: DomainId, mailbox: MailboxKey) -> Bytes {
     match grantee {
         Grantee::Account(account) => ACCOUNT_GRANTS.key(account, mailbox),
         Grantee::Domain => DOMAIN_GRANTS.key(domain, mailbox),
