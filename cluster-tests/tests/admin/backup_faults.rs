@@ -382,6 +382,39 @@ fn damaged_metadata_leads_to_sound_backup() {
 }
 
 #[test]
+fn messages_of_skipped_metadata_stay_usable() {
+    const MESSAGES: usize = 200;
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    let mut server = TestServer::start_with(&["ann"], &options(folder.path()));
+    // Long subjects make the summaries fill several pieces of the backup.
+    for number in 0..MESSAGES {
+        let lines = (0..250).map(|line| format!("{number:030} {line:030}"));
+        mail::deliver(&server, "ann", &lines.collect::<Vec<_>>().join("\r\n "));
+    }
+    mail::wait_for_empty_queue(&server);
+    wait_until_packed(&server);
+    back_up(&server);
+    remove_spares(folder.path());
+    let list = files(&folder.path().join("metadata")).into_iter().find_map(|file| {
+        lose(&mut server);
+        flip_bit(&file);
+        restore_all(&server, &["--skip-unreadable"]);
+        flip_bit(&file);
+        let list = fs::read_to_string(server.data().join("not-restored.txt")).ok();
+        list.filter(|list| list.contains("headers of messages"))
+    });
+    server.run();
+    assert!((1..=MESSAGES).all(|uid| is_readable(&server, uid)));
+    let list = list.expect("a piece has only summaries");
+    assert!(list.contains("is restored without the header lines of the delivery"), "{list}");
+    let mut wire = mail::log_in(&server, "ann");
+    for command in ["SELECT INBOX", "FETCH 1:* ENVELOPE", "STORE 1:* +FLAGS.SILENT (\\Deleted)", "EXPUNGE"] {
+        mail::command(&mut wire, command);
+    }
+    assert_eq!(mail::count(&server, "ann"), 0);
+}
+
+#[test]
 fn newcomer_gets_old_mail_only_on_request() {
     let folder = tempfile::tempdir().expect("a temporary folder");
     let server = TestServer::start_with(&["ann", "archive"], &options(folder.path()));

@@ -277,7 +277,9 @@ impl Restore<'_> {
             ObjectRestore { to: bodies, owner, is_resumed: beginning != ResumePoint::New, skips_unreadable };
         let suspects =
             backup.copy_objects(&objects, &|done| progress(keys + done)).await.map_err(into_anyhow)?;
-        let lost = LostMail::list(backup, &objects.to, &suspects, &config.server.data).await?;
+        // The repair of gaps reads the store clock.
+        mover.carry_clocks().await.map_err(into_anyhow)?;
+        let lost = LostMail::list(backup, databases, &objects.to, &suspects, &config.server.data).await?;
         if lost.objects > LOST_OBJECTS_UNASKED && !skips_unreadable {
             bail!(
                 "{} objects are damaged or missing in the backup: see {}. Complete the backup and repeat this, or add \
@@ -286,7 +288,7 @@ impl Restore<'_> {
                 lost.file.display()
             );
         }
-        mover.carry_clocks().await.map_err(into_anyhow)?;
+
         match owner {
             Some(owner) if is_trial => set_owner(&databases.mail, owner).await?,
             _ => {

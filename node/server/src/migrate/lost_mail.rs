@@ -8,6 +8,8 @@ use std::path::{Path, PathBuf};
 use anyhow::Context as _;
 use sterna_storage_bodies::Bucket;
 use sterna_storage_transfer::backup::{BackupContents, SuspectObject};
+use sterna_storage_transfer::consistency::Lost;
+use sterna_storage_transfer::migrate::InstallationDatabases;
 
 /// Lost messages that are shown. The file has all.
 const SHOWN_MESSAGES: usize = 20;
@@ -31,9 +33,10 @@ impl LostMail {
     /// Name of the list in the data folder.
     pub const FILE: &str = "not-restored.txt";
 
-    /// Reads the `suspects` in `bodies`, and writes the list into the folder `data`.
+    /// Repairs the gaps in the `restored` metadata, reads the `suspects` in `bodies`, and writes the list into the folder `data`.
     pub(super) async fn list(
         backup: &BackupContents,
+        restored: &InstallationDatabases,
         bodies: &Bucket,
         suspects: &[SuspectObject],
         data: &Path,
@@ -47,10 +50,14 @@ impl LostMail {
             lost.add(&mut out, line)?;
         }
         let mut counted = HashSet::new();
-        for message in backup.messages_in_gaps().await? {
-            lost.messages += 1;
-            lost.add(&mut out, format!("metadata: {message}"))?;
-            counted.insert(message);
+        for (message, what) in backup.repair_gaps(restored, bodies.clone()).await? {
+            if matches!(what, Lost::Message | Lost::DeletedMessage | Lost::QueueEntry) {
+                lost.messages += 1;
+                lost.add(&mut out, format!("metadata: {message}"))?;
+                counted.insert(message);
+            } else {
+                lost.add(&mut out, format!("metadata: {message} is restored without {what}"))?;
+            }
         }
         for suspect in suspects {
             let messages = backup.lost_messages(bodies.clone(), suspect.name).await?;

@@ -10,4 +10,6 @@ mod references;
 
 pub use locations::inspect_locations;
 pub use records::inspect_records;
-pub use references::{StoredBody, drop_reference, references, require_reference, stored_body};
+pub use references::{
+    StoredBody, drop_reference, is_stale_reference, references, require_reference, stored_body,
+};

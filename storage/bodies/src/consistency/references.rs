@@ -27,6 +27,11 @@ pub fn references() -> Rows<(BodyId, Owner), ()> {
     REFERENCES.rows()
 }
 
+/// Returns whether a reference is known to be stale.
+pub fn is_stale_reference(mail: &Inspection<'_>, body: BodyId, owner: Owner) -> bool {
+    mail.has_gap_at(&REFERENCES.key(body, owner))
+}
+
 /// Requires a reference.
 #[boxed]
 pub async fn require_reference(mail: &mut Inspection<'_>, body: BodyId, owner: Owner) -> Result<()> {

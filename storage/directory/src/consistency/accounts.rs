@@ -164,7 +164,7 @@ impl Roster {
     }
 }
 
-/// Gives an account its address in its domain. If another account has it, this one is suspended under another.
+/// Gives an account its address in its domain. If something else has it, this one is suspended under another.
 async fn place(config: &mut Inspection<'_>, account: Account) -> Result<()> {
     let Account { id, domain, .. } = account;
     let name = domains::ensure(config, domain, Some(account.address.domain())).await?;
@@ -173,6 +173,8 @@ async fn place(config: &mut Inspection<'_>, account: Account) -> Result<()> {
         Some(AddressRecord::Account(other)) => {
             other != id.0 && has_address(config, AccountId(other), &key).await?
         }
+        // Unless the address is known to be stale, the account may be, and must not get the mail of others.
+        Some(AddressRecord::Alias(..) | AddressRecord::Group(_)) if !config.has_gap_at(&key) => true,
         Some(AddressRecord::Alias(..) | AddressRecord::Group(_)) => {
             config.lose(key.clone());
             false

@@ -69,6 +69,11 @@ impl<'a> Inspection<'a> {
         self.gaps.iter().any(|gap| gap.overlaps(range))
     }
 
+    /// Returns whether a pair is known to be lost or stale.
+    pub fn has_gap_at(&self, key: &[u8]) -> bool {
+        self.gaps.iter().any(|gap| gap.contains(key))
+    }
+
     /// Returns the time for corrections, by the store clock. A check does not read the clock, since that may write.
     pub async fn now(&mut self) -> Result<Timestamp> {
         if self.repairs() { self.database.now().await } else { Ok(Timestamp::from_millis(0)) }

@@ -6,12 +6,12 @@ use bytes::Bytes;
 use sterna_storage_kv::data_loss::{self, IdAllocator, PendingSkip};
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{Page, PageOptions, RangeOptions, Transaction};
-use sterna_storage_types::{AccountId, MailboxKey, Result, Timestamp, Uid, boxed};
+use sterna_storage_types::{AccountId, MailboxKey, ModSeq, Result, Timestamp, Uid, boxed};
 
 use super::commands::mailboxes::pass_over_mailboxes;
 use super::records::at_loss::{self, KNOWN_RECALLS, LOSS_TIMES, MailboxAtLoss};
 use super::records::deferred_task::BULK_INSERT_TASKS;
-use super::records::loss_epoch::next_epoch;
+use super::records::loss_epoch::{SKIPPED_MODSEQ_BITS, loss_epoch};
 use super::records::mailbox::{
     CountersRecord, MAIL_ACCOUNTS, MAILBOX_COUNTERS, MAILBOXES, MailAccountRecord,
 };
@@ -176,6 +176,6 @@ impl Counters {
     pub(super) fn pass_over_lost(&mut self) {
         let left = Uid::MAX.get() - self.uid_next;
         self.uid_next += SKIPPED_UIDS.min(left / 2);
-        self.highest_modseq = next_epoch(self.highest_modseq);
+        self.highest_modseq = ModSeq((loss_epoch(self.highest_modseq) + 1) << SKIPPED_MODSEQ_BITS);
     }
 }

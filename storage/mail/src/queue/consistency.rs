@@ -53,13 +53,23 @@ async fn has_payload(mail: &mut Inspection<'_>, id: QueueId) -> Result<bool> {
 /// Inspects the entries and their indexes.
 pub(crate) async fn inspect(mail: &mut Inspection<'_>) -> Result<()> {
     let mut entries = QUEUE_ENTRIES.rows();
-    while let Some((key, id, head)) = entries.next(mail).await? {
+    while let Some((key, id, mut head)) = entries.next(mail).await? {
         if !has_payload(mail, id).await? || stored_body(mail, head.body).await?.is_none() {
             mail.remove(key, Lost::QueueEntry.of(Subject::QueueEntry(id)));
             mail.clear_range(QUEUE_PAYLOADS.of(id).since(0)).await?;
             head.index_key(id).into_iter().for_each(|key| mail.write(key, None));
             drop_reference(mail, head.body, Owner::Queue(id));
             continue;
+        }
+        // A stale entry may have been delivered or cancelled since.
+        if !head.held && mail.has_gap_at(&key) {
+            head.held = true;
+            mail.replace(
+                QUEUE_ENTRIES.at(id),
+                &head,
+                Fault::Wrong,
+                Lost::QueueState.of(Subject::QueueEntry(id)),
+            );
         }
         if let Some(key) = head.index_key(id) {
             mail.require((key, Bytes::new())).await?;

@@ -3,20 +3,19 @@
 use std::collections::HashMap;
 
 use bytes::Buf as _;
-use sterna_storage_bodies::{
-    BODIES_BATCH, BodyStore, BodyStoreConfig, Bucket, ObjectName, Owner, bodies_in, naming_key, owners_of,
-    reference_at, reference_range,
-};
+use parking_lot::Mutex;
+use sterna_storage_bodies::{BodyStore, BodyStoreConfig, Bucket, ObjectName, Owner, bodies_in, owners_of};
+use sterna_storage_kv::KeyRange;
 use sterna_storage_kv::key::subspace;
-use sterna_storage_kv::{PageOptions, Pager};
-use sterna_storage_types::{AccountId, BodyId, MailboxId, MailboxKey, Result, Timestamp, Uid, boxed};
+use sterna_storage_types::{AccountId, MailboxId, MailboxKey, Result, Timestamp, Uid, boxed};
 
 use super::contents::BackupContents;
 use super::foreign_message::is_damage;
-use super::gaps::Gap;
 use super::moment::{Moment, choose};
 use super::sealing::BlobId;
 use super::target::BackupTarget;
+use crate::consistency::{Loss, Lost, Stores, Subject, repair};
+use crate::migrate::InstallationDatabases;
 use crate::owner_names::OwnerNames;
 
 #[boxed]
@@ -55,46 +54,37 @@ impl BackupContents {
         Ok(lines)
     }
 
-    /// Describes each message that has lost its record, its header or the key of its body with those pieces. The
-    /// references to bodies name them, and are never left out.
-    pub async fn messages_in_gaps(&self) -> Result<Vec<String>> {
+    /// Repairs a restored copy of this backup, if pieces were left out. Returns each message that has lost anything,
+    /// with what it has lost. `bucket` has the restored objects.
+    pub async fn repair_gaps(
+        &self,
+        restored: &InstallationDatabases,
+        bucket: Bucket,
+    ) -> Result<Vec<(String, Lost)>> {
         let gaps = self.target.gaps.as_ref().map(|gaps| gaps.0.lock().clone()).unwrap_or_default();
-        let mut lost = Vec::new();
-        if gaps.is_empty() {
-            return Ok(lost);
+        let gaps: Vec<_> = gaps.into_iter().map(|gap| KeyRange::new(gap.begin, gap.end)).collect();
+        let losses = Mutex::new(Vec::new());
+        // Nothing is derived from the other pieces that may be left out, and a repair reads all metadata.
+        let sources = [subspace::BODY, subspace::MESSAGE, subspace::SUMMARY, subspace::EXPUNGED];
+        if gaps.iter().any(|gap| gap.begin.first().is_some_and(|space| sources.contains(space))) {
+            let cluster_key = &self.target.cluster_key;
+            let stores = Stores { databases: restored, cluster_key, bucket: Some(bucket), gaps: &gaps };
+            repair(&stores, &|finding| losses.lock().extend(finding.loss)).await?;
         }
-        let db = &self.databases.mail;
-        let mut pager = Pager::new(reference_range(), PageOptions::pairs(BODIES_BATCH));
-        while let Some(page) = pager.next(db).await? {
-            for (reference, _) in page {
-                let (body, owner) = reference_at(&reference)?;
-                for gap in &gaps {
-                    if self.is_lost_in(gap, body, owner).await? {
-                        lost.extend(self.describe(owner).await?);
-                        break;
-                    }
+        let mut lost = Vec::new();
+        for Loss { what, of } in losses.into_inner() {
+            let owner = match of {
+                Subject::Message(mailbox, uid) if what == Lost::DeletedMessage => {
+                    Owner::Expunged { mailbox, uid }
                 }
-            }
+                Subject::Message(mailbox, uid) => Owner::Message { mailbox, uid },
+                Subject::QueueEntry(id) => Owner::Queue(id),
+                // The pieces that may be left out have only records of single messages.
+                _ => continue,
+            };
+            lost.extend(self.describe(owner).await?.map(|message| (message, what)));
         }
         Ok(lost)
-    }
-
-    /// Returns whether a gap had a record that the owner of a body needs, and no layer has a newer one.
-    async fn is_lost_in(&self, gap: &Gap, body: BodyId, owner: Owner) -> Result<bool> {
-        let key = naming_key(ObjectName::Body(body));
-        if gap.begin[..] <= key[..] && key[..] < gap.end[..] {
-            let mut tx = self.databases.mail.begin();
-            return Ok(tx.get_snapshot(&key).await?.is_none());
-        }
-        let Owner::Message { mailbox, uid } = owner else { return Ok(false) };
-        let Some((first, next)) = message_at(&gap.begin).zip(message_at(&gap.end)) else { return Ok(false) };
-        if gap.begin.starts_with(&[subspace::EXPUNGED]) || !(first..next).contains(&owner) {
-            return Ok(false);
-        }
-        match self.mail.summary(mailbox.account, mailbox.mailbox, uid).await {
-            Err(error) if is_damage(&error) => Ok(true),
-            summary => Ok(summary?.is_none()),
-        }
     }
 
     async fn describe(&self, owner: Owner) -> Result<Option<String>> {

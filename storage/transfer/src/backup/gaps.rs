@@ -11,7 +11,7 @@ use super::records::ChunkEntry;
 /// server would delete sound bodies or reuse ids.
 const EXPENDABLE: [(u8, &str); 7] = [
     (subspace::BODY, "keys of message bodies"),
-    (subspace::SUMMARY, "headers of messages, which may no longer open"),
+    (subspace::SUMMARY, "headers of messages"),
     (subspace::IMPORTED, "notes of which messages were imported"),
     (subspace::MESSAGE, "records of messages"),
     (subspace::TRACE, "entries of the message trace"),

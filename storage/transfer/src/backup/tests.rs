@@ -550,7 +550,19 @@ async fn damaged_metadata_spares_other_messages_of_account() {
     let backup = home.target.clone().accepting_gaps().open(None).await.expect("opens");
     let left = mail_of(&backup.mail, ann.0).await["INBOX"].len();
     assert!((150..300).contains(&left));
-    assert_eq!(backup.messages_in_gaps().await.expect("reads").len(), 300 - left);
+    let copy = Database::new(sterna_storage_kv::MemoryEngine::new());
+    let all = KeyRange::new(vec![0], vec![0xff]);
+    let pairs = backup.databases.mail.begin().range(all, Default::default()).collect().await.expect("reads");
+    let mut tx = copy.begin();
+    pairs.into_iter().for_each(|(key, value)| tx.set(key, value));
+    tx.commit().await.expect("commits");
+    let databases = InstallationDatabases { mail: copy.clone(), config: home.db.clone() };
+    let lost = backup.repair_gaps(&databases, home.bodies.bucket().clone()).await.expect("repairs");
+    assert!(
+        lost.len() == 300 - left && lost.iter().all(|(_, what)| *what == crate::consistency::Lost::Flags)
+    );
+    let repaired = MailStore::new(copy, home.bodies.clone(), MailStoreConfig::default());
+    assert_eq!(mail_of(&repaired, ann.0).await["INBOX"].len(), 300);
     assert!(backup.gaps().await.expect("reads")[0].contains("from ann@a.example, INBOX, UID"));
     let apart = RestoreSelection { into: Some(named("Restored")), ..selection("ann@a.example") };
     let totals = home.restore(at, apart).await;

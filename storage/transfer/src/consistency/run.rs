@@ -20,8 +20,8 @@ pub struct Stores<'a> {
     /// Its objects, from which a repair reads the lost records of bodies and the lost keys of domains. Without them, a
     /// message whose body has no record is lost.
     pub bucket: Option<Bucket>,
-    /// The ranges of either database that are known to be lost or stale. A repair needs them only where a lost record
-    /// leaves no trace and would widen rights: a mailbox without its access control list inherits another.
+    /// The ranges of either database that are known to be lost or stale. They decide where the pairs themselves cannot:
+    /// a mailbox that has lost its access control list must not inherit another, and a stale queue entry is put on hold.
     pub gaps: &'a [KeyRange],
 }
 
@@ -34,10 +34,14 @@ pub async fn check(stores: &Stores<'_>, report: Report<'_>) -> Result<u64> {
 }
 
 /// Like [`check`], but corrects each finding, whichever pairs are missing, stale or undecodable. It keeps all mail that
-/// has left enough of a trace, lowers no UID or MODSEQ, and grants no right. Safe to repeat.
+/// has left enough of a trace, lowers no UID or MODSEQ, and adds no right. Safe to repeat.
 ///
-/// Numbers may have been assigned that have left no trace, and the indexes of Emails begin anew. So the caller must
-/// record a data loss afterwards.
+/// Stale records that agree with each other cannot be recognized, so two duties stay with the caller:
+///
+/// - Numbers may have been assigned that have left no trace. The caller records a data loss afterwards. If the counters
+///   of mailboxes are in a gap, it also repeats the skips of earlier losses.
+/// - Stale credentials, accounts and access control lists may have rights that were withdrawn since. The caller decides
+///   whether they stay.
 #[boxed]
 pub async fn repair(stores: &Stores<'_>, report: Report<'_>) -> Result<u64> {
     inspect(stores, Mode::Repair, report).await
@@ -47,7 +51,10 @@ async fn inspect(stores: &Stores<'_>, mode: Mode, report: Report<'_>) -> Result<
     let Stores { databases, cluster_key, bucket, gaps } = stores;
     let mail = &mut Inspection::new(databases.mail.clone(), &ALL_TABLES, mode, report);
     let config = &mut Inspection::new(databases.config.clone(), &ALL_TABLES, mode, report);
-    gaps.iter().for_each(|gap| mail.add_gap(gap.clone()));
+    for gap in *gaps {
+        mail.add_gap(gap.clone());
+        config.add_gap(gap.clone());
+    }
     mail.remove_undecodable().await?;
     mail.inspect_own_tables().await?;
     if !databases.mail.same_engine(&databases.config) {

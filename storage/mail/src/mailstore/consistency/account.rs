@@ -17,7 +17,7 @@ use crate::mailstore::quota::{ACTIVITY_MARKS, DOMAIN_USAGES, USED_MESSAGES, USED
 use crate::mailstore::records::deferred_task::ERASE_TASKS;
 use crate::mailstore::records::hold::{LEGAL_HOLDS, LegalHold};
 use crate::mailstore::records::mailbox::{MAIL_ACCOUNTS, MAILBOXES, MailAccountRecord};
-use crate::mailstore::records::message::{EXPUNGED_MESSAGES, MESSAGES};
+use crate::mailstore::records::message::{EXPUNGED_MESSAGES, MESSAGES, SUMMARIES};
 
 /// An account whose mailboxes are inspected.
 pub struct InspectedAccount {
@@ -43,8 +43,9 @@ impl InspectedAccount {
 }
 
 /// Returns the prefixes after which the keys of the mail store have the ids of all accounts with mail.
-pub(crate) fn account_prefixes() -> [Bytes; 4] {
-    [MAIL_ACCOUNTS.all(), MAILBOXES.all(), MESSAGES.all(), EXPUNGED_MESSAGES.all()].map(|range| range.begin)
+pub(crate) fn account_prefixes() -> [Bytes; 5] {
+    [MAIL_ACCOUNTS.all(), MAILBOXES.all(), MESSAGES.all(), EXPUNGED_MESSAGES.all(), SUMMARIES.all()]
+        .map(|range| range.begin)
 }
 
 /// Inspects an account. Returns `None` if it is deleted, or never had mail. `address` is the last known one, for the case
@@ -83,6 +84,9 @@ pub(crate) async fn inspect_account(
         let has_mailboxes = mail.first(MAILBOXES.prefix().starting(id)).await?.is_some();
         let loss = Lost::UnknownMessages.of(Subject::Account(id)).filter(|_| !has_mailboxes);
         mail.note(MAIL_ACCOUNTS.key(id), Fault::Missing, loss);
+    }
+    // The skips after earlier losses may have left no other trace.
+    if stored.is_none() || mail.has_gap_at(&MAIL_ACCOUNTS.key(id)) {
         (0..mail.data_losses().await?).for_each(|_| pass_over_mailboxes(&mut record));
     }
     let mut account = InspectedAccount { id, open_domain: record.open_domain(), octets: 0, messages: 0 };

@@ -59,8 +59,18 @@ impl Contents {
             contents.present.extend(ranges.message(uid, &value).map(|message| (uid, message)));
         }
         let mut expunged = EXPUNGED_MESSAGES.rows_in(EXPUNGED_MESSAGES.of(mailbox).range());
-        while let Some((key, _, kept)) = expunged.next(mail).await? {
-            contents.expunged.insert(uid_of(&key)?, kept);
+        while let Some((key, _, mut kept)) = expunged.next(mail).await? {
+            let uid = uid_of(&key)?;
+            // The recall of a deleted message changes only this record.
+            if !kept.moved
+                && mail.has_gap_at(&key)
+                && mail.has(&RECALLED_BODIES.key(kept.message.body)).await?
+            {
+                kept.moved = true;
+                kept.withheld = Some(WithheldMark::RecalledAfterDeletion);
+                mail.replace(EXPUNGED_MESSAGES.at(mailbox, uid.get()), &kept, Fault::Wrong, None);
+            }
+            contents.expunged.insert(uid, kept);
         }
         let logged = if is_live { logged::read(mail, mailbox).await? } else { Logged::new() };
         contents.follow_log(mail, &logged).await?;

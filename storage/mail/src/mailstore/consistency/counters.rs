@@ -11,8 +11,8 @@ use crate::mailstore::email_records::keys::IndexId;
 use crate::mailstore::email_records::tables::{EMAIL_COPIES, EMAILS, INDEX_CURSORS};
 use crate::mailstore::records::change_log::{CHANGE_LOG, TRIMMED_THROUGH};
 use crate::mailstore::records::deferred_task::{BULK_INSERT_TASKS, CHECKPOINT_TASKS};
-use crate::mailstore::records::loss_epoch::next_epoch;
-use crate::mailstore::records::mailbox::{CountersRecord, MAILBOX_COUNTERS};
+
+use crate::mailstore::records::mailbox::{CountersRecord, MAILBOX_COUNTERS, UidReservation};
 use crate::mailstore::records::own_seen::OWN_SEEN_STATES;
 use crate::mailstore::views::load::from_checkpoint;
 use crate::mailstore::write::mailbox_edit::CHECKPOINT_MESSAGES;
@@ -25,21 +25,22 @@ pub(super) async fn inspect(
 ) -> Result<Counters> {
     let mailbox = contents.mailbox;
     let stored = mail.get(MAILBOX_COUNTERS.at(mailbox)).await?;
-    // A repair publishes the messages of a bulk insert: its reservation may be stale, and they were acknowledged then.
-    let reservation = stored.as_ref().and_then(|stored| stored.reservation).filter(|_| !mail.repairs());
-    if mail.get(BULK_INSERT_TASKS.at(mailbox)).await? != reservation {
+    let reserved = stored.as_ref().and_then(|stored| stored.reservation);
+    let task = mail.get(BULK_INSERT_TASKS.at(mailbox)).await?;
+    // A reservation in doubt ends, which publishes its messages: the bulk insert may have been acknowledged.
+    let is_sure = task == reserved
+        && !mail.has_gap_at(&MAILBOX_COUNTERS.key(mailbox))
+        && !mail.has_gap_at(&BULK_INSERT_TASKS.key(mailbox));
+    let reservation = reserved.filter(|reserved| is_sure && is_unpublished(contents, reserved));
+    if task.is_some() && reservation.is_none() {
         mail.remove(BULK_INSERT_TASKS.key(mailbox), None);
     }
     let mut counters =
         count(mail, contents, reservation.map_or(u32::MAX, |reserved| reserved.first_uid)).await?;
     counters.uid_validity = uid_validity;
-    match &stored {
-        Some(stored) => {
-            counters.uid_next = counters.uid_next.max(stored.counters.uid_next);
-            counters.highest_modseq = counters.highest_modseq.max(stored.counters.highest_modseq);
-        }
-        // The skips after earlier losses may have left no other trace.
-        None => (0..mail.data_losses().await?).for_each(|_| counters.pass_over_lost()),
+    if let Some(stored) = &stored {
+        counters.uid_next = counters.uid_next.max(stored.counters.uid_next);
+        counters.highest_modseq = counters.highest_modseq.max(stored.counters.highest_modseq);
     }
     match stored {
         Some(stored) if stored.counters == counters && stored.reservation == reservation => {}
@@ -59,8 +60,8 @@ pub(super) async fn inspect(
         return Ok(counters);
     }
     if mail.findings() > contents.earlier_findings {
-        // The log does not show the repair. In a new epoch, clients read the whole mailbox again.
-        counters.highest_modseq = next_epoch(counters.highest_modseq);
+        // The log does not show the repair, so it begins anew.
+        counters.highest_modseq.0 += 1;
         mail.set(MAILBOX_COUNTERS.at(mailbox), &CountersRecord { counters, reservation });
         mail.set(TRIMMED_THROUGH.at(mailbox), &Counter(counters.highest_modseq.0));
         mail.flush().await?;
@@ -71,6 +72,14 @@ pub(super) async fn inspect(
         mail.set(CHECKPOINT_TASKS.at(mailbox), &());
     }
     Ok(counters)
+}
+
+/// Returns whether nothing in the mailbox is from after a bulk insert.
+fn is_unpublished(contents: &Contents, reserved: &UidReservation) -> bool {
+    let end = reserved.first_uid.saturating_add(reserved.count);
+    contents.last_modseq < reserved.modseq
+        && contents.last_other_uid < reserved.first_uid
+        && contents.present.keys().next_back().is_none_or(|last| last.get() < end)
 }
 
 /// Returns the least counters that agree with the messages below the UID `end`.

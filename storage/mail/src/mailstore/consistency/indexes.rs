@@ -14,7 +14,7 @@ use crate::mailstore::commands::push::{PUSH_ACCOUNTS, PUSH_SUBSCRIPTIONS, PushSu
 use crate::mailstore::email_records::keys::IndexId;
 use crate::mailstore::email_records::records::Head;
 use crate::mailstore::email_records::tables::{DUE_EMAIL_INDEXES, INDEX_HEADS};
-use crate::mailstore::records::deferred_task::BULK_INSERT_TASKS;
+
 use crate::mailstore::records::mailbox::{MAIL_ACCOUNTS, MAILBOX_COUNTERS, MAILBOXES};
 use crate::mailstore::search_index::records::{INDEX_PARTS, INDEX_SCHEDULE};
 use crate::mailstore::sharing::tables::{LAST_SHARE_NOTIFICATIONS, SHARE_NOTIFICATION_LOG};
@@ -43,10 +43,6 @@ pub(crate) async fn inspect_indexes(mail: &mut Inspection<'_>) -> Result<()> {
         }
     }
     if mail.repairs() {
-        let mut inserts = BULK_INSERT_TASKS.scan();
-        while let Some((key, _)) = inserts.next(mail).await? {
-            mail.write(key, None);
-        }
         mail.clear_range(CHECKPOINT_HEADERS.all()).await?;
         drop_email_indexes(mail).await?;
         // The next start lists all mailboxes as due, and indexes what no part covers.

@@ -11,7 +11,7 @@ use crate::mailstore::records::deferred_task::DRAIN_TASKS;
 use crate::mailstore::records::mailbox::{
     MAILBOX_COUNTERS, MAILBOX_NAMES, MAILBOXES, MailAccountRecord, MailboxRecord, SUBSCRIPTIONS,
 };
-use crate::mailstore::records::message::{EXPUNGED_MESSAGES, MESSAGES};
+use crate::mailstore::records::message::{EXPUNGED_MESSAGES, MESSAGES, SUMMARIES};
 use crate::mailstore::{MailboxName, SpecialUse};
 
 /// The mailboxes of an account, including the deleted ones.
@@ -45,7 +45,11 @@ pub(super) async fn inspect(
     let mut found: BTreeMap<_, _> =
         naming.indexed.iter().map(|(name, id)| (*id, Some(name.clone()))).collect();
     let tables = [MAILBOXES.prefix().starting(id), MAILBOX_COUNTERS.prefix().starting(id)];
-    let messages = [MESSAGES.prefix().starting(id), EXPUNGED_MESSAGES.prefix().starting(id)];
+    let messages = [
+        MESSAGES.prefix().starting(id),
+        EXPUNGED_MESSAGES.prefix().starting(id),
+        SUMMARIES.prefix().starting(id),
+    ];
     // The ranges begin with their prefixes.
     let prefixes: Vec<Bytes> = tables.into_iter().chain(messages).map(|range| range.begin).collect();
     let mut last = 0;
@@ -73,7 +77,11 @@ impl Naming<'_> {
         let is_draining = mail.has(&DRAIN_TASKS.key(key)).await?;
         let has_messages = mail.first(MESSAGES.of(key).range()).await?.is_some();
         let is_live = indexed.is_some() || counters.is_some() || has_messages;
-        if stored.is_none() && !is_live && mail.first(EXPUNGED_MESSAGES.of(key).range()).await?.is_none() {
+        if stored.is_none()
+            && !is_live
+            && mail.first(EXPUNGED_MESSAGES.of(key).range()).await?.is_none()
+            && mail.first(SUMMARIES.of(key).range()).await?.is_none()
+        {
             return Ok(());
         }
         let known =

@@ -2,7 +2,9 @@
 //! message back.
 
 use sterna_storage_bodies::Owner;
-use sterna_storage_bodies::consistency::{drop_reference, require_reference, stored_body};
+use sterna_storage_bodies::consistency::{
+    drop_reference, is_stale_reference, require_reference, stored_body,
+};
 use sterna_storage_kv::consistency::{Fault, Inspection, Lost, Subject};
 use sterna_storage_types::{BodyId, MailboxKey, Result, Uid};
 
@@ -60,7 +62,10 @@ pub(crate) async fn follow_reference(mail: &mut Inspection<'_>, body: BodyId, ow
 async fn bring_back(mail: &mut Inspection<'_>, body: BodyId, mailbox: MailboxKey, uid: Uid) -> Result<()> {
     let key = MESSAGES.key(mailbox, uid.get());
     let subject = Subject::Message(mailbox, uid);
-    if mail.has(&RECALLED_BODIES.key(body)).await? {
+    // A current reference shows that the recall has spared this copy.
+    if is_stale_reference(mail, body, Owner::Message { mailbox, uid })
+        && mail.has(&RECALLED_BODIES.key(body)).await?
+    {
         mail.note(key, Fault::Missing, Lost::Message.of(subject));
         drop_reference(mail, body, Owner::Message { mailbox, uid });
         require_reference(mail, body, Owner::Expunged { mailbox, uid }).await?;

@@ -13,11 +13,6 @@ pub(in crate::mailstore) fn loss_epoch(modseq: ModSeq) -> u64 {
     modseq.0 >> SKIPPED_MODSEQ_BITS
 }
 
-/// Returns the first MODSEQ of the next epoch.
-pub(in crate::mailstore) fn next_epoch(modseq: ModSeq) -> ModSeq {
-    ModSeq((loss_epoch(modseq) + 1) << SKIPPED_MODSEQ_BITS)
-}
-
 /// Returns the MODSEQ to use when a client asks for the changes after `since`. The result is `since` itself,
 /// or 0 if data was lost after `since`. After such a loss the client may have seen changes that are lost, so
 /// it must get all messages again.

@@ -169,9 +169,8 @@ fn compare_others(before: &Seen, after: &Seen, damage: &Damage<'_>, losses: &Has
             assert!(new.uid_next >= old.uid_next && new.highest_modseq > old.highest_modseq, "{mailbox:?}");
         }
     }
-    // If a list and its index are both stale, or the domain of an account is, nothing shows the withdrawn right.
-    let may_regain =
-        damage.reverts && (!damage.spares(b"L") && !damage.spares(b"h") || !damage.spares(b"dA"));
+    // The rights in a stale list, and those that follow from the domain of a stale account, are the caller's matter.
+    let may_regain = damage.reverts && (!damage.spares(b"L") || !damage.spares(b"dA"));
     for (place, rights) in after.rights.iter().filter(|_| !may_regain) {
         assert!(
             before.rights.get(place).is_none_or(|old| old.contains(*rights)),

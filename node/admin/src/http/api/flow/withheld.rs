@@ -339,6 +339,7 @@ pub(in crate::http::api) async fn view(
         if view.message.recipients.is_empty()
             && let Some(stored) =
                 state.mail.summary_with_expunged(mailbox.account, mailbox.mailbox, uid).await?
+            && !stored.is_empty()
         {
             let Summary { envelope, preview, .. } = Summary::decode(&stored)?;
             view.subject = header_forms::text(envelope.subject.as_deref().unwrap_or_default());

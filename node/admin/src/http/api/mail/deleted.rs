@@ -67,7 +67,8 @@ async fn view(state: &ApiState, message: DeletedMessage) -> sterna_storage_types
     let stored = state.mail.summary_with_expunged(record.account, record.mailbox, record.uid).await?;
     let mut from = String::new();
     let mut subject = String::new();
-    if let Some(stored) = stored {
+    // A repair leaves an empty summary in place of a lost one.
+    if let Some(stored) = stored.filter(|stored| !stored.is_empty()) {
         let envelope = Summary::decode(&stored)?.envelope;
         subject = header_forms::text(envelope.subject.as_deref().unwrap_or_default())
             .replace('\t', " ")
