@@ -1,6 +1,7 @@
 //! Compares the messages of one mailbox with their bodies, their summaries and the change log. Holds the records of that
 //! mailbox in memory.
 
+use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 
 use sterna_storage_bodies::Owner;
@@ -107,14 +108,14 @@ impl Contents {
             let Some(message) = self.present.remove(&uid) else { continue };
             mail.remove(MESSAGES.key(mailbox, uid.get()), None);
             drop_reference(mail, message.body, Owner::Message { mailbox, uid });
-            if !self.expunged.contains_key(&uid) {
+            if let Entry::Vacant(place) = self.expunged.entry(uid) {
                 require_reference(mail, message.body, Owner::Expunged { mailbox, uid }).await?;
                 let withheld =
                     mail.has(&RECALLED_BODIES.key(message.body)).await?.then_some(WithheldMark::Recalled);
                 let kept =
                     ExpungedMessage { at: mail.now().await?, moved: withheld.is_some(), withheld, message };
                 mail.set(EXPUNGED_MESSAGES.at(mailbox, uid.get()), &kept);
-                self.expunged.insert(uid, kept);
+                place.insert(kept);
             }
         }
         for (uid, (modseq, flags)) in logged {
