@@ -74,11 +74,13 @@ pub mod priority;
 pub mod range_reader;
 pub mod release;
 pub mod shards;
+pub mod test_limits;
 pub mod transaction;
 
 pub mod checked_file;
 pub mod damage;
 pub mod damage_record;
+mod damaged_file;
 mod disk_reader;
 pub mod durable_fs;
 pub mod simulation;

@@ -5,11 +5,13 @@
 mod calendars;
 mod consistency;
 mod copies;
+mod damage;
 mod mailboxes;
 mod operator;
 mod stores;
 mod takeover;
 mod verdict;
 
+pub(crate) use damage::follow_damage;
 pub(crate) use operator::attend_to_merges;
 pub(crate) use verdict::audit;
