@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::installation::{Binaries, Installation};
 use crate::load::Company;
-use crate::plan::Plan;
+use crate::plan::{Kind, Plan};
 use crate::world::{Entry, Finding, World};
 use crate::{audit, faults};
 
@@ -40,6 +40,9 @@ pub(crate) fn run(plan: &Plan, binaries: &Binaries, folder: &Path) -> (Outcome, 
             }
             it.tell("clients", "begin");
             company.open();
+            if plan.faults.iter().any(|fault| fault.kind == Kind::Salvage) {
+                return audit::audit_salvages(&company, &plan).await;
+            }
             world.spawn(audit::attend_to_merges(company.clone()));
             if it.shape.periods.scrub_seconds.is_some() {
                 world.spawn(audit::follow_damage(it.clone()));

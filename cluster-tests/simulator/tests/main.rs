@@ -73,6 +73,12 @@ fn damaged_voter_is_rebuilt() {
 }
 
 #[test]
+fn salvage_lists_all_that_is_lost() {
+    require!(simulation());
+    assert_sound("--with salvage --seconds 15", &["damage by kind: table", "fault: salvage"]);
+}
+
+#[test]
 fn destroyed_region_is_replaced() {
     require!(simulation());
     assert_sound(

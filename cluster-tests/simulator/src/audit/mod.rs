@@ -7,10 +7,12 @@ mod copies;
 mod damage;
 mod mailboxes;
 mod operator;
+mod salvage;
 mod stores;
 mod takeover;
 mod verdict;
 
 pub(crate) use damage::follow_damage;
 pub(crate) use operator::attend_to_merges;
+pub(crate) use salvage::audit_salvages;
 pub(crate) use verdict::audit;

@@ -60,7 +60,7 @@ pub(crate) async fn audit(company: &Company, times_takeover: bool) {
 }
 
 /// Runs a check, and reports its error as a breach of `rule`.
-async fn step<T>(company: &Company, rule: &str, check: impl Future<Output = Result<T>>) -> T {
+pub(super) async fn step<T>(company: &Company, rule: &str, check: impl Future<Output = Result<T>>) -> T {
     match company.it.within(CHECK_TIMEOUT, check).await {
         Ok(result) => result,
         Err(error) => {

@@ -5,6 +5,7 @@
 mod corruption;
 mod damaged_files;
 mod damaged_objects;
+mod damaged_store;
 mod disasters;
 mod links;
 mod nodes;
@@ -14,4 +15,5 @@ mod sequences;
 mod services;
 mod strike;
 
+pub(crate) use damaged_store::{Harm, damage_store, halt_server};
 pub(crate) use schedule::carry_out;

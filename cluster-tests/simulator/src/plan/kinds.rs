@@ -48,6 +48,7 @@ pub(crate) enum Kind {
     FileDamage,
     LongFault,
     Chain,
+    Salvage,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -109,7 +110,7 @@ impl Kind {
             LostInstallation => (shape.has_backups && is_one_site, 2),
             LostRegion => (shape.has_standby, 6),
             Promotion => (shape.has_standby && !shape.has_witness, 6),
-            ClockYear | ObjectDamage | FileDamage | LongFault | Chain => return None,
+            ClockYear | ObjectDamage | FileDamage | LongFault | Chain | Salvage => return None,
         };
         Some(if is_possible { weight } else { 0 })
     }

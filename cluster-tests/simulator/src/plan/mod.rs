@@ -3,6 +3,7 @@
 mod draw;
 mod kinds;
 mod periods;
+mod salvage;
 mod shape;
 mod themes;
 

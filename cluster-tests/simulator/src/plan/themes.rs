@@ -22,6 +22,8 @@ pub(super) enum Theme {
     Quiet,
     /// Faults that build on each other.
     Chain,
+    /// Damage in the store of a single server without a backup, and nothing else.
+    Salvage,
 }
 
 impl Theme {
@@ -31,6 +33,7 @@ impl Theme {
             4 | 8 => Self::Damage,
             6 => Self::Quiet,
             0 => Self::Chain,
+            9 if seed % 20 == 19 => Self::Salvage,
             _ => Self::Mixed,
         }
     }
@@ -43,6 +46,7 @@ impl Theme {
         let periods = &mut shape.periods;
         match self {
             Self::Mixed => {}
+            Self::Salvage => return super::salvage::adapt(shape, random),
             Self::Quiet => {
                 periods.queue_seconds = one_of(random, &[None, Some(QUEUE_SECONDS)]);
                 shape.moves = false;
@@ -70,6 +74,7 @@ impl Theme {
         match self {
             Self::Mixed if random.random_bool(0.25) => plan.repeat(Kind::ClockYear, 40.0, random),
             Self::Mixed => {}
+            Self::Salvage => super::salvage::apply(plan, random),
             Self::Quiet | Self::Chain => {
                 plan.faults.clear();
                 plan.length = plan.length.min(Duration::from_secs(20));

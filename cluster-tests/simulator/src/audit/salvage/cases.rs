@@ -1,0 +1,189 @@
+//! A run with salvages: one load, and then several cases of damage, each in a copy of the same data folder.
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::time::Duration;
+
+use anyhow::{Context, Result, ensure};
+
+use super::census::{Census, read_addresses, read_folders, readers};
+use super::comparison::{Differences, NEW_MAIL, compare};
+use super::list::{Cover, List};
+use super::steps::{self, SUCCESSOR};
+use crate::audit::verdict::step;
+use crate::audit::{calendars, copies, operator, stores};
+use crate::faults::{Harm, damage_store, halt_server};
+use crate::installation::{DATA, PASSWORD};
+use crate::load::{ACCOUNTS, Company};
+use crate::plan::{Fault, Plan};
+use crate::world::files_below;
+
+/// Below the machine's folder: the data folder before any damage, and the result of a salvage.
+const SOUND: &str = "sound";
+const SALVAGED: &str = "var/lib/sterna.new";
+const START_TIMEOUT: Duration = Duration::from_secs(60);
+const STATUS_FAILED: i32 = 1;
+const STATUS_LOSSES: i32 = 3;
+
+/// The server before any damage.
+struct Original {
+    census: Census,
+    /// The ids of the messages that wait in the queue.
+    scheduled: Vec<String>,
+}
+
+/// Lets the load act, and then carries out each fault of the plan as a case. A finding ends the run.
+pub(crate) async fn audit_salvages(company: &Company, plan: &Plan) {
+    let original = step(company, "I1: a sound server cannot be read", prepare(company, plan.length)).await;
+    for fault in &plan.faults {
+        company.it.world.count(format!("fault: {}", fault.kind.name()));
+        run_case(company, fault, &original).await;
+    }
+}
+
+/// Ends the load, checks the server against the ledger, and halts it right after a last confirmation.
+async fn prepare(company: &Company, length: Duration) -> Result<Original> {
+    let it = &company.it;
+    let node = &it.nodes[0];
+    let mut scheduled = vec![steps::schedule(company).await?];
+    it.world.sleep(length).await;
+    company.close().await;
+    scheduled.push(steps::schedule(company).await?);
+    calendars::check_objects(company, node).await?;
+    steps::drain_queue(company, &scheduled).await?;
+    operator::empty_quarantine(company, node).await?;
+    steps::send(company, &[ACCOUNTS[0].into()], "suspect", "For the quarantine.\r\n").await?;
+    steps::drain_queue(company, &scheduled).await?;
+    stores::check_features(company, node).await?;
+    stores::check_revocations(company).await;
+    let mut census = Census::take(company, &readers(company)).await?;
+    copies::check(company, &census.mail());
+
+    let probe = ACCOUNTS[4];
+    let imap = it.imap(node, probe, PASSWORD).await?;
+    imap.append("INBOX", &steps::compose(probe, "last", "The last commit.\r\n")).await?;
+    census.folders.insert(probe.into(), read_folders(&imap).await?);
+    halt_server(it, &mut it.world.random()).await?;
+    fs::rename(it.path(node, DATA), it.path(node, SOUND))?;
+    Ok(Original { census, scheduled })
+}
+
+async fn run_case(company: &Company, fault: &Fault, original: &Original) {
+    let it = &company.it;
+    let node = &it.nodes[0];
+    let (harm, list) = step(company, "I14: a salvage fails", damage_and_salvage(company, fault)).await;
+    let Some(mut list) = list else { return it.world.count("salvage: refused, as no account is left") };
+    list.losses.iter().for_each(|loss| it.tell("salvage", format!("{}: {}", loss.kind, loss.text)));
+    it.release(node);
+    let after =
+        step(company, "I14: a salvaged server does not work", resume(company, &mut list, original)).await;
+    it.hold(node);
+    it.world.kill(node.machine);
+    let outcome = compare(&original.census, &after, &company.ledger());
+    let outcome = outcome.and_then(|differences| judge(company, &harm, &list, &differences));
+    if let Err((rule, evidence)) = outcome {
+        it.world.fail(rule, "", format!("after fault {}: {evidence}", fault.number));
+        std::future::pending::<()>().await;
+    }
+}
+
+/// Leaves the salvaged folder in the place of the data folder. Returns no list if the command has refused to write one.
+async fn damage_and_salvage(company: &Company, fault: &Fault) -> Result<(Harm, Option<List>)> {
+    let it = &company.it;
+    let node = &it.nodes[0];
+    it.wipe(node);
+    let data = it.path(node, DATA);
+    let copy = Command::new("cp").arg("-a").arg(it.path(node, SOUND)).arg(&data).status();
+    ensure!(copy?.success(), "cannot copy the data folder");
+    let harm = damage_store(it, fault)?;
+    let damaged = contents(&data)?;
+    let (status, line) = it.world.wait_for(it.start(node, &format!("sterna salvage --to /{SALVAGED}"))).await;
+    ensure!(contents(&data)? == damaged, "the original has changed");
+    if status == STATUS_FAILED && harm.has_hit_records && line.contains("no domain") {
+        it.tell("salvage", line);
+        return Ok((harm, None));
+    }
+    ensure!(status == 0 || status == STATUS_LOSSES, "status {status}: {line}");
+    let list: List = serde_json::from_slice(&fs::read(it.path(node, SALVAGED).join("salvage.json"))?)?;
+    ensure!((status == 0) == list.losses.is_empty(), "status {status} with {} losses", list.losses.len());
+    fs::remove_dir_all(&data)?;
+    fs::rename(it.path(node, SALVAGED), &data)?;
+    Ok((harm, Some(list)))
+}
+
+fn contents(folder: &Path) -> std::io::Result<Vec<(Vec<u8>, PathBuf)>> {
+    files_below(folder)?.into_iter().map(|path| Ok((fs::read(&path)?, path))).collect()
+}
+
+/// Follows the list, sends new mail, and reads the server. New mail comes first, since it must overwrite nothing.
+async fn resume(company: &Company, list: &mut List, original: &Original) -> Result<Census> {
+    let it = &company.it;
+    let started = it.retry(START_TIMEOUT, async || it.check_health().await).await;
+    started.with_context(|| format!("start: {:?}", it.nodes[0].failure.borrow()))?;
+    let mut readers = readers(company);
+    steps::follow_list(company, list, &original.census, &readers).await?;
+    steps::add_successor(company, &original.census).await?;
+    readers.push(SUCCESSOR.into());
+    let addresses = read_addresses(company).await?;
+    readers.retain(|reader| addresses.values().any(|address| address == reader));
+    steps::send(company, &readers, "new", NEW_MAIL).await?;
+    steps::drain_queue(company, &original.scheduled).await?;
+    let mut census = Census::take(company, &readers).await?;
+    ensure!(census.folders.contains_key(SUCCESSOR), "a new account cannot log in");
+    census.facts.retain(|_, (subject, _)| subject.owner != SUCCESSOR);
+    steps::verify_bodies(company).await?;
+    Ok(census)
+}
+
+/// Checks that the list covers each difference, and that the damage justifies the list. Counts how exact the list is.
+fn judge(
+    company: &Company,
+    harm: &Harm,
+    list: &List,
+    differences: &Differences,
+) -> Result<(), (&'static str, String)> {
+    let world = &company.it.world;
+    let mut needed = None;
+    for (subject, description) in differences {
+        let cover =
+            list.cover(subject).ok_or(("I14: a salvage does not list a loss", description.clone()))?;
+        if !harm.has_hit_records {
+            return Err(("I14: a salvage loses what is not damaged", description.clone()));
+        }
+        let how = match cover {
+            Cover::Narrow => "named by the list",
+            Cover::Table => "covered only by `records` of all accounts",
+            Cover::Everything => "covered only by `commits` or `unverified`",
+        };
+        company.it.tell("auditor", format!("{how}: {description}"));
+        world.count(format!("difference {how}: {}", subject.class));
+        needed = needed.max(Some(cover));
+    }
+    let broadest = list.losses.iter().map(|loss| loss.breadth()).max();
+    if broadest == Some(Cover::Everything) && !harm.has_hit_bounds {
+        return Err((
+            "I14: a salvage doubts everything without a cause",
+            "the log and manifest are sound".into(),
+        ));
+    }
+    let kinds: BTreeSet<_> = list.losses.iter().map(|loss| &loss.kind).collect();
+    kinds.into_iter().for_each(|kind| world.count(format!("salvage with an entry: {kind}")));
+    let breadth = match broadest {
+        None => "complete",
+        Some(Cover::Narrow) => "narrow list",
+        Some(Cover::Table) => "`records` of all accounts",
+        Some(Cover::Everything) => "`commits` or `unverified`",
+    };
+    let need = match needed {
+        None => "nothing differs",
+        _ if needed < broadest => "the narrower entries cover all",
+        _ => "needed",
+    };
+    world.count(format!("salvage: {breadth}; {need}"));
+    if !harm.has_more_than_flips && broadest.is_some() {
+        world.count("salvage with losses after flipped bits alone");
+    }
+    Ok(())
+}
