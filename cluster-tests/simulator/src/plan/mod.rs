@@ -2,7 +2,10 @@
 
 mod draw;
 mod kinds;
+mod periods;
+mod salvage;
 mod shape;
+mod themes;
 
 pub(crate) use draw::{Fault, Plan};
 pub(crate) use kinds::{Class, Kind};
