@@ -16,6 +16,7 @@ mod cache_allowance;
 mod config;
 pub mod consistency;
 mod damage;
+mod damaged_keys;
 mod disk_cache;
 mod domain_keys;
 mod encryption;
