@@ -9,7 +9,7 @@ use super::arguments::Replay;
 use crate::scenario::Outcome;
 use crate::world::Finding;
 
-/// A run that takes this much real time has an endless loop without system calls.
+/// Ends a run that the watchdog cannot end, because the simulator itself is in an endless loop.
 const TIMEOUT: &str = "20m";
 
 /// Binds this thread to one processor, and with it the processes that it starts. Only one process of a run is active at

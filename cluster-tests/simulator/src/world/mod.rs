@@ -13,6 +13,7 @@ mod record;
 mod state;
 mod stream;
 mod turns;
+mod watchdog;
 
 pub(crate) use handle::World;
 pub(crate) use machine::MachineId;

@@ -6,10 +6,12 @@ use std::os::unix::process::CommandExt;
 use std::path::Path;
 use std::process::{Child, ChildStdin, ChildStdout, Command, Stdio};
 
+use rustix::process::Pid;
 use sterna_simulator_wire::{Input, Report, Turn, encode, receive};
 
 use super::events::EventKey;
 use super::machine::MachineId;
+use super::watchdog::Watchdog;
 
 const LIBRARY: &str = "./usr/lib/kernel.so";
 
@@ -57,8 +59,10 @@ impl Running {
     }
 
     /// Gives the process a turn. Fails with its status if it has crashed.
-    pub(super) fn run(&mut self, turn: &Turn) -> Result<Report, String> {
-        let report = self.turns.write_all(&encode(turn)).and_then(|()| receive(&mut self.reports));
+    pub(super) fn run(&mut self, turn: &Turn, watchdog: &Watchdog) -> Result<Report, String> {
+        let report = watchdog.during(Pid::from_child(&self.child), || {
+            self.turns.write_all(&encode(turn)).and_then(|()| receive(&mut self.reports))
+        });
         report.map_err(|error| {
             let status = self.child.kill().and_then(|()| self.child.wait());
             status.map_or_else(|_| error.to_string(), |status| status.to_string())

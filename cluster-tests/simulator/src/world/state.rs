@@ -10,6 +10,7 @@ use super::machine::MachineId;
 use super::network::Network;
 use super::process::Process;
 use super::record::{Detail, Entry, Finding, Record};
+use super::watchdog::{PATIENCE, Watchdog};
 
 /// The properties that all machines of a run share.
 #[derive(Debug, Clone)]
@@ -37,6 +38,7 @@ pub(super) struct State {
     pub(super) responder: Option<(MachineId, Responder)>,
     pub(super) random: StdRng,
     pub(super) record: Record,
+    pub(super) watchdog: Watchdog,
 }
 
 impl State {
@@ -48,6 +50,7 @@ impl State {
             responder: None,
             random: StdRng::seed_from_u64(seed),
             record: Record::default(),
+            watchdog: Watchdog::start(PATIENCE),
         }
     }
 

@@ -13,6 +13,7 @@ use super::network::{Event, Listener, Owner, Segment};
 use super::process::{Process, ProcessId, Program, Running};
 use super::record::Detail;
 use super::state::State;
+use super::watchdog::PATIENCE;
 
 impl State {
     /// Handles the next event. Returns `false` if there is none.
@@ -25,7 +26,15 @@ impl State {
             Some(Event::Input(process, input)) => self.give(process, input),
         }
         self.pass_inputs_on();
+        self.check_progress("the run");
         true
+    }
+
+    fn check_progress(&mut self, name: &str) {
+        if !self.watchdog.advance(self.now()) {
+            let evidence = format!("{name} needs more than {PATIENCE:?} for one simulated second");
+            self.fail("a run makes no progress", name, evidence);
+        }
     }
 
     pub(super) fn pass_inputs_on(&mut self) {
@@ -102,10 +111,11 @@ impl State {
             wall_offset_ns: machine.clock.wall_offset_ns(),
             inputs: std::mem::take(&mut process.inputs),
         };
-        let report = match running.run(&turn) {
+        let report = match running.run(&turn, &self.watchdog) {
             Ok(report) => report,
             Err(status) => {
                 let name = machine.name.clone();
+                self.check_progress(&name);
                 return self.fail("a process crashes", &name, format!("{name}: {status}"));
             }
         };
