@@ -93,3 +93,23 @@ fn each_planted_bug_has_its_place() {
         assert_eq!(text.matches(sound).count(), 1, "{name}: {file} has changed; update planted/bugs.toml");
     }
 }
+
+#[test]
+fn server_logs_each_branch_of_recovery() {
+    fn append_sources(folder: &Path, text: &mut String) {
+        for path in std::fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path()) {
+            if path.is_dir() && !path.ends_with("node_modules") {
+                append_sources(&path, text);
+            } else if path.extension().is_some_and(|it| it == "rs") && !path.ends_with("tests.rs") {
+                text.push_str(&std::fs::read_to_string(path).unwrap());
+            }
+        }
+    }
+    let mut sources = String::new();
+    for layer in ["storage", "gateway", "node"] {
+        append_sources(&Path::new(env!("CARGO_MANIFEST_DIR")).join("../..").join(layer), &mut sources);
+    }
+    let branches = include_str!("../src/command/branches.txt").lines().filter(|line| !line.starts_with('#'));
+    let gone: Vec<_> = branches.filter(|branch| !sources.contains(branch)).collect();
+    assert!(gone.is_empty(), "update branches.txt: {gone:?}");
+}

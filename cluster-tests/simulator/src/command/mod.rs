@@ -5,6 +5,7 @@ mod arguments;
 mod child;
 mod dispatch;
 mod host;
+mod reach;
 mod replay;
 mod search;
 mod shrink;

@@ -9,7 +9,7 @@ use rustix::thread::sched_getcpu;
 
 use super::arguments::Run;
 use super::child::stay_on;
-use super::host;
+use super::{host, reach};
 use crate::scenario;
 use crate::world::{Detail, Entry};
 
@@ -41,7 +41,8 @@ pub(super) fn run(run: &Run) -> Result<bool> {
         "--only names a fault that this seed does not have"
     );
     let (folder, _lock) = host::create_folder()?;
-    let (outcome, timeline) = scenario::run(&plan, &run.replay.setup.binaries()?, folder.path());
+    let (mut outcome, timeline) = scenario::run(&plan, &run.replay.setup.binaries()?, folder.path());
+    outcome.counts.extend(reach::counts(&timeline));
     let out = &mut std::io::BufWriter::new(std::io::stdout().lock());
     if run.json {
         writeln!(out, "{}", serde_json::to_string(&outcome)?)?;

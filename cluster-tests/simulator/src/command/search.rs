@@ -11,7 +11,7 @@ use rustix::thread::{CpuSet, sched_getaffinity};
 
 use super::arguments::{Replay, Search};
 use super::child::{self, stay_on};
-use super::shrink;
+use super::{reach, shrink};
 use crate::scenario::Outcome;
 use crate::world::Finding;
 
@@ -123,6 +123,7 @@ impl Totals {
 
     fn print(&self, began: Instant) {
         self.counts.iter().for_each(|(name, count)| println!("{count:9}  {name}"));
+        reach::missed(&self.counts).for_each(|branch| println!("{:9}  not reached: {branch}", 0));
         let faults: u64 =
             self.counts.iter().filter(|(name, _)| name.starts_with("fault")).map(|(_, count)| count).sum();
         println!(
