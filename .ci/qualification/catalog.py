@@ -222,6 +222,7 @@ def with_builds(steps: Steps) -> list[Part]:
     """Returns the parts that compile the workspace once more."""
     return [
         Part("fuzz", "fuzzing", steps.fuzz, 2, amounts=(Amount("STERNA_FUZZ_SECONDS", "s for each target", 20, 120),)),
+        Part("planted", "the simulator finds each planted bug", steps.planted_bugs, 90),
         Part("readme", "`cargo test` without optimizations", steps.readme, 20),
         Part("doc", "the links in the code's documentation", steps.documentation, 5),
     ]

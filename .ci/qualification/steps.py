@@ -215,6 +215,14 @@ class Steps:
         self.workspace.build("fuzz", [".ci/fuzz", "--build"])
         self.workspace.run(attempt, [".ci/fuzz", attempt.variables["STERNA_FUZZ_SECONDS"], str(attempt.result.seed)])
 
+    def planted_bugs(self, attempt: Attempt) -> None:
+        self.workspace.output_of(["setarch", "-R", "true"], {})
+        status = self.workspace.status_of(attempt, [*WITHOUT_WRAPPER, ".ci/simulate", "--planted"])
+        if missed := re.findall(r"(?m)^(\S+): NOT FOUND$", attempt.log.read_text(errors="replace")):
+            raise Failed(f"not found: {', '.join(missed)}")
+        if status:
+            raise Failed(f".ci/simulate has ended with status {status}")
+
     def documentation(self, attempt: Attempt) -> None:
         attempt.variables["RUSTDOCFLAGS"] = "-D warnings"
         self.workspace.run(attempt, [*WITHOUT_WRAPPER, "cargo", "doc", "--locked", "--workspace", "--no-deps"])
