@@ -2,16 +2,20 @@
 
 use std::sync::{Arc, Mutex, MutexGuard, Weak};
 use std::thread;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use rustix::process::{Pid, Signal, kill_process};
 
 /// The real time in which a run must reach its next simulated second.
 pub(super) const PATIENCE: Duration = Duration::from_secs(90);
+/// The watchdog counts its looks instead of reading a clock, so that a suspended run has not stalled.
+const LOOKS: u32 = 30;
 
+#[derive(Default)]
 struct Progress {
-    /// The simulated second, and when it was reached.
-    second: (u64, Instant),
+    /// The simulated second, and the looks since it was reached.
+    second: u64,
+    looks: u32,
     /// The process that has its turn.
     turn: Option<Pid>,
     has_stalled: bool,
@@ -22,8 +26,7 @@ pub(super) struct Watchdog(Arc<Mutex<Progress>>);
 
 impl Watchdog {
     pub(super) fn start(patience: Duration) -> Self {
-        let progress =
-            Arc::new(Mutex::new(Progress { second: (0, Instant::now()), turn: None, has_stalled: false }));
+        let progress = Arc::default();
         let watched = Arc::downgrade(&progress);
         thread::spawn(move || watch(&watched, patience));
         Self(progress)
@@ -32,8 +35,8 @@ impl Watchdog {
     /// Notes the simulated time. Returns `false` if the run has stalled.
     pub(super) fn advance(&self, now: Duration) -> bool {
         let mut progress = self.progress();
-        if now.as_secs() > progress.second.0 {
-            progress.second = (now.as_secs(), Instant::now());
+        if now.as_secs() > progress.second {
+            (progress.second, progress.looks) = (now.as_secs(), 0);
         }
         !progress.has_stalled
     }
@@ -54,13 +57,14 @@ impl Watchdog {
 fn watch(watched: &Weak<Mutex<Progress>>, patience: Duration) {
     while let Some(progress) = watched.upgrade() {
         let mut locked = progress.lock().expect("no panic");
-        locked.has_stalled |= locked.second.1.elapsed() > patience;
+        locked.looks += 1;
+        locked.has_stalled |= locked.looks > LOOKS;
         if let Some(process) = locked.turn.filter(|_| locked.has_stalled) {
             // It may have ended by itself.
             let _ = kill_process(process, Signal::KILL);
         }
         drop(locked);
-        thread::sleep(patience / 10);
+        thread::park_timeout(patience / LOOKS);
     }
 }
 
