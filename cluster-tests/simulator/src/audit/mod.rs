@@ -3,6 +3,7 @@
 //! Reading order: `verdict`, `operator`, `mailboxes`, then `copies`, `calendars`, `stores` and `takeover`.
 
 mod calendars;
+mod consistency;
 mod copies;
 mod damage;
 mod mailboxes;

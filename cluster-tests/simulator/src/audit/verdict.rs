@@ -57,6 +57,8 @@ pub(crate) async fn audit(company: &Company, times_takeover: bool) {
         step(company, "I5: a backup does not restore", stores::check_backups(company, node, &mail)).await;
     }
     step(company, "I12: deleted mail cannot be restored", copies::check_deleted(company, node)).await;
+    step(company, "I2: derived data disagrees with its tables", super::consistency::check(&company.it, node))
+        .await;
 }
 
 /// Runs a check, and reports its error as a breach of `rule`.

@@ -2,6 +2,8 @@
 //! (`docs/develop/decisions/0042`). Each store has the knowledge in a module of this name; `run` has their order.
 
 mod run;
+#[cfg(test)]
+mod tests;
 
 pub use run::{Stores, check, repair};
 pub use sterna_storage_kv::consistency::{Fault, Finding, Loss, Lost, Report, Subject};
