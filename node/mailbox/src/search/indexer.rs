@@ -11,12 +11,13 @@ use sterna_gateway_message::search::{TEXT_VERSION, UNSIMPLIFIED_TEXT_VERSION, do
 use sterna_storage_bodies::BODY_LOADED_OCTETS;
 use sterna_storage_kv::shards::Duty;
 use sterna_storage_mail::mailstore::{
-    DueMailbox, INDEX_DUE_MESSAGES, INDEX_PART_MESSAGES, IndexPart, IndexPartWriter, IndexReason, MailStore,
-    MessageMetadata, MessageReader, is_index_sparse,
+    DueMailbox, INDEX_DUE_MESSAGES, IndexPart, IndexPartWriter, IndexReason, MailStore, MessageMetadata,
+    MessageReader, is_index_sparse,
 };
 use sterna_storage_types::{Error, MailboxKey, Result, Uid, boxed};
 
 use super::document_text::{has_documents, push_documents};
+use super::merging::{self, PartSize};
 use super::message_text::{MessageText, TextSection, simplified};
 use super::pace::Pace;
 use super::time_slice::{DocumentTimes, TimeSlice};
@@ -25,9 +26,6 @@ use super::time_slice::{DocumentTimes, TimeSlice};
 const INDEXER_BATCH_MESSAGES: usize = 64;
 /// Octets of messages that the indexer reads ahead: all short messages of a batch.
 const INDEXER_BATCH_OCTETS: u64 = INDEXER_BATCH_MESSAGES as u64 * BODY_LOADED_OCTETS;
-
-/// Number of index parts of similar size that are merged into one.
-const MERGED_PARTS: usize = 8;
 
 /// Why indexing has stopped before the mailbox was done. The messages that are left keep their outdated
 /// part, or are searched directly.
@@ -85,7 +83,7 @@ impl Indexer {
     /// this mailbox, the mailbox is due again the next day. Returns `false` if the slice did not suffice; the
     /// mailbox then stays in the list.
     pub(super) async fn index(&self, due: &DueMailbox, slice: &TimeSlice) -> Result<bool> {
-        let listed = match self.index_within(due.mailbox, due.reason, slice).await {
+        let listed = match self.index_within(due.mailbox, due.reason, due.least_messages(), slice).await {
             Ok(Ok(uid_next)) => self.store.indexing_finished(due, uid_next).await,
             Ok(Err(Interruption::Slice)) => return Ok(false),
             Ok(Err(Interruption::Documents)) => {
@@ -118,12 +116,19 @@ impl Indexer {
             documents: DocumentTimes::default(),
             is_continued: false,
         };
-        let indexed = self.index_within(mailbox, reason, &slice).await?;
+        let indexed = self.index_within(mailbox, reason, INDEX_DUE_MESSAGES / 2, &slice).await?;
         indexed.map_err(|_| Error::Overloaded("the daily time for documents is used up".into()))
     }
 
-    /// Like [`Self::index_mailbox`], but stops once the slice is over and something has been written.
-    async fn index_within(&self, mailbox: MailboxKey, reason: IndexReason, slice: &TimeSlice) -> Sliced<u32> {
+    /// Like [`Self::index_mailbox`], but stops once the slice is over and something has been written. Fewer
+    /// than `least_messages` behind the index are left out, unless they have documents.
+    async fn index_within(
+        &self,
+        mailbox: MailboxKey,
+        reason: IndexReason,
+        least_messages: u32,
+        slice: &TimeSlice,
+    ) -> Sliced<u32> {
         let counters = self.store.status(mailbox.account, mailbox.mailbox).await?;
         let uid_next = counters.uid_next;
         let text_version = self.text_version();
@@ -136,7 +141,7 @@ impl Indexer {
         }
         for gap in gaps(&self.store.index_parts(mailbox).await?, uid_next) {
             let is_last = gap.end().get() + 1 == uid_next;
-            let least = if is_last && !slice.is_continued { INDEX_DUE_MESSAGES as usize / 2 } else { 1 };
+            let least = if is_last && !slice.is_continued { least_messages as usize } else { 1 };
             let records = self.store.records(mailbox.account, mailbox.mailbox, gap.clone());
             let first: Vec<_> = records.take(least).try_collect().await?;
             // Look for documents even if the reason is `ExpungedText`. The original reason may have been
@@ -364,22 +369,8 @@ fn gaps(parts: &[IndexPart], uid_next: u32) -> Vec<RangeInclusive<Uid>> {
     gaps
 }
 
-/// Returns adjacent index parts that should be merged. The parts are of similar size, and the total number of
-/// messages that they cover is limited.
+/// Returns adjacent index parts that should be merged.
 fn to_merge(parts: &[IndexPart]) -> Option<&[IndexPart]> {
-    let size = |part: &IndexPart| match part.messages() {
-        0..64 => 0,
-        64..512 => 1,
-        512..2_048 => 2,
-        2_048..8_192 => 3,
-        _ => 4,
-    };
-    let class = |part: &IndexPart| (size(part), part.text_version());
-    parts.chunk_by(|one, other| class(one) == class(other)).filter(|alike| size(&alike[0]) < 4).find_map(
-        |alike| {
-            let alike = alike.get(..MERGED_PARTS)?;
-            let messages: u32 = alike.iter().map(IndexPart::messages).sum();
-            (messages <= 2 * INDEX_PART_MESSAGES).then_some(alike)
-        },
-    )
+    let size = |part: &IndexPart| PartSize { messages: part.messages(), text_version: part.text_version() };
+    merging::to_merge(&Vec::from_iter(parts.iter().map(size))).map(|merged| &parts[merged])
 }

@@ -2,6 +2,7 @@
 
 mod document_text;
 mod indexer;
+mod merging;
 mod message_text;
 pub mod metrics;
 mod pace;

@@ -80,6 +80,16 @@ impl Bucket {
         self.remote.is_some() || self.shared_folder.is_some()
     }
 
+    /// Returns whether this is a bucket of an object storage service, where each read takes a request.
+    pub fn is_service(&self) -> bool {
+        self.remote.is_some()
+    }
+
+    /// Returns the maximum number of concurrent requests, or `None` for a folder.
+    pub(crate) fn concurrent_requests(&self) -> Option<usize> {
+        self.remote.as_ref().map(|remote| remote.requests)
+    }
+
     /// Returns the client for the next request.
     pub(super) fn current_store(&self) -> &dyn ObjectStore {
         match self.checksums.as_deref().and_then(ChecksumClient::store) {

@@ -55,7 +55,7 @@ tables! {
 pub(in crate::mailstore) enum Urgency {
     /// The mailbox's index is being rebuilt, or documents were copied to it.
     Now = 0,
-    /// The mailbox has new documents.
+    /// The mailbox has new documents, or several new messages.
     Later = 1,
 }
 

@@ -2,18 +2,24 @@
 //! new messages, so that the index adds almost no work to deliveries. Mailboxes that have received messages
 //! with attached documents are added to a separate list immediately, because the text of documents can be
 //! searched only through the index.
+//!
+//! In a bucket, each message that the index lacks costs a search a request. So small mailboxes, and the last
+//! messages of large ones, are indexed there too: when a search has needed them, and with the documents when
+//! enough are new. Old mail that nobody searches is not read.
+
+use std::ops::RangeInclusive;
 
 use bytes::Bytes;
 use sterna_storage_kv::lease::Lease;
 use sterna_storage_kv::range::key_after;
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{KeyRange, Page, PageOptions, RangeOptions, Transaction};
-use sterna_storage_types::{AccountId, MailboxKey, Result, boxed};
+use sterna_storage_types::{AccountId, MailboxKey, Result, Uid, UidSet, boxed};
 
 use super::merge::{INDEX_EXPUNGED_DAYS, SPARSE_INDEX_DIVISOR};
 use super::records::{
-    COPY_ORIGINS, DUE_DOCUMENTS, DUE_INDEXES, FORMER_INDEX_LEASE, INDEX_PARTS, INDEX_SCHEDULE, PartRecord,
-    ScheduledRecord, Urgency,
+    COPY_ORIGINS, DUE_DOCUMENTS, DUE_INDEXES, FORMER_INDEX_LEASE, INDEX_PARTS, INDEX_SCHEDULE, IndexPart,
+    PartRecord, ScheduledRecord, Urgency,
 };
 use super::write::{DEFERRED_STEP_MESSAGES, read_parts};
 use crate::mailstore::MailStore;
@@ -24,6 +30,10 @@ use crate::mailstore::views::load::read_counters;
 /// without the index takes only a few milliseconds.
 pub const INDEX_DUE_MESSAGES: u32 = 256;
 
+/// Number of new messages that adds a mailbox to the list with new documents, which is worked off hourly. Half as
+/// many are worth an index part if they are in a bucket.
+pub(super) const INDEX_TAIL_MESSAGES: u32 = 16;
+
 /// A mailbox that is due for indexing.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct DueMailbox {
@@ -33,8 +43,17 @@ pub struct DueMailbox {
     pub reason: IndexReason,
     /// The day on which the mailbox was found in the list, in days since 1970 by the store clock.
     pub today: u32,
+    // Whether the messages behind the index are indexed even if they are few.
+    includes_tail: bool,
     // The key under which the mailbox is listed as due.
     key: Bytes,
+}
+
+impl DueMailbox {
+    /// Returns the least number of messages behind the index that are worth a part, if they have no documents.
+    pub fn least_messages(&self) -> u32 {
+        if self.includes_tail { INDEX_TAIL_MESSAGES / 2 } else { INDEX_DUE_MESSAGES / 2 }
+    }
 }
 
 /// Why a mailbox is due for indexing.
@@ -51,7 +70,7 @@ pub enum IndexReason {
 }
 
 /// Lists the mailbox as due if, with this commit, its UIDNEXT reaches or passes the next multiple of
-/// [`INDEX_DUE_MESSAGES`].
+/// [`INDEX_DUE_MESSAGES`], and as due later for a multiple of [`INDEX_TAIL_MESSAGES`].
 pub(in crate::mailstore) fn schedule_after_commit(
     tx: &mut Transaction,
     mailbox: MailboxKey,
@@ -60,6 +79,8 @@ pub(in crate::mailstore) fn schedule_after_commit(
 ) {
     if before / INDEX_DUE_MESSAGES != after / INDEX_DUE_MESSAGES {
         DUE_INDEXES.at(0, mailbox).set(tx, &());
+    } else if before / INDEX_TAIL_MESSAGES != after / INDEX_TAIL_MESSAGES {
+        schedule_documents(tx, mailbox);
     }
 }
 
@@ -130,18 +151,21 @@ impl MailStore {
         let today = tx.now().await?.day();
         let options = RangeOptions { limit: Some(limit), reverse: false, snapshot: true };
         let pairs = tx.range(rest(DUE_INDEXES.prefix().through(today)), options).collect().await?;
+        let has_bucket = self.inner.bodies.bucket().is_service();
         let due = |(key, _): &(Bytes, Bytes)| {
             let (day, mailbox) = DUE_INDEXES.parse(key)?;
             let reason = if day > 0 { IndexReason::ExpungedText } else { IndexReason::NewMessages };
-            Ok(DueMailbox { mailbox, reason, today, key: key.clone() })
+            Ok(DueMailbox { mailbox, reason, today, includes_tail: has_bucket && day == 0, key: key.clone() })
         };
         let mut all = pairs.iter().map(due).collect::<Result<Vec<_>>>()?;
         if all.len() < limit {
             let options = RangeOptions { limit: Some(limit - all.len()), ..options };
             let last = if with_new_documents { Urgency::Later } else { Urgency::Now };
             for (key, _) in tx.range(rest(DUE_DOCUMENTS.prefix().through(last)), options).collect().await? {
-                let mailbox = DUE_DOCUMENTS.parse(&key)?.1;
-                all.push(DueMailbox { mailbox, reason: IndexReason::Documents, today, key });
+                let (urgency, mailbox) = DUE_DOCUMENTS.parse(&key)?;
+                // After an upgrade, all mailboxes are listed as urgent.
+                let includes_tail = has_bucket && matches!(urgency, Urgency::Later);
+                all.push(DueMailbox { mailbox, reason: IndexReason::Documents, today, includes_tail, key });
             }
         }
         Ok(all)
@@ -177,6 +201,34 @@ impl MailStore {
         };
         while !self.inner.db.run_idempotent(finish).await? {}
         Ok(())
+    }
+
+    /// Lists a mailbox as due if a search has to read enough of the `wanted` messages from a bucket, because they
+    /// are behind its index `parts`. After an error, a later search tries again.
+    pub(super) async fn schedule_after_search(
+        &self,
+        mailbox: MailboxKey,
+        parts: &[IndexPart],
+        wanted: &UidSet,
+    ) {
+        let indexed = parts.last().map_or(0, |part| part.last().get());
+        let behind =
+            |uids: RangeInclusive<Uid>| uids.end().get().saturating_sub(indexed.max(uids.start().get() - 1));
+        if !self.inner.bodies.bucket().is_service()
+            || wanted.ranges().map(behind).sum::<u32>() < INDEX_TAIL_MESSAGES / 2
+            || self.check_index_writable().is_err()
+        {
+            return;
+        }
+        let schedule = self.inner.db.run_idempotent(async |tx| {
+            if DUE_INDEXES.at(0, mailbox).get_snapshot(tx).await?.is_none() {
+                DUE_INDEXES.at(0, mailbox).set(tx, &());
+            }
+            Ok(())
+        });
+        if let Err(error) = schedule.await {
+            tracing::debug!(%error, "cannot list a searched mailbox for indexing");
+        }
     }
 
     /// Postpones the indexing of a mailbox to the next day. Its reason becomes

@@ -68,6 +68,7 @@ impl MailStore {
         let parts = read_parts(&mut tx, INDEX_PARTS.of(mailbox).range(), true).await?;
         let origins = read_origins(&mut tx, mailbox).await?;
         drop(tx);
+        self.schedule_after_search(mailbox, &parts, wanted).await;
         let mut answer = self.search_parts(parts, text_version, queries, wanted).await;
         if origins.is_empty() || answer.covered.intersection(wanted).len() == wanted.len() {
             return Ok(answer);

@@ -1,0 +1,93 @@
+//! Chooses the parts of a mailbox's index that are merged, so that a search opens few parts, and a message's text
+//! is rewritten only a few times.
+
+use std::ops::Range;
+
+use sterna_storage_mail::mailstore::INDEX_PART_MESSAGES;
+
+/// Number of index parts of similar size that are merged into one.
+const MERGED_PARTS: usize = 8;
+/// The level of the parts that are not merged any more.
+const TOP_LEVEL: u8 = 4;
+
+/// What the choice depends on.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct PartSize {
+    pub(super) messages: u32,
+    pub(super) text_version: u8,
+}
+
+fn level(messages: u32) -> u8 {
+    match messages {
+        0..64 => 0,
+        64..512 => 1,
+        512..2_048 => 2,
+        2_048..8_192 => 3,
+        _ => TOP_LEVEL,
+    }
+}
+
+/// Returns the positions of adjacent parts that should be merged. They are of one level, and the total number of
+/// messages that they cover is limited. A part takes the level of a larger one behind it, because it would otherwise
+/// never have enough neighbours.
+pub(super) fn to_merge(parts: &[PartSize]) -> Option<Range<usize>> {
+    let mut classes: Vec<_> = parts.iter().map(|part| (level(part.messages), part.text_version)).collect();
+    for at in (1..classes.len()).rev() {
+        let (level, text_version) = classes[at];
+        if level < TOP_LEVEL && classes[at - 1].1 == text_version {
+            classes[at - 1].0 = classes[at - 1].0.max(level);
+        }
+    }
+    let mut runs = classes.windows(MERGED_PARTS).enumerate();
+    runs.find_map(|(first, run)| {
+        let merged = first..first + MERGED_PARTS;
+        let is_alike = run[0].0 < TOP_LEVEL && run.iter().all(|class| *class == run[0]);
+        let messages: u32 = parts[merged.clone()].iter().map(|part| part.messages).sum();
+        (is_alike && messages <= 2 * INDEX_PART_MESSAGES).then_some(merged)
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Adds parts of these sizes in turn until there are 8,000 messages. Returns the most parts at any time, and
+    /// how often a message was rewritten on average.
+    fn grow(sizes: &[u32]) -> (usize, u32) {
+        let mut parts = Vec::new();
+        let mut most = 0;
+        let mut total = 0;
+        let mut rewritten = 0;
+        for messages in sizes.iter().copied().cycle() {
+            parts.push(PartSize { messages, text_version: 1 });
+            while let Some(merged) = to_merge(&parts) {
+                let messages = parts[merged.clone()].iter().map(|part| part.messages).sum();
+                parts.splice(merged, [PartSize { messages, text_version: 1 }]);
+                rewritten += messages;
+            }
+            most = most.max(parts.len());
+            total += messages;
+            if total >= 8_000 {
+                break;
+            }
+        }
+        (most, rewritten.div_ceil(total))
+    }
+
+    #[test]
+    fn small_parts_do_not_pile_up() {
+        for sizes in [&[8][..], &[16], &[16, 100], &[8, 8, 8, 600], &[256]] {
+            let (most, rewrites) = grow(sizes);
+            assert!(
+                most <= 3 * MERGED_PARTS && rewrites <= 4,
+                "{sizes:?}: {most} parts, {rewrites} rewrites"
+            );
+        }
+    }
+
+    #[test]
+    fn parts_of_different_text_versions_stay_apart() {
+        let parts: Vec<_> = (0..14).map(|at| PartSize { messages: 16, text_version: at / 7 }).collect();
+        assert_eq!(to_merge(&parts), None);
+    }
+}
