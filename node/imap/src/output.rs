@@ -10,7 +10,7 @@ use sterna_gateway_net::Connection;
 pub(crate) const IMAP_OUTPUT_OCTETS: usize = 16 * 1024;
 /// Output buffer of a FETCH that reads bodies ahead, in octets. It is larger than usual, because one write to
 /// the socket costs about as much as opening one body.
-const IMAP_BULK_OUTPUT_OCTETS: usize = 64 * 1024;
+pub(crate) const IMAP_BULK_OUTPUT_OCTETS: usize = 64 * 1024;
 
 /// Buffered writer to the client.
 pub(crate) struct Output<'c> {

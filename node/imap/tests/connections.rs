@@ -6,7 +6,6 @@ use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use sterna_node_imap::IMAP_APPEND_MESSAGES;
-use sterna_node_mailbox::message_loader::MESSAGES_READ_AHEAD_OCTETS;
 use sterna_storage_bodies::BODY_READ_AHEAD_OCTETS;
 use sterna_storage_directory::Account;
 use sterna_storage_kv::MemoryEngine;
@@ -93,8 +92,8 @@ async fn fetched_messages_keep_order_despite_stalled_client() {
     // The stalled FETCH holds the memory for the messages that it has read ahead. If it stopped at a long
     // message, it also holds the buffer for streaming that message's body.
     let held = free - node.context.budget.available_octets();
-    let of_long = BODY_READ_AHEAD_OCTETS as usize;
-    assert!([0, of_long].contains(&(held - MESSAGES_READ_AHEAD_OCTETS)), "{held}");
+    let window_and_output = (1 << 20) + (64 << 10);
+    assert!((1 << 19..=window_and_output + BODY_READ_AHEAD_OCTETS as usize).contains(&held), "{held}");
 
     client.send(b"b FETCH 1:* BODY.PEEK[]\r\n").await;
     for (number, message) in (1..).zip(&messages) {

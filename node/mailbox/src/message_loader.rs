@@ -5,26 +5,23 @@ use std::ops::RangeInclusive;
 use std::pin::pin;
 
 use bytes::Bytes;
-use futures::stream::BoxStream;
 use futures::{Stream, StreamExt as _};
 use sterna_gateway_message::offload::OFFLOAD_FROM_OCTETS;
 use sterna_gateway_message::{Section, Summary, references};
 use sterna_gateway_net::budget::{Budget, Reservation};
-use sterna_storage_mail::mailstore::{MailStore, MessageMetadata, MessageReader, Snapshot};
+use sterna_storage_mail::mailstore::{MailStore, MessageMetadata, MessageQueue, Snapshot};
 use sterna_storage_types::{AccountId, Error, MailboxId, MailboxKey, Result, Uid, UidSet, boxed};
 
 use crate::context::MailboxContext;
 use crate::error::MailboxResult;
 use crate::memory::{self, MAILBOX_MEMORY_TIMEOUT, UNRESERVED_OCTETS};
 use crate::pacer::compute_if;
+use crate::read_ahead::ReadAhead;
 
 /// Maximum number of messages that one FETCH or SEARCH holds at a time, with their records and summaries.
 pub const BATCH_MESSAGES: usize = 256;
 /// Limit for the total size of the summaries that one FETCH holds at a time, in octets.
 const BATCH_OCTETS: usize = 1 << 20;
-/// Size of the read-ahead for bodies in one FETCH or SEARCH of several messages, in octets. The memory comes
-/// from the node's budget. When the budget runs low, bodies are read one by one.
-pub const MESSAGES_READ_AHEAD_OCTETS: usize = 1024 * 1024;
 /// Two requested messages are fetched from the store in one range read if their sequence numbers differ by at
 /// most this much.
 const RANGE_GAP: u32 = 8;
@@ -167,21 +164,9 @@ impl MessageLoader<'_> {
         MailboxKey { account: self.account, mailbox: self.mailbox }
     }
 
-    /// Opens the messages in order, skipping messages without a loaded record. The size of the reservation
-    /// `ahead` limits the read-ahead.
-    pub fn octets<'f>(
-        &self,
-        messages: impl Iterator<Item = &'f MessageRecords>,
-        ahead: Option<&Reservation>,
-    ) -> BoxStream<'static, Result<MessageReader>> {
-        let records: Vec<_> = messages.filter_map(|message| message.record.as_ref()).collect();
-        let ahead_octets = ahead.map_or(0, |held| held.octets() as u64);
-        self.context.store.read_many(&records, ahead_octets).boxed()
-    }
-
-    /// Reserves memory for reading ahead, if there are several messages and the node has memory to spare.
-    pub fn room_ahead(&self, messages: u64) -> Option<Reservation> {
-        if messages < 2 { None } else { self.context.budget.try_reserve_optional(MESSAGES_READ_AHEAD_OCTETS) }
+    /// Returns an empty queue for messages of the mailbox, which reads ahead as far as the budget allows.
+    pub fn queue(&self) -> MessageQueue {
+        self.context.store.message_queue(self.account, ReadAhead::new(self.context.budget))
     }
 
     async fn record(&self, uid: Uid) -> Result<Option<MessageMetadata>> {

@@ -1,6 +1,7 @@
 //! Checks that random searches find the same messages in four situations: with the index, without the index,
 //! after index parts were merged, and after the index's objects were lost.
 
+mod download;
 mod partial_search;
 mod renewal;
 

@@ -3,8 +3,9 @@
 use std::io;
 use std::sync::Arc;
 
-use bytes::BytesMut;
+use bytes::{Bytes, BytesMut};
 use futures::StreamExt as _;
+use futures::stream::BoxStream;
 use sterna_gateway_login::Protocol;
 use sterna_gateway_login::sasl::{Accepted, Credentials};
 use sterna_gateway_net::Connection;
@@ -13,7 +14,7 @@ use sterna_gateway_net::metrics;
 use sterna_node_driver::{CloseReason, Driver, DriverContext, Flow, Handler, LoginRefusal, run};
 use sterna_node_mailbox::body_stream;
 use sterna_storage_directory::Account;
-use sterna_storage_mail::mailstore::MailStore;
+use sterna_storage_mail::mailstore::{Extent, MailStore, MessageReader};
 use sterna_storage_mail::queue::Incarnation;
 use sterna_storage_types::UidSet;
 use sterna_storage_types::spans::span;
@@ -22,7 +23,6 @@ use tokio::time::Instant;
 use tracing::Instrument;
 
 use super::codec::{Line, LineDecoder, ResponseCode, Stuffer, TopCutter, err};
-use super::download::Download;
 use super::inbox::{Inbox, POP3_BUDGET_TIMEOUT};
 use super::lock::{MaildropLock, MaildropLocks};
 use super::maildrop::Maildrop;
@@ -90,7 +90,6 @@ struct Pop3Handler<'c> {
 /// State of a session after its login.
 struct OpenMaildrop {
     inbox: Inbox,
-    download: Download,
     lock: MaildropLock,
 }
 
@@ -211,7 +210,7 @@ impl Pop3Handler<'_> {
         let (inbox, maildrop) = Inbox::open(&self.context.store, account.id).await.map_err(unavailable)?;
         driver.log_in(Arc::clone(&account))?;
         tracing::info!(%peer, account = %account.address, messages = maildrop.remaining(), "pop3 login");
-        self.opened = Some(OpenMaildrop { inbox, download: Download::default(), lock });
+        self.opened = Some(OpenMaildrop { inbox, lock });
         Ok(maildrop)
     }
 
@@ -224,15 +223,17 @@ impl Pop3Handler<'_> {
         let budget = self.context.budget.clone();
         let reserved = budget.reserve(POP3_RETRIEVAL_OCTETS, POP3_BUDGET_TIMEOUT).await;
         let message = match &reserved {
-            Ok(_) => opened.download.open(&opened.inbox, maildrop, retrieval, &budget).await,
+            Ok(_) => opened.inbox.message(maildrop, retrieval, &budget).await,
             Err(error) => Err(Error::Overloaded(error.to_string().into())),
         };
         let begun = match message {
-            Ok(message) => body_stream::begin(&message, 0..message.len(), &budget).await,
+            Ok((message, sending)) => {
+                begin(&message, retrieval, &budget).await.map(|chunks| (chunks, sending))
+            }
             Err(error) => Err(error),
         };
-        let mut chunks = match begun {
-            Ok(chunks) => chunks,
+        let (mut chunks, _sending) = match begun {
+            Ok(begun) => begun,
             Err(error) => {
                 // Meaning: storage or bucket did not answer.
                 // Remedy: see `error`.
@@ -267,5 +268,17 @@ impl Pop3Handler<'_> {
             tracing::warn!(peer = %driver.peer(), %error, "cannot remove deleted messages");
         }
         self.session.updated(&removed, &mut driver.output);
+    }
+}
+
+/// Starts to stream a message. For a few lines of it, only one frame is read at a time.
+async fn begin(
+    message: &MessageReader,
+    retrieval: &Retrieval,
+    budget: &Budget,
+) -> Result<BoxStream<'static, Result<Bytes, Error>>, Error> {
+    match retrieval.extent() {
+        Extent::Start => message.read_prefetched(0..message.len(), 0).await,
+        Extent::Whole => body_stream::begin(message, 0..message.len(), budget).await,
     }
 }

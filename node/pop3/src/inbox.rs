@@ -1,16 +1,15 @@
 //! Access to an account's INBOX: lists, reads and removes messages.
 
-use std::collections::VecDeque;
-use std::ops::RangeInclusive;
 use std::time::Duration;
 
-use futures::stream::BoxStream;
-use futures::{StreamExt as _, TryStreamExt as _};
+use futures::StreamExt as _;
 use sterna_gateway_net::budget::{Budget, Reservation};
+use sterna_node_mailbox::download::{Download, Sending, WantedMessage};
 use sterna_storage_mail::mailstore::{FlagChange, MailStore, MailboxName, MessageReader};
-use sterna_storage_types::{AccountId, Error, Flags, MailboxId, Result, SystemFlag, Uid, UidSet};
+use sterna_storage_types::{AccountId, Error, Flags, MailboxId, MailboxKey, Result, SystemFlag, Uid, UidSet};
 
 use super::maildrop::Maildrop;
+use super::session::Retrieval;
 
 /// Maximum number of messages in one POP3 session; at 16 octets each they need 8 MB. A client that downloads
 /// and deletes gets the remaining messages in its next session.
@@ -35,6 +34,7 @@ pub(super) struct Inbox {
     store: MailStore,
     account: AccountId,
     mailbox: MailboxId,
+    download: Download,
     /// Memory for the list of a large maildrop.
     _held: Option<Reservation>,
 }
@@ -61,24 +61,32 @@ impl Inbox {
             tokio::task::consume_budget().await;
         }
         let maildrop = Maildrop::new(inbox.uid_validity, messages);
-        Ok((Self { store: store.clone(), account, mailbox: inbox.id, _held: held }, maildrop))
+        let download = Download::default();
+        Ok((Self { store: store.clone(), account, mailbox: inbox.id, download, _held: held }, maildrop))
     }
 
-    /// Opens a message, also one that was expunged after the login.
-    pub(super) async fn message(&self, uid: Uid) -> Result<MessageReader> {
-        self.store.read(&self.store.record_with_expunged(self.account, self.mailbox, uid).await?).await
-    }
-
-    /// Opens the messages of a short range that are still in INBOX. Returns their UIDs and, in that order,
-    /// the messages.
-    pub(super) async fn messages(
-        &self,
-        uids: RangeInclusive<Uid>,
-        ahead_octets: u64,
-    ) -> Result<(VecDeque<Uid>, BoxStream<'static, Result<MessageReader>>)> {
-        let found: Vec<_> = self.store.records(self.account, self.mailbox, uids).try_collect().await?;
-        let (uids, records): (_, Vec<_>) = found.iter().map(|(uid, record)| (*uid, record)).unzip();
-        Ok((uids, self.store.read_many(&records, ahead_octets).boxed()))
+    /// Opens the message of a retrieval, also one that was expunged after the login.
+    pub(super) async fn message(
+        &mut self,
+        maildrop: &Maildrop,
+        retrieval: &Retrieval,
+        budget: &Budget,
+    ) -> Result<(MessageReader, Sending)> {
+        let Self { store, account, mailbox, download, .. } = self;
+        let neighbour =
+            |distance: isize| maildrop.uid_of((retrieval.number as usize).checked_add_signed(distance)?);
+        let wanted = WantedMessage {
+            mailbox: MailboxKey { account: *account, mailbox: *mailbox },
+            uid: retrieval.uid,
+            extent: retrieval.extent(),
+            neighbour: &neighbour,
+        };
+        let (message, sending) = download.open(store, budget, wanted).await;
+        let message = match message {
+            Some(message) => message,
+            None => store.read(&store.record_with_expunged(*account, *mailbox, retrieval.uid).await?).await?,
+        };
+        Ok((message, sending))
     }
 
     /// Removes messages. It is not an error if another client has already removed some of them.

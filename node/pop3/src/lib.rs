@@ -3,7 +3,6 @@
 //! at QUIT.
 
 pub mod codec;
-mod download;
 mod driver;
 mod inbox;
 mod lock;

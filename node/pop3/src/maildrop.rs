@@ -71,9 +71,9 @@ impl Maildrop {
         Ok(&self.entries[position])
     }
 
-    /// Returns the UID of the message with this number, or of the last message if there are fewer.
-    pub(crate) fn uid_at_most(&self, number: usize) -> Option<Uid> {
-        self.entries[..number.min(self.entries.len())].last().map(|entry| entry.uid)
+    /// Returns the UID of the message with this number, also if it is marked as deleted.
+    pub(crate) fn uid_of(&self, number: usize) -> Option<Uid> {
+        self.entries.get(number.checked_sub(1)?).map(|entry| entry.uid)
     }
 
     /// Finds the first message that is not marked as deleted, starting at `number`. Returns the message's

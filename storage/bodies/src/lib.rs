@@ -2,8 +2,8 @@
 //! and deletes unreferenced bodies.
 //!
 //! Reading order: `BodyStore`, its configuration, and references; writing (`BodyWriter`, `StagedBody`,
-//! `ObjectUpload`); reading (`BodyReader`, `FrameCache`, `DiskCache`); packing staged bodies (`PackBacklog`,
-//! `SegmentDraft`); garbage collection and repacking, with the background tasks; verification, and recovery
+//! `ObjectUpload`); reading (`BodyReader`, `BodyQueue`, `FrameCache`, `DiskCache`); packing staged bodies
+//! (`PackBacklog`, `SegmentDraft`); garbage collection and repacking, with the background tasks; verification, and recovery
 //! without metadata; finding the objects that the metadata refers to (`named_objects`). All of these build on
 //! `encryption` (domain keys and frames), `records` (stored records and their tables) and `objects`
 //! (the client of the object store). `sterna_storage_transfer::migrate` copies bodies to another bucket.
@@ -32,10 +32,12 @@ mod records;
 mod recover;
 mod references;
 mod repair;
+mod request_shares;
 mod rewrite;
 mod scrub;
 mod store;
 mod suspects;
+mod transfer_window;
 mod verify;
 mod write;
 
@@ -81,8 +83,10 @@ pub use packing::standby_copies::standbys_copying_to;
 pub use packing::standby_copies::standbys_known_for;
 pub use packing::standby_copies::uploading_segment;
 pub use packing::standby_copies::withdraw_standby;
-pub use read::batch::BODY_LOADED_OCTETS;
+pub use read::memory::{FixedMemory, ReadMemory};
+pub use read::queue::{BODY_LOADED_OCTETS, BodyQueue, Extent, WantedBody};
 pub use read::reader::BODY_READ_AHEAD_OCTETS;
+pub use read::reader::BODY_WINDOW_OCTETS;
 pub use read::reader::BodyReader;
 pub use read::reader::concat;
 pub use records::body::Owner;

@@ -21,7 +21,9 @@ use super::gc_state::GcState;
 use super::objects::capabilities::ABANDONED_OBJECT_CLEANUP;
 use super::objects::{self, Bucket, BucketReport, ExpectedOwner, ObjectClient};
 use super::pack_trigger::PackTrigger;
+use super::request_shares::RequestShares;
 use super::suspects::Suspects;
+use super::transfer_window::TransferWindow;
 
 /// Domains of which a rotation copies the keys to the object store in parallel.
 const KEY_COPIES_CONCURRENCY: usize = 16;
@@ -30,13 +32,17 @@ const KEY_COPIES_CONCURRENCY: usize = 16;
 #[derive(Clone)]
 pub struct BodyStore {
     pub(super) inner: Arc<Inner>,
-    /// The account for which this handle reads; see [`BodyStore::for_account`].
+    /// The account whose share of the requests to the bucket this handle uses.
+    pub(super) account: Option<AccountId>,
+    /// The account whose reads the cache on the disk prefers; see [`BodyStore::for_account`].
     pub(super) reader: Option<AccountId>,
 }
 
 pub(super) struct Inner {
     pub(super) db: Database,
     pub(super) objects: Arc<ObjectClient>,
+    pub(super) request_shares: RequestShares,
+    pub(super) transfer_window: TransferWindow,
     pub(super) domains: DomainKeys,
     pub(super) cache: FrameCache,
     pub(super) disk_cache: Option<Arc<DiskCache>>,
@@ -93,6 +99,8 @@ impl BodyStore {
     ) -> Result<Self> {
         let inner = Inner {
             domains: DomainKeys::open(db.clone(), cluster_key).await?,
+            request_shares: RequestShares::new(bucket.concurrent_requests()),
+            transfer_window: TransferWindow::default(),
             objects: ObjectClient::new(bucket, config.retry_timeout, owner),
             cache: FrameCache::new(config.cache_octets),
             disk_cache: config.disk_cache.clone().map(DiskCache::new),
@@ -108,14 +116,20 @@ impl BodyStore {
             db,
             config,
         };
-        Ok(Self { inner: Arc::new(inner), reader: None })
+        Ok(Self { inner: Arc::new(inner), account: None, reader: None })
     }
 
     /// Returns a handle that reads for a user of this account. The cache on the disk prefers such bodies, up to
     /// the account's allowance. It does not prefer what other handles, scans and background work read.
     #[must_use]
     pub fn for_account(&self, account: AccountId) -> Self {
-        Self { inner: self.inner.clone(), reader: (!is_background()).then_some(account) }
+        Self { reader: (!is_background()).then_some(account), ..self.for_scan(account) }
+    }
+
+    /// Like [`Self::for_account`], for work that reads many bodies once each, such as an export.
+    #[must_use]
+    pub fn for_scan(&self, account: AccountId) -> Self {
+        Self { inner: self.inner.clone(), account: Some(account), reader: None }
     }
 
     /// Fails with `Invalid` if the store was created with another cluster key.

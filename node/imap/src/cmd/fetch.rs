@@ -3,25 +3,23 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use futures::StreamExt as _;
 use sterna_gateway_message::Summary;
-use sterna_gateway_net::budget::Reservation;
-use sterna_node_mailbox::message_loader::{
-    LoadedSummary, MessageLoader, MessageRecords, RequiredData, UidBatch, batches,
-};
+use sterna_node_mailbox::message_loader::{LoadedSummary, MessageLoader, MessageRecords, RequiredData};
 use sterna_node_mailbox::object_id;
 use sterna_node_mailbox::pacer::Pacer;
 use sterna_storage_mail::mailstore::{
-    FlagChange, MessageEntry, MessageMetadata, MessageReader, Rights, Snapshot, StoreFlags,
+    Extent, FlagChange, MessageEntry, MessageMetadata, MessageReader, Rights, Snapshot, StoreFlags,
 };
 use sterna_storage_types::{Flags, ModSeq, SystemFlag, Uid, UidSet};
 
 use super::binary::EncodedPart;
 use super::context::CommandContext;
+use super::fetch_source::{FetchSource, LoadedBatch};
 use super::{resync, section, thread_id};
-use crate::codec::command::{Fetch, FetchItem, SectionName};
+use crate::codec::command::{Fetch, FetchItem, SectionName, SectionText};
 use crate::codec::sequence_set::SequenceSet;
 use crate::codec::{date, message_data, writer};
+use crate::output::IMAP_BULK_OUTPUT_OCTETS;
 use crate::response::{CommandError, CommandResult, StatusResponse};
 use crate::session::Enabled;
 use crate::session::selected::{Expunges, open_fetch, write_flags};
@@ -34,8 +32,8 @@ const CACHED_KEYWORDS: usize = 4;
 struct Plan {
     items: Vec<FetchItem>,
     wanted: RequiredData,
-    /// Whether the message's octets are read.
-    octets: bool,
+    /// How much of the message's octets is read, if any.
+    extent: Option<Extent>,
     /// Whether `\Seen` is set.
     sets_seen: bool,
 }
@@ -72,7 +70,8 @@ impl Plan {
         };
         let records = octets || any(in_record);
         let sets_seen = !keeps_unseen && any(sets_seen);
-        Self { wanted: RequiredData { records, summaries }, octets, sets_seen, items }
+        let extent = octets.then(|| if any(reads_all) { Extent::Whole } else { Extent::Start });
+        Self { wanted: RequiredData { records, summaries }, extent, sets_seen, items }
     }
 }
 
@@ -83,6 +82,17 @@ fn sets_seen(item: &FetchItem) -> bool {
 
 fn reads_octets(item: &FetchItem) -> bool {
     matches!(item, FetchItem::Section { .. } | FetchItem::Binary { .. } | FetchItem::BinarySize { .. })
+}
+
+/// Whether the item contains the whole message, or all that follows its header.
+fn reads_all(item: &FetchItem) -> bool {
+    match item {
+        FetchItem::Section { section, partial: None, .. } => {
+            section.part.is_empty() && matches!(section.text, None | Some(SectionText::Text))
+        }
+        FetchItem::Binary { part, partial: None, .. } => part.is_empty(),
+        _ => false,
+    }
 }
 
 /// Answers FETCH. A message that another session has expunged may still be in the client's view. Such a
@@ -116,16 +126,16 @@ pub(super) async fn run(context: &mut CommandContext<'_>, fetch: &Fetch) -> Comm
         return Ok(StatusResponse::ok("FETCH completed"));
     }
     let mut failure = None;
-    let known = Arc::clone(&context.session.selected().client_view);
-    let loader = context.loader();
-    let ahead = if plan.octets { loader.room_ahead(uids.len()) } else { None };
-    if ahead.is_some() {
+    let is_bulk = plan.extent.is_some() && uids.len() > 1;
+    let buffer = is_bulk.then(|| context.imap.budget.try_reserve_optional(IMAP_BULK_OUTPUT_OCTETS)).flatten();
+    if buffer.is_some() {
         context.out.begin_large_writes();
     }
+    let mut source = FetchSource::new(context, &uids, plan.wanted, plan.extent).await;
     let mut pacer = Pacer::new();
-    for batch in batches(&known, &uids) {
+    while let Some(batch) = source.next_batch().await? {
         pacer.step().await;
-        let refused = from_store(context, &plan, loader, ahead.as_ref(), &batch).await?;
+        let refused = from_store(context, &plan, &mut source, &batch).await?;
         failure = failure.or(refused);
     }
     context.out.end_large_writes().await?;
@@ -217,27 +227,26 @@ fn from_message(out: &mut Vec<u8>, item: &FetchItem, message: MessageEntry<'_>, 
 async fn from_store(
     context: &mut CommandContext<'_>,
     plan: &Plan,
-    loader: MessageLoader<'_>,
-    ahead: Option<&Reservation>,
-    batch: &UidBatch,
+    source: &mut FetchSource<'_>,
+    loaded: &LoadedBatch,
 ) -> CommandResult<Option<StatusResponse>> {
     let known = Arc::clone(&context.session.selected().client_view);
     let mut failure = None;
     let mut given = UidSet::new();
-    let (messages, _held) = loader.read(batch, plan.wanted).await?;
+    let LoadedBatch { batch, messages, .. } = loaded;
+    let loader = source.loader;
     let user = context.user();
     let threads = match plan.items.contains(&FetchItem::ThreadId) {
         true => Some(Box::pin(thread_id::of_messages(loader, user, &batch.uids)).await?),
         false => None,
     };
     let threads = threads.as_ref();
-    let mut readers = plan.octets.then(|| loader.octets(messages.iter(), ahead));
     let mut pacer = Pacer::new();
-    for records in &messages {
+    for records in messages {
         pacer.step().await;
-        let reader = match (&mut readers, &records.record) {
-            (Some(readers), Some(_)) => readers.next().await,
-            _ => None,
+        let reader = match &records.record {
+            Some(record) => source.open(record).await,
+            None => None,
         };
         match (FetchResponse { plan, records, loader, known: &known, threads }).write(context, reader).await {
             Ok(WriteResult { text, refused }) => {

@@ -15,6 +15,7 @@ pub(crate) mod dispatch;
 mod enable;
 mod expunge;
 mod fetch;
+mod fetch_source;
 mod id;
 mod jmap_access;
 mod list;

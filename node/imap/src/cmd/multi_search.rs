@@ -3,9 +3,9 @@
 use std::sync::Arc;
 
 use sterna_gateway_net::budget::Reservation;
-use sterna_node_mailbox::mailbox_name;
 use sterna_node_mailbox::pacer::Pacer;
-use sterna_storage_mail::mailstore::{Mailbox, MailboxName, Rights};
+use sterna_node_mailbox::{mailbox_name, query};
+use sterna_storage_mail::mailstore::{Mailbox, MailboxName, PRELOADED_MAILBOXES, Rights};
 use sterna_storage_types::{AccountId, Error, UidSet};
 use tokio::sync::watch;
 
@@ -13,7 +13,7 @@ use super::access::FoundMailbox;
 use super::context::CommandContext;
 use super::mailbox_tree::MailboxTree;
 use super::search::{self, EVERYTHING, SearchResponse};
-use crate::codec::command::{MultiSearch, RawName, SearchSource};
+use crate::codec::command::{MultiSearch, RawName, SearchKey, SearchSource};
 use crate::response::{CommandResult, StatusResponse};
 use crate::session::mailbox_path::MailboxPath;
 use crate::session::selected::Selected;
@@ -40,9 +40,14 @@ pub(super) async fn run(
         search::prepare(context, &command.search);
     }
     let (mailboxes, _held) = mailboxes(context, listed, &command.sources).await?;
+    let keys: Vec<_> = mailboxes.iter().map(FoundMailbox::key).collect();
+    let has_text = command.search.key.any(&|key| matches!(key, SearchKey::Body(_) | SearchKey::Text(_)));
     let mut pacer = Pacer::new();
-    for found in mailboxes {
+    for (position, found) in mailboxes.into_iter().enumerate() {
         pacer.step().await;
+        if has_text && position.is_multiple_of(PRELOADED_MAILBOXES) {
+            query::preload(context.imap.mailboxes(), context.user(), &keys[position..]).await;
+        }
         if searches_open && open == Some(found.key()) {
             continue;
         }
@@ -190,5 +195,6 @@ async fn open_unnoticed(
         recent: UidSet::new(),
         saved_result: Arc::default(),
         kept: None,
+        download: None,
     })
 }

@@ -71,6 +71,7 @@ pub(super) async fn run(
         read_only,
         recent: UidSet::new(),
         saved_result: saved,
+        download: None,
         kept: Some(kept),
     };
     context.session.selected = Some(Box::new(selected));

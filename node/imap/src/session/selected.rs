@@ -3,6 +3,7 @@
 
 use std::sync::Arc;
 
+use sterna_node_mailbox::download::Download;
 use sterna_storage_mail::mailstore::{MessageEntry, Rights, Snapshot, UserView};
 use sterna_storage_types::{FlagMask, Flags, MailboxId, MailboxKey, ModSeq, SystemFlag, Uid, UidSet};
 use tokio::sync::watch;
@@ -43,6 +44,8 @@ pub struct Selected {
     pub saved_result: Arc<UidSet>,
     /// Counts the memory of `view` and `client_view`; `None` if the mailbox is open for one command only.
     pub kept: Option<KeptMailbox>,
+    /// Reads ahead if the client fetches one message after the other.
+    pub download: Option<Box<Download>>,
 }
 
 /// How updates are sent.

@@ -1,13 +1,13 @@
 //! Tests Emails against a filter. Searches a mailbox, reads a message, or reads a Thread, only once an Email
 //! needs that.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
 use sterna_node_mailbox::message_loader::MessageLoader;
-use sterna_node_mailbox::query::{CompiledQuery, MailboxSearch, PartialResult};
+use sterna_node_mailbox::query::{self, CompiledQuery, MailboxSearch, PartialResult};
 use sterna_storage_mail::mailstore::{EmailIndex, EmailKey, IndexedEmail, Snapshot};
-use sterna_storage_types::{Error, MailboxId, Uid, UidSet};
+use sterna_storage_types::{Error, MailboxId, MailboxKey, Uid, UidSet};
 
 use super::filter::{Condition, Filter, Quantity};
 use crate::protocol::error::MethodResult;
@@ -176,6 +176,9 @@ impl<'m, 'c> Matcher<'m, 'c> {
     /// Runs a search as far as these Emails need it.
     async fn search_for(&mut self, search: usize, emails: &[IndexedEmail]) -> MethodResult<()> {
         let only = self.filter.mailbox();
+        if only.is_none() && self.filter.searches[search].size().texts > 0 {
+            self.preload(search, emails).await;
+        }
         let mut wanted: BTreeMap<MailboxId, UidSet> = BTreeMap::new();
         for email in emails {
             if self.matches(email).is_some() || self.is_found(search, email).is_some() {
@@ -193,6 +196,20 @@ impl<'m, 'c> Matcher<'m, 'c> {
             self.continue_search(search, mailbox, uids).await?;
         }
         Ok(())
+    }
+
+    /// Prepares the searches in the mailboxes that these Emails need next.
+    async fn preload(&self, search: usize, emails: &[IndexedEmail]) {
+        let account = self.request.id();
+        let is_new = |email: &&IndexedEmail| {
+            email.copies.iter().all(|copy| !self.searched.contains_key(&(search, copy.mailbox)))
+                && self.matches(email).is_none()
+        };
+        let mailboxes: BTreeSet<_> =
+            emails.iter().filter(is_new).map(|email| email.copies[0].mailbox).collect();
+        let mailboxes: Vec<_> =
+            mailboxes.into_iter().map(|mailbox| MailboxKey { account, mailbox }).collect();
+        query::preload(self.request.context.mailboxes(), account, &mailboxes).await;
     }
 
     /// Searches a mailbox, unless that was done. Messages that would have to be read may stay open.

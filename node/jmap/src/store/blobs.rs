@@ -249,7 +249,7 @@ impl BlobReader<'_> {
         let octets = usize::try_from(range.end - range.start).unwrap_or(usize::MAX);
         let mut held = self.budget.hold(octets).await?;
         let mut content = Vec::with_capacity(octets);
-        let mut stream = reader.read(range);
+        let mut stream = body_stream::begin(&reader, range, self.context.budget).await?;
         while let Some(piece) = stream.try_next().await? {
             decoder.push(&piece, &mut content);
             self.budget.pause().await;

@@ -13,4 +13,4 @@ mod search;
 pub use compiled::{CompiledQuery, QuerySize};
 pub use criterion::{Criterion, Days, Query};
 pub use expression::Expression;
-pub use search::{MailboxSearch, PartialResult};
+pub use search::{MailboxSearch, PartialResult, preload};

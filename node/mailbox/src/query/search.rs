@@ -1,21 +1,22 @@
 //! Finds the messages that match a search. Uses the search index and the columns first, and reads only the
 //! messages that neither of them covers.
 
-use futures::StreamExt as _;
 use sterna_gateway_message::search::{RawCharset, RegionKind, SEARCHED_FILE_OCTETS, TextMatch, regions};
 use sterna_gateway_message::{Section, Summary};
-use sterna_storage_bodies::BODY_READ_AHEAD_OCTETS;
+use sterna_storage_bodies::{BODY_READ_AHEAD_OCTETS, Extent, FixedMemory};
 use sterna_storage_mail::mailstore::{MessageEntry, MessageMetadata, MessageReader, Snapshot};
-use sterna_storage_types::{Error, UidSet, boxed};
+use sterna_storage_types::{AccountId, Error, MailboxKey, UidSet, boxed};
 
 use super::compiled::{CompiledQuery, KnownData, is_in_envelope};
 use super::indexed_texts::IndexedTexts;
 use crate::column_loader::{ColumnLoader, Coverage};
+use crate::context::MailboxContext;
 use crate::error::{MailboxError, MailboxResult};
 use crate::memory;
 use crate::message_loader::{MessageLoader, MessageRecords, READ_HEADER_OCTETS, RequiredData, batches};
 use crate::pacer::Pacer;
 use crate::progress::Progress;
+use crate::read_ahead::ReadAhead;
 use crate::search::{MessageText, TextSection};
 
 /// A search in one mailbox. If the result for a message depends on damaged octets, the message matches neither
@@ -116,7 +117,6 @@ impl MailboxSearch<'_> {
         let reads_texts = !query.texts.is_empty() && !indexed.covers(open);
         let wanted = RequiredData { records: true, summaries: query.summaries || reads_texts };
         let reads_octets = query.headers || reads_texts;
-        let ahead = if reads_octets { loader.room_ahead(open.len()) } else { None };
         progress.begin(open.len());
         let mut pacer = Pacer::new();
         for batch in batches(known, open) {
@@ -134,10 +134,15 @@ impl MailboxSearch<'_> {
                     None => unsure.push(candidate),
                 }
             }
-            let mut readers = loader.octets(unsure.iter().map(|candidate| candidate.records), ahead.as_ref());
+            // If only summaries are searched, few bodies are needed.
+            let mut readers = match reads_octets {
+                true => loader.queue(),
+                false => loader.context.store.message_queue(loader.account, Box::new(FixedMemory(0))),
+            };
+            unsure.iter().for_each(|candidate| readers.push(candidate.record, Extent::Start));
             for candidate in unsure {
                 pacer.step().await;
-                let Some(reader) = readers.next().await else { break };
+                let Some(reader) = readers.open_next().await else { break };
                 let uid = candidate.records.uid;
                 match Box::pin(matches(loader, query, indexed, &candidate, reader)).await {
                     Ok(true) => found.insert(uid),
@@ -193,6 +198,14 @@ impl MailboxSearch<'_> {
             pacer.spend(query.keys + query.envelopes.len() * octets).await;
         }
         Ok(undecided)
+    }
+}
+
+/// Prepares searches for a text in several mailboxes, so that they do not wait for the bucket one after the other.
+#[boxed]
+pub async fn preload(context: MailboxContext<'_>, user: AccountId, mailboxes: &[MailboxKey]) {
+    if context.search_index {
+        context.store.preload_searches(user, mailboxes, ReadAhead::new(context.budget)).await;
     }
 }
 

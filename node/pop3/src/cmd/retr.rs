@@ -2,11 +2,26 @@
 //! account's IMAP clients set them.
 
 use bytes::BytesMut;
+use sterna_storage_mail::mailstore::Extent;
 use sterna_storage_types::Error;
 
 use crate::codec::{ResponseCode, err, ok};
 use crate::maildrop::{Maildrop, NoMessage};
 use crate::session::{Retrieval, Session, Step};
+
+/// A TOP of more lines counts as a download of the whole message, for which fetchmail uses it.
+const PREVIEW_LINES: u64 = 1_000;
+
+impl Retrieval {
+    /// Returns how much of the message is probably sent.
+    pub(crate) fn extent(&self) -> Extent {
+        if self.body_lines.is_some_and(|lines| lines <= PREVIEW_LINES) {
+            Extent::Start
+        } else {
+            Extent::Whole
+        }
+    }
+}
 
 impl Session {
     /// Writes the reply line before a message.

@@ -4,11 +4,12 @@
 
 use std::ops::Range;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
 use object_store::path::Path;
-use object_store::{ObjectStore, ObjectStoreExt, PutPayload, coalesce_ranges};
+use object_store::{ObjectStore, ObjectStoreExt, PutPayload};
 use parking_lot::Mutex;
 use sterna_storage_types::{Backoff, Error, Result, boxed};
 use tokio::sync::Semaphore;
@@ -20,11 +21,8 @@ use super::error::{
     RequestTimeout, into_storage_error, is_denied, is_range_refused, is_retryable, sorted_write,
 };
 use super::expected_owner::{ExpectedOwner, OwnershipCheck};
+use super::hedging::Hedging;
 use crate::records::object_name::ObjectName;
-
-/// Like `SEGMENT_GAP_OCTETS`, but for a bucket, where requests cost more than octets. The octets in the
-/// gaps are read too, and are held in memory together with the bodies.
-pub(super) const REMOTE_GAP_OCTETS: u64 = 32 * 1024;
 
 /// Delays between retries.
 pub(super) const BACKOFF: Backoff =
@@ -42,6 +40,7 @@ pub struct ObjectClient {
     pub(super) presence: CircuitBreaker,
     pub(super) guard: OwnershipCheck,
     permits: Semaphore,
+    hedging: Hedging,
     /// When the last read was refused. A refusal opens no circuit: it is quick, and may concern only one object.
     denied: Mutex<Option<Instant>>,
 }
@@ -59,6 +58,7 @@ impl ObjectClient {
             presence: CircuitBreaker::default(),
             guard: OwnershipCheck::new(claim),
             permits: Semaphore::new(permits),
+            hedging: Hedging::default(),
             denied: Mutex::default(),
         })
     }
@@ -71,6 +71,11 @@ impl ObjectClient {
     /// Returns whether reads or writes currently fail.
     pub(crate) fn is_away(&self) -> bool {
         self.presence.is_away(Instant::now())
+    }
+
+    /// Returns whether reads currently fail.
+    pub(crate) fn is_silent(&self) -> bool {
+        self.presence.is_silent()
     }
 
     /// Returns whether the service has refused the credentials of the last read.
@@ -153,10 +158,30 @@ impl ObjectClient {
     /// Reads a range of an object. Fails with `NotFound` if there is no such object. While the circuit
     /// breaker is open, fails at once with `Unavailable`.
     pub(crate) async fn get(&self, name: ObjectName, range: Range<u64>) -> Result<Bytes> {
+        self.read(name, range, false).await
+    }
+
+    /// Like [`Self::get`], but may send a second request if the first one is slow.
+    pub(crate) async fn get_hedged(&self, name: ObjectName, range: Range<u64>) -> Result<Bytes> {
+        self.read(name, range, self.bucket.is_service()).await
+    }
+
+    async fn read(&self, name: ObjectName, range: Range<u64>, is_hedged: bool) -> Result<Bytes> {
         self.ensure_readable().await?;
         let path = self.at(&name.path());
         let wanted = range.end - range.start;
-        let read = self.retried(wanted, || self.store().get_range(&path, range.clone())).await;
+        let request = || self.store().get_range(&path, range.clone());
+        // A service that fails, or whose requests are all in use, gets no further load.
+        let permit = || self.permits.try_acquire().ok().filter(|_| !self.is_away());
+        let is_hedged = AtomicBool::new(is_hedged);
+        let attempt = || async {
+            // Only the first attempt is hedged.
+            match is_hedged.swap(false, Ordering::Relaxed) {
+                true => self.hedging.run(wanted, request, permit).await,
+                false => request().await,
+            }
+        };
+        let read = self.retried(wanted, attempt).await;
         self.record_read(&read);
         match read {
             Ok(octets) if octets.len() as u64 == wanted => Ok(octets),
@@ -166,14 +191,8 @@ impl ObjectClient {
         }
     }
 
-    /// Reads several ranges of an object, in ascending order.
+    /// Reads several ranges of an object in a folder, in ascending order.
     pub(crate) async fn get_ranges(&self, name: ObjectName, ranges: &[Range<u64>]) -> Result<Vec<Bytes>> {
-        if self.bucket.remote.is_some() {
-            // Nearby ranges are merged. Each merged range gets its own request, so that after a fault only
-            // that range is read again.
-            let get = |range: Range<u64>| self.get(name, range);
-            return coalesce_ranges(ranges, get, REMOTE_GAP_OCTETS).await;
-        }
         let path = self.at(&name.path());
         let read = match self.retried(0, || self.store().get_ranges(&path, ranges)).await {
             Err(error) if is_range_refused(&error) => return Err(cut_short(name)),

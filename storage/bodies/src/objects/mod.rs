@@ -18,6 +18,7 @@ mod credentials;
 mod error;
 mod expected_owner;
 mod generation;
+mod hedging;
 mod listing;
 mod local_folder;
 mod metrics;
@@ -29,7 +30,7 @@ mod reservation;
 mod service_url;
 mod source;
 #[cfg(test)]
-mod tests;
+pub(crate) mod tests;
 mod transfer_rate;
 
 pub use bucket::Bucket;

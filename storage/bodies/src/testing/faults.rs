@@ -1,9 +1,11 @@
 //! An object store that can be made to fail.
 
+use std::collections::VecDeque;
 use std::fmt;
 use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
 
 use async_trait::async_trait;
 use bytes::Bytes;
@@ -33,6 +35,10 @@ pub struct Switch {
     pub torn: Mutex<Option<usize>>,
     /// Lengths of all parts that were sent.
     pub sent: Mutex<Vec<usize>>,
+    /// How long a read takes.
+    pub latency: Mutex<Duration>,
+    /// How long the next reads take instead.
+    pub delays: Mutex<VecDeque<Duration>>,
     /// All ranges that were read.
     pub ranges: Mutex<Vec<Range<u64>>>,
 }
@@ -94,6 +100,10 @@ impl ObjectStore for Faulty {
         self.switch.find(location)?;
         if self.switch.silent.load(Ordering::SeqCst) {
             return Err(fault());
+        }
+        let delay = self.switch.delays.lock().pop_front().unwrap_or(*self.switch.latency.lock());
+        if !delay.is_zero() {
+            tokio::time::sleep(delay).await;
         }
         let read = self.inner.get_opts(location, options).await?;
         self.switch.ranges.lock().push(read.range.clone());

@@ -5,7 +5,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use futures::TryStreamExt;
+use futures::stream::{self, BoxStream};
+use futures::{StreamExt, TryStreamExt};
 use object_store::ObjectStore;
 use sterna_storage_kv::local::{LocalConfig, LocalEngine};
 use sterna_storage_kv::{Database, KeyRange, MemoryEngine, RangeOptions};
@@ -13,7 +14,10 @@ use sterna_storage_types::{AccountId, BodyId, DomainId, MailboxId, MailboxKey, S
 use tempfile::TempDir;
 
 use super::faults;
-use crate::{BodyReader, BodyStore, BodyStoreConfig, Owner, Problem, StagedBody, VerifyOptions};
+use crate::{
+    BodyReader, BodyStore, BodyStoreConfig, Extent, FixedMemory, Owner, Problem, StagedBody, VerifyOptions,
+    WantedBody,
+};
 
 pub const DOMAIN: DomainId = DomainId(1);
 
@@ -161,4 +165,23 @@ pub async fn read_whole(reader: &BodyReader) -> sterna_storage_types::Result<Vec
 /// Opens a body and reads all of it.
 pub async fn read(bodies: &BodyStore, id: BodyId) -> sterna_storage_types::Result<Vec<u8>> {
     read_whole(&bodies.open_body(id).await?).await
+}
+
+/// Describes a body for a queue. A body without a record counts as empty.
+pub async fn wanted(bodies: &BodyStore, id: BodyId, extent: Extent) -> WantedBody {
+    let record = bodies.record(&mut bodies.inner.db.begin(), id).await;
+    WantedBody { id, size_octets: record.map_or(0, |record| record.header.size), extent }
+}
+
+/// Opens bodies through a queue with this much memory.
+pub async fn read_many(
+    bodies: &BodyStore,
+    ids: &[BodyId],
+    ahead_octets: u64,
+) -> BoxStream<'static, sterna_storage_types::Result<BodyReader>> {
+    let mut queue = bodies.queue(Box::new(FixedMemory(ahead_octets)));
+    for id in ids {
+        queue.push(wanted(bodies, *id, Extent::Whole).await);
+    }
+    stream::unfold(queue, |mut queue| async move { Some((queue.open_next().await?, queue)) }).boxed()
 }

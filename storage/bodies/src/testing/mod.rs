@@ -5,4 +5,4 @@
 pub mod faults;
 mod fixture;
 
-pub use fixture::{DOMAIN, Fixture, config, noise, owner, read, read_whole};
+pub use fixture::{DOMAIN, Fixture, config, noise, owner, read, read_many, read_whole, wanted};

@@ -7,7 +7,7 @@ use sterna_storage_types::BodyId;
 use super::verify::flip;
 use crate::BodyStore;
 use crate::records::tables::BODIES;
-use crate::testing::{DOMAIN, Fixture, noise, owner, read};
+use crate::testing::{DOMAIN, Fixture, noise, owner, read, read_many};
 
 /// Checks what readers have suspected. Returns the folder and the bodies of each finding.
 async fn recorded(bodies: &BodyStore) -> Vec<(String, Vec<BodyId>)> {
@@ -42,7 +42,7 @@ async fn with_damaged_segment() -> (Fixture, Vec<BodyId>) {
 async fn batch_read_reports_only_damaged_body_once() {
     let (fixture, ids) = with_damaged_segment().await;
     let bodies = fixture.reopened().await;
-    assert_eq!(bodies.read_many(ids.clone(), 1 << 20).count().await, 4);
+    assert_eq!(read_many(&bodies, &ids, 1 << 20).await.count().await, 4);
     assert_eq!(recorded(&bodies).await, [("segments".to_owned(), vec![ids[0]])]);
     assert!(!bodies.check_suspect(ids[0]).await.expect("checks"), "the object is read again");
 }

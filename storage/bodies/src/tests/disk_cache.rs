@@ -10,7 +10,7 @@ use sterna_storage_types::{AccountId, BodyId, Result};
 
 use crate::cache_allowance::ALLOWANCE_PERIOD;
 use crate::disk_cache::DiskCache;
-use crate::testing::{Fixture, config, noise, owner, read_whole};
+use crate::testing::{Fixture, config, noise, owner, read_many, read_whole};
 use crate::{BodyStore, BodyStoreConfig, DiskCacheConfig};
 
 /// Opens the store with an empty cache in memory.
@@ -30,7 +30,7 @@ async fn store(fixture: &Fixture, texts: &[Vec<u8>]) -> Vec<BodyId> {
 }
 
 async fn read_all(bodies: BodyStore, ids: &[BodyId]) -> Result<Vec<Vec<u8>>> {
-    let readers = bodies.read_many(ids.to_vec(), 1 << 20);
+    let readers = read_many(&bodies, ids, 1 << 20).await;
     let texts = readers.and_then(async |reader| read_whole(&reader).await).try_collect().await;
     bodies.inner.disk_cache.as_ref().expect("a cache").settle().await;
     texts

@@ -2,6 +2,7 @@
 
 mod damage;
 mod disk_cache;
+mod distant;
 mod gc;
 mod keys;
 mod model;

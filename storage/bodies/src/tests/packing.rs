@@ -18,7 +18,7 @@ use crate::packing::backlog::PACKED_CONCURRENCY;
 use crate::records::body::BodyLocation;
 use crate::records::object_name::ObjectName;
 use crate::records::tables::{BODIES, GC_CANDIDATES, PACKING_LEASE, SEGMENTS, STAGED_BODIES};
-use crate::testing::{DOMAIN, Fixture, config, noise, owner, read, read_whole};
+use crate::testing::{DOMAIN, Fixture, config, noise, owner, read, read_many, read_whole};
 use crate::{BodyReader, BodyStoreConfig};
 
 #[tokio::test]
@@ -261,9 +261,9 @@ async fn staged_bodies_stay_readable_after_packing() {
     for (id, octets) in &bodies {
         assert!(read(&reopened, *id).await.expect("reads") == *octets);
     }
-    let ids = bodies.iter().map(|(id, _)| *id).collect();
+    let ids: Vec<_> = bodies.iter().map(|(id, _)| *id).collect();
     let many: Vec<BodyReader> =
-        fixture.reopened().await.read_many(ids, 1 << 20).try_collect().await.expect("opens");
+        read_many(&fixture.reopened().await, &ids, 1 << 20).await.try_collect().await.expect("opens");
     for (reader, (_, octets)) in many.iter().zip(&bodies) {
         assert!(read_whole(reader).await.expect("reads") == *octets);
     }
@@ -281,9 +281,9 @@ async fn many_bodies_of_one_segment_keep_their_order() {
     let packed = fixture.bodies.pack_once().await.expect("packs");
     assert_eq!((packed.bodies, packed.segments), (200, 1));
     bodies.reverse();
-    let ids = bodies.iter().map(|(id, _)| *id).collect();
+    let ids: Vec<_> = bodies.iter().map(|(id, _)| *id).collect();
     let many: Vec<BodyReader> =
-        fixture.reopened().await.read_many(ids, 1 << 20).try_collect().await.expect("opens");
+        read_many(&fixture.reopened().await, &ids, 1 << 20).await.try_collect().await.expect("opens");
     assert_eq!(many.len(), bodies.len());
     for (reader, (_, octets)) in many.iter().zip(&bodies) {
         assert_eq!(reader.in_memory().map(|loaded| &loaded[..]), Some(&octets[..]));

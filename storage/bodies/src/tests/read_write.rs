@@ -5,7 +5,7 @@ use proptest::prelude::*;
 use sterna_storage_types::{BodyId, DomainId, Error, Secret, Timestamp};
 
 use crate::records::segment_format::MAGIC;
-use crate::testing::{DOMAIN, Fixture, config, noise, owner, read_whole};
+use crate::testing::{DOMAIN, Fixture, config, noise, owner, read_many, read_whole};
 use crate::{BodyStore, BodyStoreConfig};
 
 #[tokio::test]
@@ -100,7 +100,7 @@ async fn batch_read_returns_bodies_in_order() {
     ids.insert(200, BodyId([0; 16]));
     ids.reverse();
     let bodies = fixture.reopened().await;
-    let readers: Vec<_> = bodies.read_many(ids.clone(), 100_000).collect().await;
+    let readers: Vec<_> = read_many(&bodies, &ids, 100_000).await.collect().await;
     assert_eq!(readers.len(), ids.len());
     for (id, reader) in ids.iter().zip(readers) {
         if *id == BodyId([0; 16]) {
@@ -128,8 +128,8 @@ async fn batch_read_respects_memory_limit() {
     let bodies = fixture.reopened().await;
     // A scan caches a body only on the second read. After two scans, the cache therefore shows how far the
     // second scan has read.
-    bodies.read_many(ids.clone(), 10_000).try_collect::<Vec<_>>().await.expect("opens");
-    let mut readers = Box::pin(bodies.read_many(ids.clone(), 10_000));
+    read_many(&bodies, &ids, 10_000).await.try_collect::<Vec<_>>().await.expect("opens");
+    let mut readers = read_many(&bodies, &ids, 10_000).await;
     let first = readers.try_next().await.expect("opens").expect("exists");
     assert!(first.in_memory().is_none());
     assert!(bodies.inner.cache.whole(ids[10]).is_some(), "10,000 octets are read ahead");
@@ -139,7 +139,7 @@ async fn batch_read_respects_memory_limit() {
 }
 
 #[tokio::test]
-async fn two_batches_in_progress_share_memory_limit() {
+async fn window_of_packed_bodies_respects_memory_limit() {
     let fixture = Fixture::new().await;
     let mut ids = Vec::new();
     for uid in 1..=20u32 {
@@ -147,7 +147,7 @@ async fn two_batches_in_progress_share_memory_limit() {
     }
     fixture.bodies.pack_once().await.expect("packs");
     let bodies = fixture.reopened().await;
-    let mut readers = Box::pin(bodies.read_many(ids.clone(), 300_000));
+    let mut readers = read_many(&bodies, &ids, 300_000).await;
     assert_eq!(readers.try_next().await.expect("opens").expect("exists").id(), ids[0]);
     // Only the bodies whose records were read ahead can still be opened.
     let forget = async |tx: &mut sterna_storage_kv::Transaction| {

@@ -1,11 +1,10 @@
 //! Copies messages into the installation from the stores of a backup or of a former primary region.
 
 use futures::TryStreamExt;
-use sterna_storage_bodies::BodyStore;
 use sterna_storage_mail::mailstore::{
-    BodyRef, MailStore, MailboxName, MessageMetadata, NewMessage, SpecialUse,
+    BodySource, MailStore, MailboxName, MessageMetadata, NewMessage, SpecialUse,
 };
-use sterna_storage_types::{AccountId, DomainId, Error, MailboxId, MailboxKey, Result, Uid};
+use sterna_storage_types::{AccountId, Error, MailboxId, MailboxKey, Result, Uid};
 
 /// Messages that a restore or a merge adds to a mailbox in one commit.
 const RESTORED_MESSAGES_BATCH: usize = 50;
@@ -30,36 +29,12 @@ impl MessageBatch {
     }
 }
 
-/// Where a copied message gets its body from.
-#[derive(Debug, Clone, Copy)]
-pub(crate) enum CopiedBody {
-    /// The installation already has the body, and the copy shares it.
-    Shared(BodyRef),
-    /// The body is encrypted again, with the key of this domain.
-    New(DomainId),
-}
-
-/// Reads a message from a backup or a former primary region and prepares to add it to the installation. If
-/// the message needs a new body, that body is written to `bodies`.
-pub(crate) async fn copy(
+/// Returns a message of a backup or a former primary region, ready to be added to the installation with this body.
+pub(crate) async fn with_body(
     mail: &MailStore,
-    their_bodies: &BodyStore,
     record: &MessageMetadata,
-    bodies: &BodyStore,
-    body: CopiedBody,
+    body: BodySource,
 ) -> Result<NewMessage> {
-    let body = match body {
-        CopiedBody::Shared(body) => body.into(),
-        CopiedBody::New(domain) => {
-            let mut writer = bodies.writer(domain);
-            let body = their_bodies.open_body(record.body).await?;
-            let mut chunks = body.read(0..body.len());
-            while let Some(chunk) = chunks.try_next().await? {
-                writer.write(&chunk).await?;
-            }
-            writer.finish().await?.into()
-        }
-    };
     let summary = mail.summary(record.account, record.mailbox, record.uid).await?;
     Ok(NewMessage {
         body,

@@ -45,6 +45,7 @@ mod records;
 pub(crate) mod request;
 mod restore;
 mod restore_objects;
+mod restored_bodies;
 mod run;
 mod scrub;
 mod sealing;

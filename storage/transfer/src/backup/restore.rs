@@ -6,15 +6,14 @@ use std::sync::Arc;
 
 use futures::TryStreamExt;
 use sterna_storage_auxiliary::spam::{Learner, SpamStore};
-use sterna_storage_bodies::BodyStore;
+use sterna_storage_bodies::{BODIES_BATCH, BodyStore, Extent, FixedMemory};
 use sterna_storage_directory::{
     Account, Alias, DIRECTORY_PAGE_ITEMS, Directory, FilterScript, LastAccess, may_send_mail_on,
 };
 use sterna_storage_groupware::{GroupwareStore, RestoredHome};
 use sterna_storage_kv::table::Tables;
 use sterna_storage_mail::mailstore::{
-    BodyRef, CopyFilter, DeliveredBody, MailStore, Mailbox, MailboxName, MessageMetadata, NewMessage, Quota,
-    SpecialUse,
+    CopyFilter, DeliveredBody, MailStore, Mailbox, MailboxName, MessageMetadata, Quota, SpecialUse,
 };
 use sterna_storage_types::{
     AccountId, Address, BodyId, DomainId, Error, MailboxId, MailboxKey, Result, Uid, boxed,
@@ -22,9 +21,10 @@ use sterna_storage_types::{
 
 use super::contents::BackupContents;
 use super::copied_tables::copy_account;
-use super::foreign_message::{self, CopiedBody, MessageBatch, ensure_mailbox, has_text, hash, is_damage};
+use super::foreign_message::{self, MessageBatch, ensure_mailbox, has_text, hash, is_damage};
 use super::missing::{CopiesByText, MessageCopy, match_bodies};
 use super::preferences::restore_preferences;
+use super::restored_bodies::{RESTORE_AHEAD_OCTETS, RestoredBodies};
 use crate::migrate::InstallationDatabases;
 
 /// Number of octets from the start of a message that a filter receives. These octets contain the header, or
@@ -520,10 +520,15 @@ impl Messages<'_> {
             self.ensure_folder(&mut folder).await?;
         }
         let mut batch = MessageBatch::default();
-        for copy in missing {
+        let mut filtered = Vec::new().into_iter();
+        for (at, copy) in missing.iter().enumerate() {
             (self.restore.progress)(1);
-            let record = self.restore.backup.mail.record(self.old, folder.old.id, copy.uid).await?;
-            match self.message_state(&copy, &record, by_text).await {
+            if filtered.len() == 0 {
+                let next = &missing[at..missing.len().min(at + BODIES_BATCH)];
+                filtered = self.filtered(folder.old.id, next).await?.into_iter();
+            }
+            let (record, is_wanted) = filtered.next().expect("one for each message");
+            match self.message_state(copy, &record, is_wanted, by_text).await {
                 Ok(MessageState::Missing) => {}
                 Ok(MessageState::Present) => {
                     result.present += 1;
@@ -573,10 +578,31 @@ impl Messages<'_> {
         Ok(id)
     }
 
-    async fn is_wanted(&self, record: &MessageMetadata) -> Result<bool> {
-        let Some(filter) = &self.selection.filter else { return Ok(true) };
-        let message = self.restore.backup.mail.read(record).await?;
-        Ok(filter(&message.read_all(0..HEADER_OCTETS).await?))
+    /// Returns the record of each of these messages of the backup, and whether the filter accepts the message.
+    async fn filtered(
+        &self,
+        mailbox: MailboxId,
+        copies: &[MessageCopy],
+    ) -> Result<Vec<(MessageMetadata, Result<bool>)>> {
+        let mail = &self.restore.backup.mail;
+        let mut messages = Vec::with_capacity(copies.len());
+        for copy in copies {
+            messages.push((mail.record(self.old, mailbox, copy.uid).await?, Ok(true)));
+        }
+        let Some(filter) = &self.selection.filter else { return Ok(messages) };
+        let mut queue = mail.scan_queue(self.old, Box::new(FixedMemory(RESTORE_AHEAD_OCTETS)));
+        messages.iter().for_each(|(record, _)| queue.push(record, Extent::Start));
+        for (_, is_wanted) in &mut messages {
+            let header = match queue.open_next().await.expect("the queue has each message") {
+                Ok(message) => message.read_all(0..HEADER_OCTETS).await,
+                Err(error) => Err(error),
+            };
+            *is_wanted = match header {
+                Err(error) if !is_damage(&error) => return Err(error),
+                header => header.map(|header| filter(&header)),
+            };
+        }
+        Ok(messages)
     }
 
     async fn is_recalled(&self, record: &MessageMetadata) -> Result<bool> {
@@ -609,9 +635,10 @@ impl Messages<'_> {
         &self,
         copy: &MessageCopy,
         record: &MessageMetadata,
+        is_wanted: Result<bool>,
         by_text: &mut CopiesByText,
     ) -> Result<MessageState> {
-        if !self.is_wanted(record).await? {
+        if !is_wanted? {
             return Ok(MessageState::Unwanted);
         }
         if self.is_recalled(record).await? {
@@ -644,8 +671,18 @@ impl Messages<'_> {
             let mut messages = Vec::with_capacity(records.len());
             let mut bodies = Vec::with_capacity(records.len());
             let mut unreadable = 0;
-            for record in records {
-                match self.message(record, may_share).await {
+            let stores = RestoredBodies {
+                backup: &self.restore.backup.bodies,
+                installation: self.restore.bodies,
+                account: self.account,
+                domain: self.domain,
+            };
+            for (record, body) in records.iter().zip(stores.bodies_of(records, may_share).await?) {
+                let message = match body {
+                    Ok(body) => foreign_message::with_body(&self.restore.backup.mail, record, body).await,
+                    Err(error) => Err(error),
+                };
+                match message {
                     Ok(message) => {
                         bodies.push((record.body, message.body.id()));
                         messages.push(message);
@@ -673,25 +710,5 @@ impl Messages<'_> {
                 }
             }
         }
-    }
-
-    /// Returns the installation's own copy of a body, if it can be read.
-    async fn present_body(&self, id: BodyId) -> Option<BodyRef> {
-        let body = self.restore.bodies.open_original(id).await.ok()?;
-        let mut chunks = body.read(0..body.len());
-        while chunks.try_next().await.ok()?.is_some() {}
-        Some(BodyRef { id, size: body.len() })
-    }
-
-    /// Reads a message from the backup. If `may_share` is set and the installation still has the message's
-    /// body, the restored message refers to that body instead of a new copy.
-    async fn message(&self, record: &MessageMetadata, may_share: bool) -> Result<NewMessage> {
-        let BackupContents { mail, bodies, .. } = self.restore.backup;
-        let shared = if may_share { self.present_body(record.body).await } else { None };
-        let body = match shared {
-            Some(body) => CopiedBody::Shared(body),
-            None => CopiedBody::New(self.domain),
-        };
-        foreign_message::copy(mail, bodies, record, self.restore.bodies, body).await
     }
 }

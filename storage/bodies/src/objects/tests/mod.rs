@@ -2,7 +2,6 @@
 
 mod multipart;
 
-use super::client::REMOTE_GAP_OCTETS;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -142,6 +141,13 @@ fn faulty() -> (Bucket, Arc<Switch>) {
     (Bucket { store, ..bucket("") }, switch)
 }
 
+/// Like [`faulty`], with a node's usual number of concurrent requests.
+pub(crate) fn service() -> (Bucket, Arc<Switch>) {
+    let (mut bucket, switch) = faulty();
+    bucket.remote.as_mut().expect("a service").requests = 64;
+    (bucket, switch)
+}
+
 #[tokio::test]
 async fn false_not_found_reply_counts_as_unavailable() {
     let (bucket, switch) = faulty();
@@ -192,24 +198,6 @@ async fn prefixes_separate_clusters_in_one_bucket() {
     other_objects.delete(NAME).await.expect("deleted");
     assert_eq!(one_objects.size(NAME).await.expect("reads"), Some(2));
     assert_eq!(other_objects.size(NAME).await.expect("reads"), None);
-}
-
-/// Reading across a small gap is cheaper than a second request. Reading across a large gap is not.
-#[tokio::test]
-async fn only_nearby_ranges_share_one_request() {
-    let (bucket, switch) = faulty();
-    let objects = objects(&bucket, ONE);
-    let octets: Vec<u8> = (0..1_000_000_u32).map(|at| (at % 251) as u8).collect();
-    objects.put(NAME, octets.clone().into()).await.expect("written");
-    switch.ranges.lock().clear();
-    let wanted = [0..4_000, 20_000..24_000, 24_000 + REMOTE_GAP_OCTETS + 1..100_000, 900_000..1_000_000];
-    let read = objects.get_ranges(NAME, &wanted).await.expect("read");
-    for (range, read) in wanted.iter().zip(&read) {
-        assert!(*read == octets[range.start as usize..range.end as usize], "{range:?}");
-    }
-    let mut asked = switch.ranges.lock().clone();
-    asked.sort_by_key(|range| range.start);
-    assert_eq!(asked, [0..24_000, wanted[2].clone(), wanted[3].clone()]);
 }
 
 /// Files are listed in any order.

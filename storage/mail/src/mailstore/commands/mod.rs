@@ -22,6 +22,7 @@ pub(in crate::mailstore) mod list_messages;
 pub(crate) mod logins;
 pub(crate) mod mailboxes;
 pub(in crate::mailstore) mod maildrop_lock;
+pub(in crate::mailstore) mod message_queue;
 pub(crate) mod metadata;
 pub(in crate::mailstore) mod notifications;
 pub(in crate::mailstore) mod own_seen;

@@ -4,7 +4,7 @@ use std::ops::Range;
 
 use bytes::Bytes;
 use futures::stream::{self, BoxStream};
-use futures::{Stream, StreamExt, TryStreamExt};
+use futures::{StreamExt, TryStreamExt};
 use sterna_storage_bodies::BODY_READ_AHEAD_OCTETS;
 use sterna_storage_bodies::{BodyReader, concat};
 use sterna_storage_kv::Transaction;
@@ -13,10 +13,6 @@ use sterna_storage_types::{Error, MailboxKey, Result, Uid, boxed};
 use super::list_messages::read_step;
 use crate::mailstore::records::message::{SUMMARIES, decode_summary};
 use crate::mailstore::{MailStore, MessageMetadata};
-
-/// Number of local headers that a reader of many messages fetches at once. Each header has at most
-/// `PREFIX_OCTETS`.
-const PREFIXES_BATCH: usize = 64;
 
 #[boxed]
 impl MailStore {
@@ -28,57 +24,22 @@ impl MailStore {
         Ok(MessageReader { prefix, body })
     }
 
-    /// Like [`Self::read`], for work that reads many messages once each, such as an export. The cache on the
-    /// disk evicts these bodies first.
-    pub async fn read_once(&self, record: &MessageMetadata) -> Result<MessageReader> {
-        let prefix = self.prefix(LocalHeaderKey::of(record)).await?;
-        Ok(MessageReader { prefix, body: self.inner.bodies.open_body(record.body).await? })
-    }
-
     /// Returns the local header of a message.
     pub async fn local_header(&self, record: &MessageMetadata) -> Result<Bytes> {
         self.prefix(LocalHeaderKey::of(record)).await
     }
 
-    /// Opens messages of one mailbox, in the order given; ascending UIDs are fastest. Short bodies are
-    /// prefetched, up to `ahead_octets` but at least one body. If a message cannot be read, the stream yields
-    /// an error for it and continues with the next message.
-    pub fn read_many(
-        &self,
-        records: &[&MessageMetadata],
-        ahead_octets: u64,
-    ) -> impl Stream<Item = Result<MessageReader>> + Send + use<> {
-        let bodies = records.iter().map(|record| record.body).collect();
-        let places = records.iter().map(|record| LocalHeaderKey::of(record)).collect();
-        let own = records.first().map(|record| self.inner.bodies.for_account(record.account));
-        let bodies = own.as_ref().unwrap_or(&self.inner.bodies).read_many(bodies, ahead_octets);
-        bodies
-            .zip(self.prefixes(places))
-            .map(|(body, prefix)| Ok(MessageReader { prefix: prefix?, body: body? }))
-    }
-
-    fn prefixes(&self, places: Vec<LocalHeaderKey>) -> impl Stream<Item = Result<Bytes>> + Send + use<> {
-        let state = (self.clone(), places, 0, Vec::new().into_iter());
-        stream::unfold(state, |(store, places, mut at, mut ready)| async move {
-            if ready.len() == 0 && at < places.len() {
-                let end = places.len().min(at + PREFIXES_BATCH);
-                ready = store.prefixes_together(&places[at..end]).await.into_iter();
-                at = end;
-            }
-            ready.next().map(|prefix| (prefix, (store, places, at, ready)))
-        })
-    }
-
     /// Reads local headers. Uses one range read for the messages in the same mailbox as `places[0]`, unless
     /// they are scattered.
-    async fn prefixes_together(&self, places: &[LocalHeaderKey]) -> Vec<Result<Bytes>> {
+    pub(super) async fn prefixes_together(&self, places: &[LocalHeaderKey]) -> Vec<Result<Bytes>> {
         let mut wanted = places.iter().filter(|place| place.octets > 0 && place.is_same_mailbox(&places[0]));
         let mut found = Vec::new();
         let mut tx = self.inner.db.begin();
         if let (Some(first), Some(last)) = (wanted.next(), wanted.next_back())
             && (first.uid.get().abs_diff(last.uid.get()) as usize) < 2 * places.len()
         {
-            let range = SUMMARIES.of(first.mailbox).between(first.uid.get(), last.uid.get());
+            let uids = first.uid.min(last.uid).get()..=first.uid.max(last.uid).get();
+            let range = SUMMARIES.of(first.mailbox).between(*uids.start(), *uids.end());
             let read = read_step(&mut tx, first.mailbox, range).await;
             // An error is ignored here, because the reads of single headers below will report it.
             found = read.map(|(values, _)| values).unwrap_or_default();
@@ -107,14 +68,14 @@ impl MailStore {
 
 /// Location and length of a message's local header.
 #[derive(Clone, Copy)]
-struct LocalHeaderKey {
+pub(super) struct LocalHeaderKey {
     mailbox: MailboxKey,
-    uid: Uid,
+    pub(super) uid: Uid,
     octets: u32,
 }
 
 impl LocalHeaderKey {
-    fn of(record: &MessageMetadata) -> Self {
+    pub(super) fn of(record: &MessageMetadata) -> Self {
         let MessageMetadata { account, mailbox, uid, local_header_octets: octets, .. } = *record;
         Self { mailbox: MailboxKey { account, mailbox }, uid, octets }
     }
@@ -147,8 +108,8 @@ impl LocalHeaderKey {
 
 /// Reads ranges of octets from a message.
 pub struct MessageReader {
-    prefix: Bytes,
-    body: BodyReader,
+    pub(super) prefix: Bytes,
+    pub(super) body: BodyReader,
 }
 
 #[boxed]

@@ -5,11 +5,12 @@
 //! part makes a search slower, never incomplete.
 //!
 //! The tables of words are in `word_tables`. Reading order: `records` (stored records), `write`, `merge`,
-//! `origins` (where the text of copied messages is), `search`, and `schedule` (lists the mailboxes that are due
-//! for indexing).
+//! `origins` (where the text of copied messages is), `search`, `schedule` (lists the mailboxes that are due
+//! for indexing), and `preload` (for searches of several mailboxes).
 
 mod merge;
 pub(in crate::mailstore) mod origins;
+pub(in crate::mailstore) mod preload;
 pub(in crate::mailstore) mod records;
 pub(crate) mod schedule;
 pub(crate) mod search;

@@ -29,6 +29,11 @@ impl WordTableCache {
         Self { tables, requests: CacheRequests::new("search"), loads }
     }
 
+    /// Returns whether the table of a body is in the cache.
+    pub(in crate::mailstore) fn contains(&self, id: BodyId) -> bool {
+        self.tables.contains_key(&id)
+    }
+
     /// Returns the table of a body; runs `load` if it is not in the cache.
     pub(in crate::mailstore) async fn get_or_load(
         &self,

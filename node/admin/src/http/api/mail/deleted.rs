@@ -96,7 +96,7 @@ pub(in crate::http) async fn export(
         Caller::Account(_) => state.mail.deleted_messages(mailbox, None, false).boxed(),
     };
     let records = messages.map_ok(|message| message.record);
-    Ok(mail_export::response(state.0, records))
+    Ok(mail_export::response(state.0, mailbox.account, records))
 }
 
 /// Restores up to `UNDELETED_MESSAGES` messages. The request can be repeated, because no message is

@@ -8,12 +8,14 @@ use std::time::{Duration, Instant};
 use axum::body::Body;
 use axum::http::header;
 use axum::response::IntoResponse as _;
-use futures::stream::BoxStream;
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 use sterna_gateway_net::budget::{self, Reservation};
 use sterna_node_api::{ArchiveQuery, MailboxView, flag_names};
 use sterna_node_import::mbox::ExportArchive;
+use sterna_node_mailbox::body_stream;
+use sterna_node_mailbox::export::ExportReader;
 use sterna_node_operations::audit_log::RecordedChange;
+use sterna_storage_bodies::concat;
 use sterna_storage_mail::mailstore::MessageMetadata;
 use sterna_storage_types::{AccountId, Address, MailboxId, Timestamp, Uid};
 
@@ -47,7 +49,7 @@ struct Export {
     mailboxes: VecDeque<MailboxView>,
     /// The name of the present mailbox, and its further messages.
     name: String,
-    records: BoxStream<'static, sterna_storage_types::Result<(Uid, MessageMetadata)>>,
+    messages: ExportReader,
     /// A line for each message that cannot be read.
     unreadable: String,
     held: Reservation,
@@ -93,7 +95,7 @@ pub(in crate::http) async fn export(
         archive: ExportArchive::new(Timestamp::now()),
         mailboxes,
         name: String::new(),
-        records: stream::empty().boxed(),
+        messages: ExportReader::new(&state.mail, &state.budget, account.id, stream::empty().boxed()),
         unreadable: String::new(),
         held: state.budget.empty_reservation(),
         base_octets,
@@ -138,7 +140,7 @@ impl Export {
         if self.checked.elapsed() > SESSION_CHECK_INTERVAL {
             self.check_session().await?;
         }
-        if let Some((_, record)) = self.records.try_next().await.map_err(io::Error::other)? {
+        if let Some(record) = self.messages.next_record().await.map_err(io::Error::other)? {
             return self.add(record).await.map(|()| true);
         }
         let Some(mailbox) = self.mailboxes.pop_front() else { return Ok(false) };
@@ -147,7 +149,9 @@ impl Export {
         self.archive.begin_folder(mailbox.name.levels())?;
         self.name = mailbox.name.to_string();
         let uids = Uid::MIN..=Uid::MAX;
-        self.records = self.state.mail.records(self.account, MailboxId(mailbox.id), uids).boxed();
+        let mail = &self.state.mail;
+        let records = mail.records(self.account, MailboxId(mailbox.id), uids).map_ok(|(_, record)| record);
+        self.messages = ExportReader::new(mail, &self.state.budget, self.account, records.boxed());
         Ok(true)
     }
 
@@ -165,11 +169,11 @@ impl Export {
         let needed = self.base_octets + 3 * record.size_octets as usize;
         let needed = needed.min(self.held.max_octets());
         self.held.grow_to(needed, IMPORT_MEMORY_TIMEOUT).await.map_err(io::Error::other)?;
-        let text = match self.state.mail.read_once(&record).await {
-            Ok(reader) => reader.read_all(0..reader.len()).await,
-            Err(error) => Err(error),
+        let text = async {
+            let reader = self.messages.open(&record).await?;
+            concat(body_stream::begin(&reader, 0..reader.len(), &self.state.budget).await?).await
         };
-        match text {
+        match text.await {
             Ok(text) => self.archive.add(text.into(), &flag_names(&record.flags), record.internal_date),
             Err(error) if error.is_temporary() || self.unreadable.len() > EXPORT_NOTE_OCTETS => {
                 Err(io::Error::other(error))

@@ -10,9 +10,10 @@ use futures::stream::BoxStream;
 use futures::{Stream, StreamExt as _, TryStreamExt as _, stream};
 use sterna_node_api::{ExportQuery, ExportedMessageView, flag_names};
 use sterna_node_mailbox::body_stream;
+use sterna_node_mailbox::export::ExportReader;
 use sterna_storage_bodies::BODY_LOADED_OCTETS;
 use sterna_storage_mail::mailstore::MessageMetadata;
-use sterna_storage_types::{Address, Error, MailboxId, Result, Uid};
+use sterna_storage_types::{AccountId, Address, Error, MailboxId, Result, Uid};
 
 use super::mail_import::IMPORT_MEMORY_TIMEOUT;
 use crate::http::api::account::load_or_404;
@@ -35,17 +36,20 @@ pub(in crate::http) async fn messages(
     tracing::info!(account = %account.address, %mailbox, after, "messages exported");
     let first = Uid::new(after.saturating_add(1)).unwrap_or(Uid::MAX);
     let records = state.mail.records(account.id, mailbox, first..=Uid::MAX);
-    Ok(response(state.0, records.map_ok(|(_, record)| record)))
+    Ok(response(state.0, account.id, records.map_ok(|(_, record)| record)))
 }
 
 /// Returns the response with these messages.
 pub(in crate::http::api) fn response(
     state: Arc<ApiState>,
+    account: AccountId,
     records: impl Stream<Item = Result<MessageMetadata>> + Send + 'static,
 ) -> Messages {
-    let messages = records.and_then(move |record| {
-        let state = state.clone();
-        async move { Ok(message(&state, &record).await) }
+    let export = ExportReader::new(&state.mail, &state.budget, account, records.boxed());
+    let messages = stream::try_unfold((state, export), |(state, mut export)| async move {
+        let Some(record) = export.next_record().await? else { return Ok(None) };
+        let opened = open(&state, &mut export, &record).await;
+        Ok::<_, Error>(Some((message(&record, opened), (state, export))))
     });
     // If an error occurs while streaming, the response is cut off, and the client notices that.
     let octets = messages.try_flatten();
@@ -53,15 +57,15 @@ pub(in crate::http::api) fn response(
     Messages((headers, Body::from_stream(octets)).into_response())
 }
 
+/// The text of a message, or why it cannot be read.
+type OpenedText = std::result::Result<BoxStream<'static, Result<Bytes>>, String>;
+
 /// Starts to read a message's text. The part that is loaded at once is reserved until the stream is dropped.
-async fn open(
-    state: &ApiState,
-    record: &MessageMetadata,
-) -> std::result::Result<BoxStream<'static, Result<Bytes>>, String> {
+async fn open(state: &ApiState, export: &mut ExportReader, record: &MessageMetadata) -> OpenedText {
     let loaded = record.size_octets.min(BODY_LOADED_OCTETS) as usize;
     let held = state.budget.reserve(loaded, IMPORT_MEMORY_TIMEOUT).await;
     let held = held.map_err(|error| error.to_string())?;
-    let reader = state.mail.read_once(record).await.map_err(|error| error.to_string())?;
+    let reader = export.open(record).await.map_err(|error| error.to_string())?;
     let text = body_stream::begin(&reader, 0..reader.len(), &state.budget).await;
     let hold = move |_: &Result<Bytes>| {
         let _until_the_end = &held;
@@ -70,8 +74,7 @@ async fn open(
 }
 
 /// Returns one message. If it cannot be read, its line of JSON gives the reason.
-async fn message(state: &ApiState, record: &MessageMetadata) -> impl Stream<Item = Result<Bytes>> + use<> {
-    let opened = open(state, record).await;
+fn message(record: &MessageMetadata, opened: OpenedText) -> impl Stream<Item = Result<Bytes>> + use<> {
     let mut head = ExportedMessageView {
         uid: record.uid.get(),
         flags: flag_names(&record.flags),

@@ -1,0 +1,121 @@
+//! Loads the messages of a FETCH, batch by batch, and reads their bodies ahead.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+
+use sterna_gateway_net::budget::Reservation;
+use sterna_node_mailbox::download::{Sending, WantedMessage};
+use sterna_node_mailbox::message_loader::{MessageLoader, MessageRecords, RequiredData, UidBatch, batches};
+use sterna_storage_mail::mailstore::{Extent, MessageMetadata, MessageQueue, MessageReader};
+use sterna_storage_types::{Result, Uid, UidSet};
+
+use super::context::CommandContext;
+
+/// A batch with the data of its messages.
+pub(super) struct LoadedBatch {
+    pub(super) batch: UidBatch,
+    pub(super) messages: Vec<MessageRecords>,
+    _held: Reservation,
+}
+
+/// The messages of one FETCH that were not sent yet.
+pub(super) struct FetchSource<'c> {
+    pub(super) loader: MessageLoader<'c>,
+    wanted: RequiredData,
+    batches: std::vec::IntoIter<UidBatch>,
+    loaded: VecDeque<Result<LoadedBatch>>,
+    bodies: Bodies,
+    _sending: Option<Sending>,
+}
+
+enum Bodies {
+    Unwanted,
+    /// Has the messages of the loaded batches that have a record.
+    Queue(Box<MessageQueue>, Extent),
+    /// The only message, which was opened as part of the session's download.
+    Opened(Option<MessageReader>),
+}
+
+impl<'c> FetchSource<'c> {
+    /// Prepares to load these messages of the open mailbox. `extent` is `None` if their octets are not read.
+    pub(super) async fn new(
+        context: &mut CommandContext<'c>,
+        uids: &UidSet,
+        wanted: RequiredData,
+        extent: Option<Extent>,
+    ) -> Self {
+        let loader = context.loader();
+        let batches = batches(&context.session.selected().client_view, uids);
+        let mut opened = None;
+        let mut sending = None;
+        if let (Some(extent), [batch]) = (extent, &batches[..])
+            && let [uid] = batch.uids[..]
+            && context.imap.store.has_remote_bodies()
+        {
+            let (message, in_use) = open_in_download(context, uid, extent).await;
+            opened = message;
+            sending = Some(in_use);
+        }
+        let bodies = match extent {
+            Some(_) if opened.is_some() => Bodies::Opened(opened),
+            Some(extent) => Bodies::Queue(Box::new(loader.queue()), extent),
+            None => Bodies::Unwanted,
+        };
+        Self {
+            loader,
+            wanted,
+            batches: batches.into_iter(),
+            loaded: VecDeque::new(),
+            bodies,
+            _sending: sending,
+        }
+    }
+
+    /// Returns the next batch. The caller must [open](Self::open) each of its messages that has a record.
+    pub(super) async fn next_batch(&mut self) -> Result<Option<LoadedBatch>> {
+        // The requests for the following batch overlap with the last ones of this batch.
+        let overlaps =
+            matches!(self.bodies, Bodies::Queue(..)) && self.loader.context.store.has_remote_bodies();
+        while self.loaded.len() <= usize::from(overlaps)
+            && let Some(batch) = self.batches.next()
+        {
+            let read = self.loader.read(&batch, self.wanted).await;
+            if let (Ok((messages, _)), Bodies::Queue(queue, extent)) = (&read, &mut self.bodies) {
+                let records = messages.iter().filter_map(|message| message.record.as_ref());
+                records.for_each(|record| queue.push(record, *extent));
+            }
+            self.loaded.push_back(read.map(|(messages, _held)| LoadedBatch { batch, messages, _held }));
+        }
+        self.loaded.pop_front().transpose()
+    }
+
+    /// Opens the next message, which has this record. Returns `None` if the FETCH reads no octets.
+    pub(super) async fn open(&mut self, record: &MessageMetadata) -> Option<Result<MessageReader>> {
+        match &mut self.bodies {
+            Bodies::Unwanted => None,
+            Bodies::Queue(queue, _) => queue.open_next().await,
+            Bodies::Opened(message) => Some(match message.take() {
+                Some(message) if message.body().id() == record.body => Ok(message),
+                _ => self.loader.context.store.read(record).await,
+            }),
+        }
+    }
+}
+
+/// Opens the only message of a FETCH if the session asks for one message after the other.
+async fn open_in_download(
+    context: &mut CommandContext<'_>,
+    uid: Uid,
+    extent: Extent,
+) -> (Option<MessageReader>, Sending) {
+    let imap = context.imap;
+    let selected = context.session.selected();
+    let known = Arc::clone(&selected.client_view);
+    let sequence = known.sequence_of(uid);
+    let neighbour = |distance: isize| {
+        let sequence = sequence?.checked_add_signed(distance.try_into().ok()?)?;
+        known.by_sequence(sequence).map(|message| message.uid)
+    };
+    let wanted = WantedMessage { mailbox: selected.key(), uid, extent, neighbour: &neighbour };
+    selected.download.get_or_insert_default().open(&imap.store, &imap.budget, wanted).await
+}
