@@ -16,6 +16,7 @@ pub mod crash_writer;
 pub mod data_copy;
 pub mod dav_client;
 pub mod delay_proxy;
+pub mod distant_bucket;
 pub mod dns;
 pub mod dovecot;
 pub mod exim;

@@ -8,6 +8,8 @@ use rand::rngs::StdRng;
 use rand::{Rng as _, SeedableRng as _};
 use sterna_storage_bodies::RequestKind;
 
+use super::distance::Link;
+
 /// What happens to a request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Fault {
@@ -63,6 +65,7 @@ impl Fault {
 #[derive(Debug, Default)]
 pub struct S3Faults {
     state: Mutex<State>,
+    link: Link,
 }
 
 #[derive(Debug, Default)]
@@ -78,6 +81,11 @@ struct State {
 }
 
 impl S3Faults {
+    /// Returns the link that delays and counts the requests.
+    pub fn link(&self) -> &Link {
+        &self.link
+    }
+
     /// Queues a fault for requests of this kind. Each such request takes the next fault from the queue.
     pub fn next(&self, kind: RequestKind, fault: Fault) {
         self.state.lock().next.push_back((kind, fault));

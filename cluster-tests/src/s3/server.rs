@@ -146,6 +146,28 @@ async fn answer(
     let is_poll = kind == RequestKind::Get && request.uri().path().ends_with("/probe");
     let fault = if is_poll && !plan.is_away() { None } else { plan.meet(kind) };
     let request = request.map(Body::from);
+    if is_poll {
+        return execute(service, &plan, kind, fault, request).await;
+    }
+    if kind != RequestKind::Get {
+        plan.link().delay_write().await;
+        return execute(service, &plan, kind, fault, request).await;
+    }
+    let position = plan.link().begin_read().await;
+    let answer = execute(service, &plan, kind, fault, request).await;
+    let length = answer.as_ref().ok().and_then(|answer| answer.headers().get(hyper::header::CONTENT_LENGTH));
+    let octets = length.and_then(|length| length.to_str().ok()?.parse().ok());
+    plan.link().end_read(position, octets.unwrap_or(0)).await;
+    answer
+}
+
+async fn execute(
+    service: S3Service,
+    plan: &S3Faults,
+    kind: RequestKind,
+    fault: Option<Fault>,
+    request: Request<Body>,
+) -> Result<HttpResponse, Broken> {
     let has_checksum =
         ["content-md5", "x-amz-checksum-sha256"].iter().any(|name| request.headers().contains_key(*name));
     if matches!(kind, RequestKind::Put | RequestKind::Part) && plan.demands_checksums() && !has_checksum {

@@ -4,6 +4,7 @@
 mod access;
 mod backup;
 mod check;
+mod distant;
 mod faults;
 mod outage;
 mod real_service;
