@@ -2,12 +2,18 @@
 //!
 //! Reading order: `schedule`, `strike`, then one file for each subject.
 
+mod corruption;
+mod damaged_files;
+mod damaged_objects;
+mod damaged_store;
 mod disasters;
 mod links;
 mod nodes;
 mod operations;
 mod schedule;
+mod sequences;
 mod services;
 mod strike;
 
+pub(crate) use damaged_store::{Harm, damage_store, halt_server};
 pub(crate) use schedule::carry_out;

@@ -46,6 +46,8 @@ pub struct RestoredInstallation {
     pub summary: BackupSummary,
     /// Whether a restore point was restored.
     pub is_point: bool,
+    /// Whether damaged metadata was read from its spare.
+    pub has_used_spare: bool,
     /// What could not be restored.
     pub lost: LostMail,
     /// Whether a later restore will know of this one.
@@ -187,6 +189,7 @@ async fn restore_from(
     Ok(RestoredInstallation {
         summary: backup.summary,
         is_point: backup.is_point,
+        has_used_spare: backup.has_used_spare(),
         lost,
         is_counted,
         uses_standby_bodies,
@@ -277,7 +280,9 @@ impl Restore<'_> {
             ObjectRestore { to: bodies, owner, is_resumed: beginning != ResumePoint::New, skips_unreadable };
         let suspects =
             backup.copy_objects(&objects, &|done| progress(keys + done)).await.map_err(into_anyhow)?;
-        let lost = LostMail::list(backup, &objects.to, &suspects, &config.server.data).await?;
+        // The repair of gaps reads the store clock.
+        mover.carry_clocks().await.map_err(into_anyhow)?;
+        let lost = LostMail::list(backup, databases, &objects.to, &suspects, &config.server.data).await?;
         if lost.objects > LOST_OBJECTS_UNASKED && !skips_unreadable {
             bail!(
                 "{} objects are damaged or missing in the backup: see {}. Complete the backup and repeat this, or add \
@@ -286,7 +291,7 @@ impl Restore<'_> {
                 lost.file.display()
             );
         }
-        mover.carry_clocks().await.map_err(into_anyhow)?;
+        lost.report(&databases.mail).await?;
         match owner {
             Some(owner) if is_trial => set_owner(&databases.mail, owner).await?,
             _ => {

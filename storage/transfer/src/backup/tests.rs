@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::task::Poll;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -22,6 +23,9 @@ use sterna_storage_types::{
     AccountId, Address, DomainId, Error, Flags, Result, Secret, SystemFlag, Timestamp, Uid, UidSet,
 };
 use tempfile::TempDir;
+
+mod faults;
+mod scale;
 
 use super::*;
 use crate::migrate::InstallationDatabases;
@@ -468,16 +472,14 @@ async fn interrupted_backup_continues() {
     let home = Installation::new().await;
     let ann = home.account("ann@a.example").await;
     home.append(ann, "INBOX", &texts(12, 300_000)).await;
-    let cut = tokio::sync::Notify::new();
-    let progress = |progress| {
-        if matches!(progress, BackupProgress::Objects(8..)) {
-            cut.notify_one();
-        }
-    };
-    let run = home.run_with(KEEP_ALL, &progress);
+    let is_saved = |file: &&String| !file.contains('#');
+    let saved = || walk(&home.folder.path().join("backup/unfinished")).iter().filter(is_saved).count();
+    // The backup's own steps wake this task.
+    let cut = std::future::poll_fn(|_| if saved() >= 3 { Poll::Ready(()) } else { Poll::Pending });
+    let run = home.run_with(KEEP_ALL, &|_| {});
     tokio::select! {
         biased;
-        () = cut.notified() => {}
+        () = cut => {}
         _ = run => panic!("the backup finished before it was interrupted"),
     }
     assert!(home.target.backups().await.expect("lists").is_empty());
@@ -550,7 +552,19 @@ async fn damaged_metadata_spares_other_messages_of_account() {
     let backup = home.target.clone().accepting_gaps().open(None).await.expect("opens");
     let left = mail_of(&backup.mail, ann.0).await["INBOX"].len();
     assert!((150..300).contains(&left));
-    assert_eq!(backup.messages_in_gaps().await.expect("reads").len(), 300 - left);
+    let copy = Database::new(sterna_storage_kv::MemoryEngine::new());
+    let all = KeyRange::new(vec![0], vec![0xff]);
+    let pairs = backup.databases.mail.begin().range(all, Default::default()).collect().await.expect("reads");
+    let mut tx = copy.begin();
+    pairs.into_iter().for_each(|(key, value)| tx.set(key, value));
+    tx.commit().await.expect("commits");
+    let databases = InstallationDatabases { mail: copy.clone(), config: home.db.clone() };
+    let lost = backup.repair_gaps(&databases, home.bodies.bucket().clone()).await.expect("repairs");
+    assert!(
+        lost.len() == 300 - left && lost.iter().all(|(_, what)| *what == crate::consistency::Lost::Flags)
+    );
+    let repaired = MailStore::new(copy, home.bodies.clone(), MailStoreConfig::default());
+    assert_eq!(mail_of(&repaired, ann.0).await["INBOX"].len(), 300);
     assert!(backup.gaps().await.expect("reads")[0].contains("from ann@a.example, INBOX, UID"));
     let apart = RestoreSelection { into: Some(named("Restored")), ..selection("ann@a.example") };
     let totals = home.restore(at, apart).await;
