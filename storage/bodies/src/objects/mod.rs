@@ -18,6 +18,7 @@ mod credentials;
 mod error;
 mod expected_owner;
 mod generation;
+mod hedging;
 mod listing;
 mod local_folder;
 mod metrics;
@@ -25,11 +26,12 @@ mod multipart;
 mod named_object;
 mod ownership;
 mod probe;
+mod read_errors;
 mod reservation;
 mod service_url;
 mod source;
 #[cfg(test)]
-mod tests;
+pub(crate) mod tests;
 mod transfer_rate;
 
 pub use bucket::Bucket;
@@ -39,7 +41,7 @@ pub use metrics::{RequestKind, RequestMetrics, RequestTotals};
 
 pub(crate) use circuit_breaker::Failures;
 pub use client::ObjectClient;
-pub use copier::{CopyResult, CopySide, ObjectCopier};
+pub use copier::{CopyResult, CopySide, ObjectCopier, Presence};
 pub use expected_owner::BucketOwnerId;
 pub use expected_owner::ExpectedOwner;
 pub use expected_owner::set_owner;
