@@ -249,6 +249,29 @@ fn damaged_objects_cost_only_listed_messages() {
     }
 }
 
+#[test]
+fn restored_server_fetches_object_that_turns_up() {
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    let mut server = TestServer::start_with(&["ann"], &options(folder.path()));
+    deliver(&server, 0..1, 600_000);
+    mail::wait_for_empty_queue(&server);
+    back_up(&server);
+    lose(&mut server);
+    let body = files(&folder.path().join("bodies")).remove(0);
+    let sound = fs::read(&body).expect("reads");
+    fs::remove_file(&body).expect("removed");
+    flip_bit(&files(&folder.path().join("backups")).remove(0));
+    let told = restore_all(&server, &[]).failed().stderr;
+    assert!(told.contains("was read from its spare") && told.contains("All else is restored"), "{told}");
+
+    fs::write(&body, &sound).expect("put back");
+    server.shorten_intervals("repair=1");
+    server.run();
+    let restored = server.data().join("bodies/bodies").join(body.file_name().expect("a name"));
+    wait_for("the repair without a client's read", || (fs::read(&restored).ok()? == sound).then_some(()));
+    assert!(is_readable(&server, 1));
+}
+
 /// Returns the state of the newest backup, and what the checks say about backups.
 fn verdicts(server: &TestServer) -> [String; 2] {
     let list = json(server, &["backup", "list"]);
@@ -379,6 +402,39 @@ fn damaged_metadata_leads_to_sound_backup() {
         flip_bit(&file);
     }
     assert!(complete >= 2, "neither the list of objects nor its index is needed");
+}
+
+#[test]
+fn messages_of_skipped_metadata_stay_usable() {
+    const MESSAGES: usize = 200;
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    let mut server = TestServer::start_with(&["ann"], &options(folder.path()));
+    // Long subjects make the summaries fill several pieces of the backup.
+    for number in 0..MESSAGES {
+        let lines = (0..250).map(|line| format!("{number:030} {line:030}"));
+        mail::deliver(&server, "ann", &lines.collect::<Vec<_>>().join("\r\n "));
+    }
+    mail::wait_for_empty_queue(&server);
+    wait_until_packed(&server);
+    back_up(&server);
+    remove_spares(folder.path());
+    let list = files(&folder.path().join("metadata")).into_iter().find_map(|file| {
+        lose(&mut server);
+        flip_bit(&file);
+        restore_all(&server, &["--skip-unreadable"]);
+        flip_bit(&file);
+        let list = fs::read_to_string(server.data().join("not-restored.txt")).ok();
+        list.filter(|list| list.contains("headers of messages"))
+    });
+    server.run();
+    assert!((1..=MESSAGES).all(|uid| is_readable(&server, uid)));
+    let list = list.expect("a piece has only summaries");
+    assert!(list.contains("is restored without the header lines of the delivery"), "{list}");
+    let mut wire = mail::log_in(&server, "ann");
+    for command in ["SELECT INBOX", "FETCH 1:* ENVELOPE", "STORE 1:* +FLAGS.SILENT (\\Deleted)", "EXPUNGE"] {
+        mail::command(&mut wire, command);
+    }
+    assert_eq!(mail::count(&server, "ann"), 0);
 }
 
 #[test]

@@ -3,12 +3,17 @@
 //! Reading order: `verdict`, `operator`, `mailboxes`, then `copies`, `calendars`, `stores` and `takeover`.
 
 mod calendars;
+mod consistency;
 mod copies;
+mod damage;
 mod mailboxes;
 mod operator;
+mod salvage;
 mod stores;
 mod takeover;
 mod verdict;
 
+pub(crate) use damage::follow_damage;
 pub(crate) use operator::attend_to_merges;
+pub(crate) use salvage::audit_salvages;
 pub(crate) use verdict::audit;

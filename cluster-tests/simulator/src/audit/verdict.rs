@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use anyhow::Result;
 
-use super::{calendars, copies, mailboxes, operator, stores, takeover};
+use super::{calendars, copies, damage, mailboxes, operator, stores, takeover};
 use crate::load::Company;
 
 /// Longer than the longest backoff of TCP.
@@ -30,6 +30,10 @@ pub(crate) async fn audit(company: &Company, times_takeover: bool) {
     };
     it.tell("auditor", "all faults have ended");
     settle().await;
+    if it.shape.periods.scrub_seconds.is_some() {
+        let node = it.region(it.primary_region.get())[0];
+        step(company, "I14: damage is not repaired", damage::check_repaired(it, node)).await;
+    }
     if times_takeover {
         step(company, "I4: work is not taken over", takeover::check(company)).await;
         settle().await;
@@ -53,10 +57,12 @@ pub(crate) async fn audit(company: &Company, times_takeover: bool) {
         step(company, "I5: a backup does not restore", stores::check_backups(company, node, &mail)).await;
     }
     step(company, "I12: deleted mail cannot be restored", copies::check_deleted(company, node)).await;
+    step(company, "I2: derived data disagrees with its tables", super::consistency::check(&company.it, node))
+        .await;
 }
 
 /// Runs a check, and reports its error as a breach of `rule`.
-async fn step<T>(company: &Company, rule: &str, check: impl Future<Output = Result<T>>) -> T {
+pub(super) async fn step<T>(company: &Company, rule: &str, check: impl Future<Output = Result<T>>) -> T {
     match company.it.within(CHECK_TIMEOUT, check).await {
         Ok(result) => result,
         Err(error) => {

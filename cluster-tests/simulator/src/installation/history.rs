@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use super::objects::DamagedObject;
 use crate::plan::Kind;
 use crate::world::MachineId;
 
@@ -58,6 +59,7 @@ pub(crate) struct History {
     pub(crate) holding: Vec<(MachineId, Duration, bool)>,
     /// When servers have started.
     pub(crate) starts: Vec<(MachineId, Duration)>,
+    pub(crate) damaged: Vec<DamagedObject>,
 }
 
 impl History {

@@ -6,8 +6,12 @@ use std::io::{BufWriter, Write as _};
 use std::path::{Path, PathBuf};
 
 use anyhow::Context as _;
-use sterna_storage_bodies::Bucket;
+use sterna_storage_bodies::{Bucket, ObjectName};
+use sterna_storage_kv::Database;
+use sterna_storage_kv::damage_record::{DamageRecord, FINDINGS_PER_PLACE, Place};
 use sterna_storage_transfer::backup::{BackupContents, SuspectObject};
+use sterna_storage_transfer::consistency::Lost;
+use sterna_storage_transfer::migrate::InstallationDatabases;
 
 /// Lost messages that are shown. The file has all.
 const SHOWN_MESSAGES: usize = 20;
@@ -25,15 +29,18 @@ pub struct LostMail {
     pub file: PathBuf,
     /// Its first lines.
     pub first: Vec<String>,
+    /// The objects with lost messages, including those that the backup never had.
+    damaged: Vec<ObjectName>,
 }
 
 impl LostMail {
     /// Name of the list in the data folder.
     pub const FILE: &str = "not-restored.txt";
 
-    /// Reads the `suspects` in `bodies`, and writes the list into the folder `data`.
+    /// Repairs the gaps in the `restored` metadata, reads the `suspects` in `bodies`, and writes the list into the folder `data`.
     pub(super) async fn list(
         backup: &BackupContents,
+        restored: &InstallationDatabases,
         bodies: &Bucket,
         suspects: &[SuspectObject],
         data: &Path,
@@ -47,15 +54,20 @@ impl LostMail {
             lost.add(&mut out, line)?;
         }
         let mut counted = HashSet::new();
-        for message in backup.messages_in_gaps().await? {
-            lost.messages += 1;
-            lost.add(&mut out, format!("metadata: {message}"))?;
-            counted.insert(message);
+        for (message, what) in backup.repair_gaps(restored, bodies.clone()).await? {
+            if matches!(what, Lost::Message | Lost::DeletedMessage | Lost::QueueEntry) {
+                lost.messages += 1;
+                lost.add(&mut out, format!("metadata: {message}"))?;
+                counted.insert(message);
+            } else {
+                lost.add(&mut out, format!("metadata: {message} is restored without {what}"))?;
+            }
         }
         for suspect in suspects {
             let messages = backup.lost_messages(bodies.clone(), suspect.name).await?;
             lost.messages += messages.iter().filter(|message| !counted.contains(*message)).count() as u64;
             lost.objects += u64::from(!messages.is_empty() && !suspect.was_missing);
+            lost.damaged.extend(messages.first().map(|_| suspect.name));
             for message in messages {
                 lost.add(&mut out, format!("{}: {message}", suspect.name.path()))?;
             }
@@ -65,6 +77,17 @@ impl LostMail {
             false => out.into_inner()?.sync_all()?,
         }
         Ok(lost)
+    }
+
+    /// Records the objects as damaged in the restored installation, which then repairs them once a copy turns up.
+    pub(super) async fn report(&self, restored: &Database) -> anyhow::Result<()> {
+        let record = DamageRecord::new(restored.clone());
+        for name in self.damaged.iter().take(FINDINGS_PER_PLACE + 1) {
+            record
+                .report(Place::Bodies, name.path().as_ref(), "it was damaged or missing in the backup")
+                .await?;
+        }
+        Ok(())
     }
 
     fn add(&mut self, out: &mut BufWriter<File>, line: String) -> std::io::Result<()> {

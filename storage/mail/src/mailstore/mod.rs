@@ -16,12 +16,14 @@
 //! - withheld mail: recall and quarantine
 //! - the index of Emails and Threads
 //! - deferred tasks, recovery after data loss, and the merge of a former primary region
+//! - the comparison of derived data with the messages
 
 mod activity;
 mod all_tables;
 mod checkpoint;
 mod checkpoint_writer;
 mod commands;
+pub(crate) mod consistency;
 mod deferred;
 mod delivery_batches;
 mod email_index;
@@ -69,6 +71,7 @@ pub use commands::import::IMPORT_LOOKUPS;
 pub use commands::logins::RECENT_LOGINS;
 pub use commands::logins::{LoginHistory, RecentLogin};
 pub use commands::mailboxes::Mailbox;
+pub use commands::message_queue::MessageQueue;
 pub use commands::metadata::{METADATA_OCTETS, METADATA_VALUE_OCTETS};
 pub use commands::metadata::{MetadataChange, MetadataEntry};
 pub use commands::push::{PushSubscription, PushSubscriptions};
@@ -100,6 +103,7 @@ pub use records::hold::LegalHold;
 pub use records::invitation::INVITATION_NOTES;
 pub use records::message::internal_date;
 pub use recovery::AccountAfterLoss;
+pub use search_index::preload::PRELOADED_MAILBOXES;
 pub use search_index::records::IndexPart;
 pub use search_index::schedule::INDEX_DUE_MESSAGES;
 pub use search_index::schedule::{DueMailbox, IndexReason, is_index_sparse};
@@ -115,6 +119,7 @@ pub use sharing::rights::Rights;
 pub use snapshots::diff::SnapshotDiff;
 pub use snapshots::flag_sets::FlagSetId;
 pub use snapshots::snapshot::{MessageEntry, Snapshot};
+pub use sterna_storage_bodies::Extent;
 pub use store::{MailStore, MailStoreConfig};
 pub use views::user_view::UserView;
 pub use views::view::View;

@@ -1,20 +1,19 @@
 //! Restores an account, a mailbox or single messages into the running installation. Adds what is missing, and
-//! changes nothing that already exists. What was taken away since the backup does not return (invariant I13).
+//! changes nothing that exists and can be read. What was taken away since the backup does not return (invariant I13).
 
-use std::collections::HashSet;
+use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
 
 use futures::TryStreamExt;
 use sterna_storage_auxiliary::spam::{Learner, SpamStore};
-use sterna_storage_bodies::BodyStore;
+use sterna_storage_bodies::{BODIES_BATCH, BodyStore, Extent, FixedMemory};
 use sterna_storage_directory::{
     Account, Alias, DIRECTORY_PAGE_ITEMS, Directory, FilterScript, LastAccess, may_send_mail_on,
 };
 use sterna_storage_groupware::{GroupwareStore, RestoredHome};
 use sterna_storage_kv::table::Tables;
 use sterna_storage_mail::mailstore::{
-    BodyRef, CopyFilter, DeliveredBody, MailStore, Mailbox, MailboxName, MessageMetadata, NewMessage, Quota,
-    SpecialUse,
+    CopyFilter, DeliveredBody, MailStore, Mailbox, MailboxName, MessageMetadata, Quota, SpecialUse,
 };
 use sterna_storage_types::{
     AccountId, Address, BodyId, DomainId, Error, MailboxId, MailboxKey, Result, Uid, boxed,
@@ -22,9 +21,11 @@ use sterna_storage_types::{
 
 use super::contents::BackupContents;
 use super::copied_tables::copy_account;
-use super::foreign_message::{self, CopiedBody, MessageBatch, ensure_mailbox, has_text, hash, is_damage};
-use super::missing::{CopiesByText, MessageCopy, match_bodies};
+use super::damaged_bodies::{check_all, rewrite_from};
+use super::foreign_message::{self, MessageBatch, ensure_mailbox, has_text, hash, is_damage};
+use super::missing::{CopiesByText, MessageCopy, Unmatched, match_bodies};
 use super::preferences::restore_preferences;
+use super::restored_bodies::{RESTORE_AHEAD_OCTETS, RestoredBodies};
 use crate::migrate::InstallationDatabases;
 
 /// Number of octets from the start of a message that a filter receives. These octets contain the header, or
@@ -55,7 +56,7 @@ pub struct RestoreSelection {
 pub struct RestoredFolder {
     /// Name of the mailbox to which the messages were restored.
     pub name: MailboxName,
-    /// Messages restored.
+    /// Messages restored, including those whose damaged body was written again.
     pub restored: u64,
     /// Messages that the account already had.
     pub present: u64,
@@ -76,6 +77,8 @@ pub struct RestoreTotals {
     pub is_password_removed: bool,
     /// Whether its active script is now inactive, because it may send mail and was changed since the backup.
     pub is_script_inactive: bool,
+    /// Why not all messages that the account still had were checked for damage.
+    pub check_failure: Option<String>,
     /// The result for each mailbox.
     pub folders: Vec<RestoredFolder>,
     /// The result for calendars and address books. Only the restore of a whole account has them.
@@ -184,19 +187,26 @@ impl AccountRestore<'_> {
             domain: account.domain,
             listed_recalls: self.mail.listed_recalls(account.domain).await?,
         };
-        let (missing, mut by_text) = messages.compare(&mut folders).await?;
+        let Unmatched { backup: missing, matched, present: mut by_text } =
+            messages.compare(&mut folders).await?;
+        let mut results = BTreeMap::new();
         for (number, folder) in folders.into_iter().enumerate() {
             if !selection.includes(&folder.old.name) {
                 continue;
             }
             let of_folder = missing.iter().filter(|copy| copy.folder == Some(number)).copied().collect();
-            let restored = messages.restore_folder(folder, of_folder, &mut by_text).await?;
-            totals.folders.push(restored);
+            results.insert(number, messages.restore_folder(folder, of_folder, &mut by_text).await?);
         }
         // They come last, so that damage to them keeps no mail from returning.
         if selection.folder.is_none() && selection.filter.is_none() && selection.into.is_none() {
             totals.groupware = self.groupware.restore(&self.backup.groupware, old.id, account.id).await?;
         }
+        // The search for one message must not read all others.
+        if selection.filter.is_none() {
+            totals.check_failure =
+                messages.repair(matched, &mut results).await.err().map(|error| error.to_string());
+        }
+        totals.folders = results.into_values().collect();
         Ok(totals)
     }
 
@@ -444,9 +454,9 @@ impl RestoreSelection {
 }
 
 impl Messages<'_> {
-    /// Compares the messages by body id. Returns the backup's messages that have no match. Also returns the
-    /// unmatched current messages, which may have the same text as an unmatched message of the backup.
-    async fn compare(&self, folders: &mut [Folder]) -> Result<(Vec<MessageCopy>, CopiesByText)> {
+    /// Compares the messages by body id. An unmatched current message
+    /// may have the same text as an unmatched message of the backup.
+    async fn compare(&self, folders: &mut [Folder]) -> Result<Unmatched> {
         let is_apart = self.selection.into.is_some();
         let mut here = Vec::new();
         for (place, mailbox) in self.present.iter().enumerate() {
@@ -463,8 +473,37 @@ impl Messages<'_> {
             let copies = self.copies_in_backup(folder, place).await?.into_iter();
             backup.extend(copies.map(|copy| MessageCopy { folder: Some(place), ..copy }));
         }
-        let unmatched = match_bodies(backup, here);
-        Ok((unmatched.backup, unmatched.present))
+        Ok(match_bodies(backup, here))
+    }
+
+    /// Writes the damaged bodies of `matched` messages again, and corrects the counts. `results` has the selected
+    /// mailboxes by their places in the backup.
+    async fn repair(
+        &self,
+        matched: Vec<MessageCopy>,
+        results: &mut BTreeMap<usize, RestoredFolder>,
+    ) -> Result<()> {
+        let AccountRestore { backup, bodies, progress, .. } = self.restore;
+        let mut places = BTreeMap::<BodyId, Vec<usize>>::new();
+        for copy in matched.iter().filter(|copy| results.contains_key(&copy.place)) {
+            places.entry(copy.body).or_default().push(copy.place);
+        }
+        let mut damaged = Vec::new();
+        let mut checks = check_all(bodies, places.keys().copied().collect());
+        while let Some((body, is_damaged)) = checks.try_next().await? {
+            progress(places[&body].len() as u64);
+            damaged.extend(is_damaged.then_some(body));
+        }
+        for body in damaged {
+            let is_restored = rewrite_from(&backup.bodies, bodies, body).await?;
+            for place in &places[&body] {
+                let Some(result) = results.get_mut(place) else { continue };
+                result.present = result.present.saturating_sub(1);
+                result.restored += u64::from(is_restored);
+                result.unreadable += u64::from(!is_restored);
+            }
+        }
+        Ok(())
     }
 
     /// Lists the messages of a mailbox in the backup. Passes over damaged metadata in steps that double.
@@ -515,15 +554,19 @@ impl Messages<'_> {
             unreadable: u64::from(all).saturating_sub(readable),
             recalled: 0,
         };
-        (self.restore.progress)(result.present);
         if self.selection.filter.is_none() {
             self.ensure_folder(&mut folder).await?;
         }
         let mut batch = MessageBatch::default();
-        for copy in missing {
+        let mut filtered = Vec::new().into_iter();
+        for (at, copy) in missing.iter().enumerate() {
             (self.restore.progress)(1);
-            let record = self.restore.backup.mail.record(self.old, folder.old.id, copy.uid).await?;
-            match self.message_state(&copy, &record, by_text).await {
+            if filtered.len() == 0 {
+                let next = &missing[at..missing.len().min(at + BODIES_BATCH)];
+                filtered = self.filtered(folder.old.id, next).await?.into_iter();
+            }
+            let (record, is_wanted) = filtered.next().expect("one for each message");
+            match self.message_state(copy, &record, is_wanted, by_text).await {
                 Ok(MessageState::Missing) => {}
                 Ok(MessageState::Present) => {
                     result.present += 1;
@@ -573,10 +616,31 @@ impl Messages<'_> {
         Ok(id)
     }
 
-    async fn is_wanted(&self, record: &MessageMetadata) -> Result<bool> {
-        let Some(filter) = &self.selection.filter else { return Ok(true) };
-        let message = self.restore.backup.mail.read(record).await?;
-        Ok(filter(&message.read_all(0..HEADER_OCTETS).await?))
+    /// Returns the record of each of these messages of the backup, and whether the filter accepts the message.
+    async fn filtered(
+        &self,
+        mailbox: MailboxId,
+        copies: &[MessageCopy],
+    ) -> Result<Vec<(MessageMetadata, Result<bool>)>> {
+        let mail = &self.restore.backup.mail;
+        let mut messages = Vec::with_capacity(copies.len());
+        for copy in copies {
+            messages.push((mail.record(self.old, mailbox, copy.uid).await?, Ok(true)));
+        }
+        let Some(filter) = &self.selection.filter else { return Ok(messages) };
+        let mut queue = mail.scan_queue(self.old, Box::new(FixedMemory(RESTORE_AHEAD_OCTETS)));
+        messages.iter().for_each(|(record, _)| queue.push(record, Extent::Start));
+        for (_, is_wanted) in &mut messages {
+            let header = match queue.open_next().await.expect("the queue has each message") {
+                Ok(message) => message.read_all(0..HEADER_OCTETS).await,
+                Err(error) => Err(error),
+            };
+            *is_wanted = match header {
+                Err(error) if !is_damage(&error) => return Err(error),
+                header => header.map(|header| filter(&header)),
+            };
+        }
+        Ok(messages)
     }
 
     async fn is_recalled(&self, record: &MessageMetadata) -> Result<bool> {
@@ -609,9 +673,10 @@ impl Messages<'_> {
         &self,
         copy: &MessageCopy,
         record: &MessageMetadata,
+        is_wanted: Result<bool>,
         by_text: &mut CopiesByText,
     ) -> Result<MessageState> {
-        if !self.is_wanted(record).await? {
+        if !is_wanted? {
             return Ok(MessageState::Unwanted);
         }
         if self.is_recalled(record).await? {
@@ -644,8 +709,18 @@ impl Messages<'_> {
             let mut messages = Vec::with_capacity(records.len());
             let mut bodies = Vec::with_capacity(records.len());
             let mut unreadable = 0;
-            for record in records {
-                match self.message(record, may_share).await {
+            let stores = RestoredBodies {
+                backup: &self.restore.backup.bodies,
+                installation: self.restore.bodies,
+                account: self.account,
+                domain: self.domain,
+            };
+            for (record, body) in records.iter().zip(stores.bodies_of(records, may_share).await?) {
+                let message = match body {
+                    Ok(body) => foreign_message::with_body(&self.restore.backup.mail, record, body).await,
+                    Err(error) => Err(error),
+                };
+                match message {
                     Ok(message) => {
                         bodies.push((record.body, message.body.id()));
                         messages.push(message);
@@ -673,25 +748,5 @@ impl Messages<'_> {
                 }
             }
         }
-    }
-
-    /// Returns the installation's own copy of a body, if it can be read.
-    async fn present_body(&self, id: BodyId) -> Option<BodyRef> {
-        let body = self.restore.bodies.open_original(id).await.ok()?;
-        let mut chunks = body.read(0..body.len());
-        while chunks.try_next().await.ok()?.is_some() {}
-        Some(BodyRef { id, size: body.len() })
-    }
-
-    /// Reads a message from the backup. If `may_share` is set and the installation still has the message's
-    /// body, the restored message refers to that body instead of a new copy.
-    async fn message(&self, record: &MessageMetadata, may_share: bool) -> Result<NewMessage> {
-        let BackupContents { mail, bodies, .. } = self.restore.backup;
-        let shared = if may_share { self.present_body(record.body).await } else { None };
-        let body = match shared {
-            Some(body) => CopiedBody::Shared(body),
-            None => CopiedBody::New(self.domain),
-        };
-        foreign_message::copy(mail, bodies, record, self.restore.bodies, body).await
     }
 }

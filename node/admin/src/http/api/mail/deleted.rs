@@ -67,7 +67,8 @@ async fn view(state: &ApiState, message: DeletedMessage) -> sterna_storage_types
     let stored = state.mail.summary_with_expunged(record.account, record.mailbox, record.uid).await?;
     let mut from = String::new();
     let mut subject = String::new();
-    if let Some(stored) = stored {
+    // A repair leaves an empty summary in place of a lost one.
+    if let Some(stored) = stored.filter(|stored| !stored.is_empty()) {
         let envelope = Summary::decode(&stored)?.envelope;
         subject = header_forms::text(envelope.subject.as_deref().unwrap_or_default())
             .replace('\t', " ")
@@ -96,7 +97,7 @@ pub(in crate::http) async fn export(
         Caller::Account(_) => state.mail.deleted_messages(mailbox, None, false).boxed(),
     };
     let records = messages.map_ok(|message| message.record);
-    Ok(mail_export::response(state.0, records))
+    Ok(mail_export::response(state.0, mailbox.account, records))
 }
 
 /// Restores up to `UNDELETED_MESSAGES` messages. The request can be repeated, because no message is
