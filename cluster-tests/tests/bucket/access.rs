@@ -16,7 +16,7 @@ use sterna_cluster_tests::server::{Options, TestServer};
 use sterna_cluster_tests::{needs, require};
 use sterna_storage_bodies::RequestKind;
 
-use super::server::{deliver, options, wait_until_packed};
+use super::server::{assert_messages, deliver, options, wait_until_packed};
 use super::support::BUCKET;
 
 /// Starts a service that refuses all requests. Returns its URL, and their heads.
@@ -93,6 +93,21 @@ fn refused_reads_are_counted_and_explained() {
     assert!(status.to_string().split("\"faults\":").skip(1).any(|rest| !rest.starts_with('0')), "{status}");
     s3.plan().clear();
     assert!(!findings().contains("refuses the credentials"));
+}
+
+#[test]
+fn expired_token_at_start_loses_no_mail() {
+    let s3 = S3Server::start(&[BUCKET]);
+    s3.plan().chance(0, 1.0, &[Fault::Refused(400, "ExpiredToken")]);
+    let server = TestServer::start_with(&["ann"], &options(&s3, ""));
+    assert!(server.log().contains("renew the credentials"), "{}", server.log());
+    deliver(&server, 0..1, 1000);
+    deliver(&server, 1..2, 1_000_000);
+    let findings = ApiCaller::token(&server).get("/checks?hosts=false").to_string();
+    assert!(findings.contains("refuses the credentials"), "{findings}");
+    s3.plan().clear();
+    wait_until_packed(&server);
+    assert_messages(&server, [(0, 1000), (1, 1_000_000)].into_iter());
 }
 
 #[test]

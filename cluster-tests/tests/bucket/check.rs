@@ -54,12 +54,45 @@ async fn bucket_check_names_rejected_setting() {
         (400, "AuthorizationHeaderMalformed", "bodies.region must be \"garage\""),
         (301, "PermanentRedirect", "bodies.region is not the region of the bucket"),
         (400, "InvalidBucketName", "bodies.bucket is not a name that the service allows"),
+        (403, "SecondLevelDomainForbidden", "the service needs path_style = false"),
     ];
     for (status, code, expected) in rejections {
         server.plan().chance(0, 1.0, &[Fault::Refused(status, code)]);
         let said = refusal(&config).await;
         assert!(said.contains(expected), "{said}");
     }
+}
+
+#[tokio::test]
+async fn lasting_refusal_names_remedy_without_retry() {
+    let server = S3Server::start(&[BUCKET]);
+    let folder = tempfile::tempdir().expect("a folder");
+    let config = bucket_config(&server, folder.path());
+    let refusals = [
+        (400, "ExpiredToken", "renew the credentials"),
+        (400, "InvalidRegionName", "does not know the `region`"),
+        (501, "NotImplemented", "lacks a feature"),
+    ];
+    for (status, code, remedy) in refusals {
+        let bodies = open(&Database::new(MemoryEngine::new()), &config, settings()).await;
+        server.plan().chance(0, 1.0, &[Fault::Refused(status, code)]);
+        let before = server.plan().failed();
+        let outcome = bodies.check_bucket().await;
+        assert!(matches!(&outcome, Err(Error::Unavailable(said)) if said.contains(remedy)), "{outcome:?}");
+        assert_eq!(server.plan().failed() - before, 1, "{code}");
+        assert!(bodies.is_unavailable(), "{code}");
+    }
+}
+
+#[tokio::test]
+async fn bucket_without_multipart_uploads_stays_readable() {
+    let fixture = BucketFixture::new(settings()).await;
+    let id = fixture.put(&noise(1, 1_000_000), owner(1)).await;
+    assert_eq!(fixture.objects(), 1);
+    let reopened = fixture.reopened(settings()).await;
+    fixture.server.plan().next(RequestKind::Multipart, Fault::Refused(501, "NotImplemented"));
+    assert!(matches!(reopened.check_bucket().await, Err(Error::Unavailable(_))));
+    assert_eq!(read(&reopened, id).await.expect("readable").len(), 1_000_000);
 }
 
 #[tokio::test]
@@ -72,6 +105,13 @@ async fn bucket_check_reports_conditional_write_support() {
     assert_eq!(report().await.conditional_put, ConditionalPut::Honoured);
     server.plan().ignore_conditions();
     assert_eq!(report().await.conditional_put, ConditionalPut::Ignored);
+    // Two plain writes precede the conditional one.
+    for fault in
+        [Fault::Slow(Duration::ZERO), Fault::Slow(Duration::ZERO), Fault::Refused(400, "InvalidArgument")]
+    {
+        server.plan().next(RequestKind::Put, fault);
+    }
+    assert_eq!(report().await.conditional_put, ConditionalPut::Refused, "a retry would have succeeded");
     let left = std::fs::read_dir(server.folder(BUCKET).join("check"));
     let files = |folder: std::io::Result<std::fs::DirEntry>| {
         std::fs::read_dir(folder.expect("a folder").path()).map_or(0, Iterator::count)

@@ -12,7 +12,7 @@ use sterna_storage_types::{BodyId, Error, Result, Timestamp, boxed};
 use super::bucket::RemoteBucket;
 use super::client::ObjectClient;
 use super::completion::Completion;
-use super::error::{in_one_line, into_storage_error, is_retryable};
+use super::error::{into_storage_error, is_retryable, lasting_refusal, with_remedy};
 
 /// How long the deletion of an abandoned upload's object is repeated. One deletion is not enough, because an
 /// upload request that timed out may still create the object afterwards.
@@ -30,7 +30,7 @@ pub enum ConditionalPut {
     Honoured,
     /// The write overwrites the object.
     Ignored,
-    /// The service does not support such writes.
+    /// The service does not support such writes, or the request has failed.
     Refused,
 }
 
@@ -43,7 +43,7 @@ pub struct BucketReport {
     pub conditional_put: ConditionalPut,
 }
 
-/// Why a step failed: a temporary fault, or a missing feature.
+/// Why a step failed. After a `Fault` the bucket stays in use for the requests that it accepts.
 enum Failure {
     Fault(E),
     Lacks(String),
@@ -51,7 +51,11 @@ enum Failure {
 
 impl From<E> for Failure {
     fn from(error: E) -> Self {
-        if is_retryable(&error) { Self::Fault(error) } else { Self::Lacks(in_one_line(&error)) }
+        if is_retryable(&error) || lasting_refusal(&error).is_some() {
+            Self::Fault(error)
+        } else {
+            Self::Lacks(with_remedy(&error))
+        }
     }
 }
 
@@ -104,7 +108,7 @@ impl CapabilityTest<'_> {
         self.lists().await.map_err(named("listing"))?;
         self.overwrites().await.map_err(named("overwriting"))?;
         self.uploads().await.map_err(named("uploading in parts"))?;
-        let conditional_put = self.conditional().await.map_err(named("a conditional write"))?;
+        let conditional_put = self.conditional().await;
         self.deletes().await.map_err(named("deleting"))?;
         Ok(conditional_put)
     }
@@ -176,18 +180,15 @@ impl CapabilityTest<'_> {
         must(end == b"ab"[..], "the parts came back in the wrong order")
     }
 
-    async fn conditional(&self) -> Result<ConditionalPut, Failure> {
+    /// Makes one attempt. Services refuse it in many ways, and nothing depends on the result.
+    async fn conditional(&self) -> ConditionalPut {
         let path = self.one();
-        let create = || {
-            let options = PutOptions { mode: PutMode::Create, ..PutOptions::default() };
-            self.objects.store().put_opts(&path, Bytes::from_static(b"again").into(), options)
-        };
-        match self.objects.retried(0, create).await {
-            Ok(_) => Ok(ConditionalPut::Ignored),
-            Err(E::AlreadyExists { .. } | E::Precondition { .. }) => Ok(ConditionalPut::Honoured),
-            // The service may answer with status 501, for example. Any answer is acceptable, since nothing
-            // depends on conditional writes.
-            Err(_) => Ok(ConditionalPut::Refused),
+        let options = PutOptions { mode: PutMode::Create, ..PutOptions::default() };
+        let create = self.objects.store().put_opts(&path, Bytes::from_static(b"again").into(), options);
+        match self.objects.attempt(0, create).await {
+            Ok(_) => ConditionalPut::Ignored,
+            Err(E::AlreadyExists { .. } | E::Precondition { .. }) => ConditionalPut::Honoured,
+            Err(_) => ConditionalPut::Refused,
         }
     }
 

@@ -4,8 +4,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use object_store::aws::{AmazonS3Builder, AmazonS3ConfigKey};
-use object_store::azure::{AzureConfigKey, MicrosoftAzureBuilder};
+use object_store::aws::AmazonS3Builder;
+use object_store::azure::MicrosoftAzureBuilder;
 use object_store::gcp::GoogleCloudStorageBuilder;
 use object_store::path::Path;
 use object_store::{BackoffConfig, Certificate, ClientOptions, RetryConfig};
@@ -17,6 +17,7 @@ use super::checksums::ChecksumClient;
 use super::config::{BucketConfig, BucketKind, Credentials};
 use super::credentials::{ReloadingKeyFile, azure_credential, fixed, from_env, key_pair, parsed};
 use super::error::causes;
+use super::identity;
 use super::metrics::{MeteredConnector, RequestMetrics};
 use super::service_url;
 
@@ -119,7 +120,7 @@ fn may_use_https(config: &BucketConfig) -> bool {
     fetches_tokens || !is_route_plain
 }
 
-fn client(config: &BucketConfig) -> Result<ClientOptions> {
+pub(super) fn client(config: &BucketConfig) -> Result<ClientOptions> {
     let options = ClientOptions::new()
         .with_allow_http(config.plain_http)
         .with_no_system_certificates(!may_use_https(config))
@@ -127,6 +128,9 @@ fn client(config: &BucketConfig) -> Result<ClientOptions> {
         .with_timeout(LONGEST_REQUEST)
         .with_pool_max_idle_per_host(config.requests);
     let mut options = match &config.proxy {
+        Some(proxy) if config.credentials == Credentials::Instance => {
+            options.with_proxy_url(proxy).with_proxy_excludes(identity::LOCAL_HOSTS)
+        }
         Some(proxy) => options.with_proxy_url(proxy),
         // Sets a dummy proxy and excludes all hosts from it. Otherwise the client would take a proxy from the
         // environment.
@@ -184,23 +188,7 @@ fn s3(config: &BucketConfig) -> Result<AmazonS3Builder> {
             let keys = keys.map_err(|error| wrong("credentials_file", error))?;
             Ok(builder.with_credentials(Arc::new(keys)))
         }
-        Credentials::Instance => {
-            use AmazonS3ConfigKey as Key;
-            let given = [
-                ("AWS_WEB_IDENTITY_TOKEN_FILE", Key::WebIdentityTokenFile),
-                ("AWS_ROLE_ARN", Key::RoleArn),
-                ("AWS_ROLE_SESSION_NAME", Key::RoleSessionName),
-                ("AWS_CONTAINER_CREDENTIALS_RELATIVE_URI", Key::ContainerCredentialsRelativeUri),
-                ("AWS_CONTAINER_CREDENTIALS_FULL_URI", Key::ContainerCredentialsFullUri),
-                ("AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE", Key::ContainerAuthorizationTokenFile),
-            ];
-            for (name, key) in given {
-                if let Ok(value) = std::env::var(name) {
-                    builder = builder.with_config(key, value);
-                }
-            }
-            Ok(builder)
-        }
+        Credentials::Instance => Ok(identity::s3(builder, &identity::variable)),
     }
 }
 
@@ -259,18 +247,6 @@ fn azure(config: &BucketConfig) -> Result<MicrosoftAzureBuilder> {
             let keys = keys.map_err(|error| wrong("credentials_file", error))?;
             Ok(builder.with_credentials(Arc::new(keys)))
         }
-        Credentials::Instance => {
-            let given = [
-                ("AZURE_CLIENT_ID", AzureConfigKey::ClientId),
-                ("AZURE_TENANT_ID", AzureConfigKey::AuthorityId),
-                ("AZURE_FEDERATED_TOKEN_FILE", AzureConfigKey::FederatedTokenFile),
-            ];
-            for (name, key) in given {
-                if let Ok(value) = std::env::var(name) {
-                    builder = builder.with_config(key, value);
-                }
-            }
-            Ok(builder)
-        }
+        Credentials::Instance => Ok(identity::azure(builder, &identity::variable)),
     }
 }

@@ -38,6 +38,29 @@ pub(super) fn is_retryable(error: &E) -> bool {
     ) && !is_disk_full(error)
         && !is_range_refused(error)
         && rejected_setting(error).is_none()
+        && lasting_refusal(error).is_none()
+}
+
+/// Returns whether the service has answered with one of these error codes.
+fn has_code(error: &E, codes: &[&str]) -> bool {
+    let text = error.to_string();
+    codes.iter().any(|code| text.contains(&format!("<Code>{code}</Code>")))
+}
+
+/// S3's error codes for a session token that it no longer accepts.
+const TOKEN: [&str; 3] = ["ExpiredToken", "InvalidToken", "TokenRefreshRequired"];
+
+/// If the service refuses a request for good with status 400 or 501, returns the remedy. Such a refusal is not
+/// retried. It stops no start either: the bucket counts as unavailable, and the server keeps accepting mail.
+pub(super) fn lasting_refusal(error: &E) -> Option<&'static str> {
+    const REMEDIES: [(&[&str], &str); 3] = [
+        (&TOKEN, "the session token has expired or is invalid, renew the credentials"),
+        // Cloudflare R2.
+        (&["InvalidRegionName"], "the service does not know the `region`, set one that it names"),
+        (&["NotImplemented"], "the service lacks a feature, check `endpoint` or use another service"),
+    ];
+    let E::Generic { .. } = error else { return None };
+    REMEDIES.iter().find(|(codes, _)| has_code(error, codes)).map(|(_, remedy)| *remedy)
 }
 
 /// If the service rejects every request because of a wrong setting, returns what the operator has to change.
@@ -53,6 +76,11 @@ pub(super) fn rejected_setting(error: &E) -> Option<String> {
     ];
     /// Error codes for an invalid bucket name. S3 and Google Cloud Storage use the first, Azure the second.
     const BUCKET: [&str; 2] = ["<Code>InvalidBucketName</Code>", "<Code>InvalidResourceName</Code>"];
+    /// Error codes of Aliyun OSS and Tencent COS for a bucket's name in the path.
+    const PATH_STYLE: [&str; 2] = ["SecondLevelDomainForbidden", "PathStyleDomainForbidden"];
+    if matches!(error, E::PermissionDenied { .. }) && has_code(error, &PATH_STYLE) {
+        return Some("the service needs path_style = false".into());
+    }
     let E::Generic { source, .. } = error else { return None };
     let text = source.to_string();
     if BUCKET.iter().any(|code| text.contains(code)) {
@@ -75,11 +103,10 @@ pub(super) fn rejected_setting(error: &E) -> Option<String> {
 
 /// Returns whether the service has refused the credentials, or their right to the request.
 pub(super) fn is_denied(error: &E) -> bool {
-    let has_code = |code: &str| error.to_string().contains(&format!("<Code>{code}</Code>"));
     match error {
         // S3 also answers with status 403 for an archived object.
-        E::PermissionDenied { .. } | E::Unauthenticated { .. } => !has_code("InvalidObjectState"),
-        _ => has_code("ExpiredToken") || has_code("InvalidToken"),
+        E::PermissionDenied { .. } | E::Unauthenticated { .. } => !has_code(error, &["InvalidObjectState"]),
+        _ => has_code(error, &TOKEN),
     }
 }
 
@@ -113,7 +140,7 @@ pub(super) fn into_storage_error(error: E) -> Error {
     match error {
         E::NotFound { path, .. } => Error::NotFound(format!("object {path}").into()),
         error if is_disk_full(&error) => Error::DiskFull(format!("object store: {error}").into()),
-        error => Error::Unavailable(format!("object store: {}", in_one_line(&error)).into()),
+        error => Error::Unavailable(format!("object store: {}", with_remedy(&error)).into()),
     }
 }
 
@@ -124,6 +151,14 @@ pub(super) fn sorted_write(error: E) -> Error {
     match error {
         E::NotFound { .. } => Error::Unavailable(format!("object store: {}", in_one_line(&error)).into()),
         error => into_storage_error(error),
+    }
+}
+
+/// Returns the error in one line, after its remedy if one is known.
+pub(super) fn with_remedy(error: &E) -> String {
+    match rejected_setting(error).as_deref().or_else(|| lasting_refusal(error)) {
+        Some(remedy) => format!("{remedy}: {}", in_one_line(error)),
+        None => in_one_line(error),
     }
 }
 

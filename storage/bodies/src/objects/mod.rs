@@ -18,6 +18,7 @@ mod credentials;
 mod error;
 mod expected_owner;
 mod generation;
+mod identity;
 mod listing;
 mod local_folder;
 mod metrics;

@@ -15,7 +15,7 @@ use sterna_storage_types::{Error, Result, boxed};
 use tokio::time::Instant;
 
 use super::client::ObjectClient;
-use super::error::{in_one_line, rejected_setting, sorted_write};
+use super::error::{in_one_line, lasting_refusal, rejected_setting, sorted_write};
 use super::expected_owner::{BucketOwnerId, ExpectedOwner, State};
 
 /// Name of the marker object.
@@ -181,6 +181,10 @@ impl ObjectClient {
             let name = self.bucket.name();
             let said = in_one_line(&error);
             return Error::Invalid(format!("{name} cannot be {what}: {setting}: {said}").into());
+        }
+        if lasting_refusal(&error).is_some() {
+            // Without the marker nothing is written, so the bucket must be reported as unavailable.
+            self.presence.write_failed(Instant::now());
         }
         match error {
             E::PermissionDenied { .. } | E::Unauthenticated { .. } => {

@@ -8,9 +8,9 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use futures::TryStreamExt;
-use object_store::ObjectStoreExt;
 use object_store::memory::InMemory;
 use object_store::path::Path;
+use object_store::{ClientConfigKey, ObjectStoreExt};
 
 use super::expected_owner::{BucketOwnerId, ExpectedOwner};
 use super::{Bucket, BucketConfig, BucketKind, ConditionalPut, Credentials, ObjectClient, RequestMetrics};
@@ -246,6 +246,17 @@ fn config(kind: BucketKind) -> BucketConfig {
         timeout: Duration::from_secs(1),
         requests: 8,
     }
+}
+
+#[test]
+fn only_own_identity_bypasses_proxy() {
+    let excluded = |credentials| {
+        let proxy = Some("http://proxy.example:3128".into());
+        let options = super::connect::client(&BucketConfig { proxy, credentials, ..config(BucketKind::S3) });
+        options.expect("valid").get_config_value(&ClientConfigKey::ProxyExcludes)
+    };
+    assert_eq!(excluded(Credentials::Instance).as_deref(), Some(super::identity::LOCAL_HOSTS));
+    assert_eq!(excluded(Credentials::Environment), None);
 }
 
 #[test]
