@@ -4,6 +4,7 @@
 //! program does what a test needs. A failure panics with the source location and the server's log.
 
 pub mod admin_api;
+pub mod azurite;
 pub mod background;
 pub mod binary;
 pub mod bind;

@@ -97,6 +97,11 @@ pub fn dovecot() -> Need {
     root().and(program("dovecot")).and(file("/usr/lib/dovecot/imap"))
 }
 
+/// For `Azurite`.
+pub fn azurite() -> Need {
+    program("azurite-blob").and(program("curl"))
+}
+
 /// For `Knot`.
 pub fn knot() -> Need {
     program("knotd").and(program("keymgr"))

@@ -2,6 +2,7 @@
 //! it.
 
 mod access;
+mod azure;
 mod backup;
 mod check;
 mod faults;
