@@ -181,6 +181,9 @@ tls:
     # Name of an issuer of cert-manager, which must be able to solve DNS-01 challenges.
     issuer: ""
     kind: ClusterIssuer
+    # Further names of the certificate, which are no MX hosts. Each domain needs autoconfig, autodiscover and mta-sts, such
+    # as [autoconfig.example.org] or ["*.example.org"]. If the issuer cannot validate one name, nothing is renewed.
+    extraNames: []
   acme:
     # The server itself gets the certificate from Let's Encrypt, and accepts Let's Encrypt's terms of service.
     # hostName and publicNames must be reachable on mail.ports.https, which must be 443. Further settings are
@@ -414,6 +417,9 @@ probes: {startup: {}, liveness: {}, readiness: {}}
 podSecurityContext: {}
 # Fields that replace those of the containers' security context.
 securityContext: {}
+# How long a new pod must be ready before an upgrade stops the next one. The balancer must use the pod by then.
+# `config.server.closing_delay_seconds`, by default 10, is the balancer's time to drop a pod that stops.
+minReadySeconds: 5
 # Update strategy of the StatefulSet, such as {type: OnDelete}.
 updateStrategy: {}
 # Further manifests. Templates in them are evaluated.

@@ -16,8 +16,18 @@ mail:
     service.beta.kubernetes.io/aws-load-balancer-scheme: internet-facing
     # With instances as targets, the client's address is kept.
     service.beta.kubernetes.io/aws-load-balancer-nlb-target-type: instance
+    # Two checks drop a machine without a pod, or take it back. AWS refuses 5 if the controller does not pass on the timeout.
+    service.beta.kubernetes.io/aws-load-balancer-healthcheck-interval: "6"
+    service.beta.kubernetes.io/aws-load-balancer-healthcheck-timeout: "4"
+    service.beta.kubernetes.io/aws-load-balancer-healthcheck-healthy-threshold: "2"
+    service.beta.kubernetes.io/aws-load-balancer-healthcheck-unhealthy-threshold: "2"
     # Elastic IP addresses, one for each subnet, keep the DNS records valid:
     # service.beta.kubernetes.io/aws-load-balancer-eip-allocations: eipalloc-1111,eipalloc-2222,eipalloc-3333
+# The balancer may follow its checks 30 seconds late. A pod that stops serves until then, and an upgrade waits as long
+# for each new pod.
+minReadySeconds: 50
+config:
+  server: {closing_delay_seconds: 50}
 # AWS blocks outgoing port 25 until you ask it to lift the block. Meanwhile use a relay, such as Amazon SES.
 outbound:
   relay:
@@ -26,4 +36,7 @@ outbound:
     login: AKIAEXAMPLE
     existingSecret: ses     # kubectl create secret generic ses --from-literal=password=…
 tls:
-  certManager: {issuer: letsencrypt}
+  certManager:
+    issuer: letsencrypt
+    # For each mail domain. The issuer must be able to validate all names.
+    extraNames: [autoconfig.example.org, autodiscover.example.org, mta-sts.example.org]

@@ -31,6 +31,9 @@
 {{- if and .Values.tls.existingSecret .Values.tls.certManager.issuer -}}
 {{- $wrong = append $wrong "tls.existingSecret and tls.certManager.issuer are both set: remove one of them." -}}
 {{- end -}}
+{{- if and .Values.tls.certManager.extraNames (not .Values.tls.certManager.issuer) -}}
+{{- $wrong = append $wrong "tls.certManager.extraNames needs tls.certManager.issuer." -}}
+{{- end -}}
 {{- if and .Values.tls.acme.enabled (include "sterna.tlsSecret" .) -}}
 {{- $wrong = append $wrong "tls.acme.enabled is true, and another setting of tls names a certificate: remove one of them." -}}
 {{- end -}}

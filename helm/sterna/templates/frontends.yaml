@@ -10,7 +10,7 @@ spec:
   replicas: {{ $frontends.count }}
   {{- end }}
   revisionHistoryLimit: 3
-  minReadySeconds: 5
+  minReadySeconds: {{ dig "minReadySeconds" 5 .Values.AsMap | int }}
   strategy:
     # With HostPort, the old pod stops before the new pod starts, because two pods cannot use the same port
     # of a machine.

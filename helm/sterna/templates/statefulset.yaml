@@ -18,7 +18,7 @@ spec:
   {{- end }}
   # The nodes create the cluster together. If pods started one by one, the first would never become ready.
   podManagementPolicy: Parallel
-  minReadySeconds: 5
+  minReadySeconds: {{ dig "minReadySeconds" 5 .Values.AsMap | int }}
   {{- with .Values.updateStrategy }}
   updateStrategy: {{ toJson . }}
   {{- end }}
