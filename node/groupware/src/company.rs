@@ -12,13 +12,6 @@ use crate::book::Book;
 use crate::error::{Error, Result};
 use crate::service::{GROUPWARE_WAIT, Groupware};
 
-/// Memory of one company's address book, in octets.
-///
-/// Past the limit: later addresses are missing from the company's address book and from searches for
-/// principals.
-/// No test: a comparison.
-const COMPANY_BOOK_OCTETS: usize = 48 << 20;
-
 /// A page of the changes of a company's address book.
 pub(crate) struct BookChanges {
     /// Empty if nothing has changed.
@@ -81,10 +74,36 @@ impl Groupware {
             compute(|| page.items.into_iter().for_each(|entry| book.add(entry))).await;
             memory.grow_to(book.octets, GROUPWARE_WAIT).await?;
             after = page.next;
-            if after.is_none() || book.octets >= COMPANY_BOOK_OCTETS {
+            let Some(last) = &after else { return Ok((book, memory)) };
+            if book.octets >= self.book_octets {
+                // Meaning: the addresses of the domain after `last` are missing from its address book.
+                // Remedy: see the [ceilings](docs/operate/sizing.md#ceilings).
+                tracing::warn!(domain = domain.0, last, "company's address book is full");
                 return Ok((book, memory));
             }
         }
+    }
+
+    /// Returns how full a company's address book is, in percent; 100 if addresses are missing from it. Keeps only one
+    /// page in memory.
+    #[boxed]
+    pub async fn company_book_percent(&self, domain: DomainId) -> sterna_storage_types::Result<usize> {
+        if !self.config.list_principals {
+            return Ok(0);
+        }
+        let mut octets = 0;
+        let mut after = None;
+        while octets < self.book_octets {
+            let page = self.directory.listing(domain, after.as_deref()).await?;
+            let mut book = Book::new(domain);
+            compute(|| page.items.into_iter().for_each(|entry| book.add(entry))).await;
+            octets += book.octets;
+            after = page.next;
+            if after.is_none() {
+                return Ok((octets * 100 / self.book_octets).min(99));
+            }
+        }
+        Ok(100)
     }
 
     #[boxed]

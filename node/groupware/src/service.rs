@@ -22,6 +22,12 @@ use crate::rights::{Access, Action, Level};
 /// Past the limit: a call for calendars or contacts that waits for memory fails temporarily.
 /// No test: a timeout.
 pub(crate) const GROUPWARE_WAIT: Duration = Duration::from_secs(30);
+/// Memory of one company's address book, in octets: about 56,000 people.
+///
+/// Past the limit: later addresses are missing from the company's address book and from searches for
+/// principals. The doctor warns.
+/// Test: `full_company_book_is_reported`.
+const COMPANY_BOOK_OCTETS: usize = 48 << 20;
 /// Memory of the companies' address books that a node keeps, in octets.
 const CACHED_BOOKS_OCTETS: u64 = 96 << 20;
 /// How long a node keeps such a book after its last use.
@@ -55,6 +61,8 @@ pub struct Groupware {
     pub(crate) config: GroupwareConfig,
     /// The companies' address books, by the directory's state and by their token.
     pub(crate) books: Cache<(DomainId, String, String), Arc<Book>>,
+    /// [`COMPANY_BOOK_OCTETS`], except in tests.
+    pub(crate) book_octets: usize,
     pub(crate) mailer: Option<Arc<dyn Mailer>>,
     pub(crate) reception: Reception,
     pub(crate) proxy_log: Option<Arc<dyn ProxyLog>>,
@@ -77,6 +85,7 @@ impl Groupware {
             budget,
             config,
             books,
+            book_octets: COMPANY_BOOK_OCTETS,
             mailer: None,
             reception: Reception::default(),
             proxy_log: None,

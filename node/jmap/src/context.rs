@@ -123,6 +123,11 @@ impl JmapContext {
         }
     }
 
+    /// Returns how many of this node's watches for push subscriptions are in use, in percent.
+    pub fn push_watch_percent(&self) -> usize {
+        self.services.push.as_ref().map_or(0, |push| push.watches.percent())
+    }
+
     /// Returns the parts through which mailboxes are read.
     pub(crate) fn mailboxes(&self) -> MailboxContext<'_> {
         let JmapServices { store, budget, columns, .. } = &self.services;

@@ -193,6 +193,11 @@ impl Directory {
         self.shared.cache.age()
     }
 
+    /// Returns how full this node's cache is, in percent. Visits each entry.
+    pub fn cache_percent(&self) -> usize {
+        self.shared.cache.percent()
+    }
+
     /// Returns whether the database was unavailable at the last attempt, so that lookups read the local replica.
     pub fn is_cut_off(&self) -> bool {
         self.shared.cache.is_cut_off()

@@ -31,6 +31,23 @@ async fn another_node_syncs_only_changed_cards() -> Result<()> {
 }
 
 #[tokio::test]
+async fn full_company_book_is_reported() -> Result<()> {
+    let mut it = Fixture::new().await;
+    for number in 0..110 {
+        it.account(&format!("user{number}@a.example")).await;
+    }
+    let domain = it.directory.account(it.ann).await?.expect("exists").domain;
+    let whole = it.groupware.read_book(domain).await?.0;
+    for (limit, percent) in [(whole.octets * 2, 50), (whole.octets - 1, 99), (whole.octets / 2, 100)] {
+        it.groupware.book_octets = limit;
+        assert_eq!(it.groupware.company_book_percent(domain).await?, percent);
+        let book = it.groupware.read_book(domain).await?.0;
+        assert_eq!(book.entries().count() < whole.entries().count(), percent == 100);
+    }
+    Ok(())
+}
+
+#[tokio::test]
 async fn unchanged_sync_cost_ignores_company_size() -> Result<()> {
     let it = Fixture::new().await;
     let key = CollectionKey { owner: it.ann, id: COMPANY_BOOK };

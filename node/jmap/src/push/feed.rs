@@ -13,7 +13,7 @@ use sterna_storage_directory::{Account, Directory};
 use sterna_storage_kv::Watch;
 use sterna_storage_mail::mailstore::{MailStore, MailboxName, Rights};
 use sterna_storage_types::{AccountId, DomainId, Error, Result};
-use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
+use tokio::sync::{OwnedSemaphorePermit, watch};
 use tokio::time::{Instant, sleep_until};
 
 use super::states::{COLLECTION_TYPES, States};
@@ -25,6 +25,7 @@ use crate::protocol::error::MethodResult;
 use crate::protocol::request_budget::RequestBudget;
 use crate::store::emails::Mail;
 use crate::store::folders::{Folders, Viewer};
+use crate::web_push::WatchLimit;
 
 /// Interval at which all states are read again, for changes that no watch has reported.
 pub(crate) const JMAP_PUSH_CHECK_INTERVAL: Duration = Duration::from_secs(60);
@@ -42,25 +43,6 @@ enum Subject {
     Account(AccountId),
     /// The shares with a whole domain or with its groups.
     Grants(DomainId),
-}
-
-/// Limits the watches of several feeds.
-#[derive(Clone)]
-pub(crate) struct WatchLimit {
-    permits: Arc<Semaphore>,
-    /// Permits that shared accounts leave for the users' own accounts.
-    reserved: usize,
-}
-
-impl WatchLimit {
-    pub(crate) fn new(watches: usize) -> Self {
-        Self { permits: Arc::new(Semaphore::new(watches)), reserved: watches / 2 }
-    }
-
-    /// Returns the permit for a watch of a user's own account, if one is left.
-    pub(crate) fn permit(&self) -> Option<OwnedSemaphorePermit> {
-        self.permits.clone().try_acquire_owned().ok()
-    }
 }
 
 /// What the identities depend on besides the directory: their revision, and the teams for which the user may send.
@@ -186,7 +168,7 @@ impl Feed {
         let mut permit = None;
         if let Some(limit) = &self.limit {
             let is_own = subject == Subject::Account(self.user);
-            permit = limit.permit().filter(|_| is_own || limit.permits.available_permits() >= limit.reserved);
+            permit = if is_own { limit.permit() } else { limit.unreserved_permit() };
             if permit.is_none() {
                 return Ok(true);
             }

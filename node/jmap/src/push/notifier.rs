@@ -19,7 +19,7 @@ use sterna_storage_types::{AccountId, Backoff, Credential, DomainId, Error, Resu
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{Instant, sleep, sleep_until};
 
-use super::feed::{Feed, JMAP_PUSH_CHECK_INTERVAL, WatchLimit};
+use super::feed::{Feed, JMAP_PUSH_CHECK_INTERVAL};
 use super::states::{AccountChange, States, state_change, wants_collections};
 use super::subscription::credential_mark;
 use crate::protocol::request_budget::RequestBudget;
@@ -46,7 +46,6 @@ pub(crate) struct NotifierContext {
     /// Limits the accounts whose states are being read.
     pub(crate) state_reads: FairSlots,
     pub(crate) budget: Budget,
-    pub(crate) watches: WatchLimit,
 }
 
 /// Notifies the subscriptions of an account.
@@ -114,7 +113,7 @@ impl Notifier {
     /// Returns a watch of the subscriptions, or `None` if there are too many watches already.
     async fn watch(&mut self) -> Result<Option<Watch>> {
         let context = &self.context;
-        self.watch_permit = self.watch_permit.take().or_else(|| context.watches.permit());
+        self.watch_permit = self.watch_permit.take().or_else(|| context.client.watches.permit());
         if self.watch_permit.is_none() {
             return Ok(None);
         }
@@ -167,7 +166,7 @@ impl Notifier {
         let is_wanted = live.iter().any(|one| wants_collections(one.types.as_deref()));
         self.feed.take_if(|feed| feed.has_collections() != is_wanted);
         let groupware = is_wanted.then(|| context.groupware.clone());
-        let watches = Some(context.watches.clone());
+        let watches = Some(context.client.watches.clone());
         let new = || Feed::new(context.store.clone(), context.directory.clone(), groupware, id, watches);
         let feed = self.feed.get_or_insert_with(new);
         let read = |budget: RequestBudget| async move { feed.read(&budget, &account).await };

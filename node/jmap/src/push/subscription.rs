@@ -13,14 +13,14 @@ use sterna_storage_directory::Account;
 use sterna_storage_mail::mailstore::{PushSubscription, PushSubscriptions};
 use sterna_storage_types::{Credential, Timestamp};
 
-use super::feed::{Feed, WatchLimit};
+use super::feed::Feed;
 use super::states::States;
 use crate::objects::{GetArguments, SetArguments, SetResults};
 use crate::protocol::dates;
 use crate::protocol::error::{MethodError, MethodResult, SetError};
 use crate::protocol::error_type::ErrorType;
 use crate::request::{Request, arguments};
-use crate::web_push::{PushClient, parse_keys};
+use crate::web_push::{PushClient, WatchLimit, parse_keys};
 
 /// Maximum number of push subscriptions of one account.
 ///

@@ -18,18 +18,12 @@ use tokio::sync::Semaphore;
 use tokio_util::task::AbortOnDropHandle;
 
 use super::events::JMAP_PUSH_DELAY;
-use super::feed::WatchLimit;
 use super::notifier::{Notifier, NotifierContext, PUSH_DELAY};
 use crate::web_push::PushClient;
 
 /// Maximum number of accounts whose states are read for push at the same time, for one domain. A node reads
 /// twice as many.
 const PUSH_CONCURRENT_READS: usize = 16;
-/// Maximum number of watches for push. A user needs three, and one for each shared account.
-///
-/// Past the limit: changes of what gets no watch are polled, and pushed within a minute.
-/// No test: a semaphore.
-const PUSH_WATCHES: usize = 20_000;
 /// Page size for listing the accounts that have push subscriptions. Each page takes one transaction.
 const PUSH_PAGE_ACCOUNTS: usize = 5_000;
 
@@ -75,17 +69,8 @@ pub fn push_worker(
 ) -> Worker {
     let reads = Semaphore::new(PUSH_CONCURRENT_READS);
     let state_reads = FairSlots::new(2 * PUSH_CONCURRENT_READS, PUSH_CONCURRENT_READS);
-    let watches = WatchLimit::new(PUSH_WATCHES);
-    let context = Arc::new(NotifierContext {
-        store,
-        directory,
-        groupware,
-        client,
-        reads,
-        state_reads,
-        budget,
-        watches,
-    });
+    let context =
+        Arc::new(NotifierContext { store, directory, groupware, client, reads, state_reads, budget });
     let work = PushWorker { context, notifiers: HashMap::new(), started: None, watch: None };
     Worker::new("push", PUSH_LIST_INTERVAL, Box::new(work))
         .on_duty(Duty::Push)

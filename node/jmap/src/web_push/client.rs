@@ -11,6 +11,7 @@ use sterna_storage_types::{DomainId, boxed};
 
 use super::encryption::{Keys, encrypt};
 use super::vapid::VapidKey;
+use super::watch_limit::{PUSH_WATCHES, WatchLimit};
 
 /// How long a push service keeps a message for a device that is offline.
 const PUSH_TTL: Duration = Duration::from_secs(24 * 60 * 60);
@@ -25,6 +26,8 @@ pub struct PushClient {
     client: GuardedClient,
     requests: Arc<FairSlots>,
     key: Arc<VapidKey>,
+    /// The watches of all subscriptions that this node serves.
+    pub(crate) watches: WatchLimit,
 }
 
 /// Why a push service has not accepted a message.
@@ -46,6 +49,7 @@ impl PushClient {
     /// Creates a client that signs its requests with `key`.
     pub fn new(client: GuardedClient, key: VapidKey) -> Self {
         Self {
+            watches: WatchLimit::new(PUSH_WATCHES),
             client,
             requests: Arc::new(FairSlots::new(PUSH_CONCURRENT_REQUESTS, PUSH_DOMAIN_REQUESTS)),
             key: Arc::new(key),

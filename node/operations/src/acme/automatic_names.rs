@@ -8,6 +8,12 @@ use sterna_node_config::Config;
 use sterna_storage_auxiliary::certificates::IssuedCertificate;
 use tokio::sync::Notify;
 
+/// Maximum certificates for the automatic names of autoconfig, autodiscover and MTA-STS. A handshake may
+/// compare the requested name with each.
+///
+/// Past the limit: further names get no certificate unless `[acme]` lists them. The doctor warns.
+/// No test: hundreds of orders.
+pub(super) const ACME_AUTOMATIC_NAMES: usize = 300;
 /// First label of the name at which a domain serves its MTA-STS policy.
 pub(super) const POLICY_LABEL: &str = "mta-sts";
 /// First labels of the names at which a domain serves pages.

@@ -16,19 +16,13 @@ use sterna_storage_types::{DomainName, Error, Result, Timestamp, boxed};
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
-use super::automatic_names::{NameTask, NameTasks, PAGE_LABELS, POLICY_LABEL, is_page};
+use super::automatic_names::{ACME_AUTOMATIC_NAMES, NameTask, NameTasks, PAGE_LABELS, POLICY_LABEL, is_page};
 use super::renewal::{ACME_STORE_RETRY, CERTIFICATES_INTERVAL};
 use super::renewal_info::RenewalInfo;
 use super::schedule;
 use super::stored::StoredCertificates;
 use crate::doctor::addresses;
 
-/// Maximum certificates for the automatic names of autoconfig, autodiscover and MTA-STS. A handshake may
-/// compare the requested name with each.
-///
-/// Past the limit: further names get no certificate unless `[acme]` lists them.
-/// No test: hundreds of orders.
-const ACME_AUTOMATIC_NAMES: usize = 300;
 /// Number of domains, and of domain aliases, that a node looks up for automatic names each minute, and after
 /// a change.
 ///

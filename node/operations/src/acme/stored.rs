@@ -11,7 +11,7 @@ use sterna_storage_kv::Watch;
 use sterna_storage_kv::shards::{FailureLog, Outcome, Shards, Work, Worker, wait_for_watch};
 use sterna_storage_types::{Result, Timestamp, boxed};
 
-use super::automatic_names::{AutomaticNames, is_page};
+use super::automatic_names::{ACME_AUTOMATIC_NAMES, AutomaticNames, is_page};
 use super::renewal::{ACME_STORE_RETRY, CERTIFICATES_INTERVAL};
 use crate::doctor::OrderStates;
 
@@ -48,6 +48,8 @@ impl StoredCertificates {
     /// have changed.
     pub(super) async fn load(&self) -> Result<Watch> {
         let (stored, changed) = self.store.certificates().await?;
+        let automatic = stored.iter().filter(|one| self.automatic.owns(one)).count();
+        self.orders.set_automatic_percent(automatic * 100 / ACME_AUTOMATIC_NAMES);
         let chosen = self.choose(&stored, Timestamp::now());
         let chains: Vec<String> = chosen.iter().map(|one| one.chain.clone()).collect();
         if *self.state.chains.lock() == chains {

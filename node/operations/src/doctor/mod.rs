@@ -7,7 +7,8 @@
 //! `strict` and `tls_ports` check the host's TLS, and `blocklists` looks up the host's addresses. `server`
 //! checks the state that the server reports, `bodies` reads a few bodies, `machine` checks certificates, disk
 //! and clock, and `caa` checks whether certificates can be issued. `order_states` reports their orders.
-//! `tokens` checks the expiry of API tokens, and `damage` the record of damage. [`Checker`] combines these checks.
+//! `tokens` checks the expiry of API tokens, `damage` the record of damage, and `ceilings` the fixed limits.
+//! [`Checker`] combines these checks.
 //! [`Doctor`] runs all checks and stores the result, `history` compares that result with the result of the
 //! previous run, and `schedule` starts a run each day.
 
@@ -15,6 +16,7 @@ mod backups;
 mod blocklists;
 mod bodies;
 mod caa;
+mod ceilings;
 mod checker;
 mod damage;
 mod dkim_keys;
@@ -43,6 +45,7 @@ mod web;
 pub use backups::check_backups;
 pub use bodies::check_bodies;
 pub use caa::DOCTOR_PARALLEL;
+pub use ceilings::Ceiling;
 pub use checker::{CheckSettings, Checker};
 pub use damage::check_damage;
 pub use dkim_keys::{check_key_task, shows_pending_key};

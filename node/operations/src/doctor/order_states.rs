@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use parking_lot::Mutex;
@@ -10,6 +11,8 @@ use sterna_node_api::finding::{Finding, SERVER, State};
 use sterna_node_api::{Text, text};
 use sterna_storage_types::Timestamp;
 use x509_parser::time::ASN1Time;
+
+use super::ceilings::Ceiling;
 
 /// How long the doctor reports an order after it began, or after its next try was due. By then another node
 /// has taken it over, or its name is no longer in use.
@@ -41,12 +44,20 @@ struct Order {
 
 /// The orders, by the names of their certificates. Clones share their state.
 #[derive(Clone, Default)]
-pub struct OrderStates(Arc<Mutex<BTreeMap<Vec<String>, Order>>>);
+pub struct OrderStates {
+    orders: Arc<Mutex<BTreeMap<Vec<String>, Order>>>,
+    /// How many of the certificates for automatic names exist, in percent of their limit.
+    automatic_percent: Arc<AtomicUsize>,
+}
 
 impl OrderStates {
+    pub(crate) fn set_automatic_percent(&self, percent: usize) {
+        self.automatic_percent.store(percent, Ordering::Relaxed);
+    }
+
     pub(crate) fn begin(&self, names: &[String], now: Timestamp) {
         let finding = Finding::new(SERVER, &order_check(names), State::Optional, text!("under way"));
-        let mut orders = self.0.lock();
+        let mut orders = self.orders.lock();
         orders.retain(|_, order| order.until > now);
         orders.insert(names.to_vec(), Order { finding, until: now.plus(DOCTOR_ORDER_AGE) });
     }
@@ -65,20 +76,26 @@ impl OrderStates {
         let finding = Finding::new(SERVER, &order_check(names), State::Problem, text)
             .with_values([advice])
             .with_cure(cure);
-        self.0.lock().insert(names.to_vec(), Order { finding, until: retry_at.plus(DOCTOR_ORDER_AGE) });
+        self.orders.lock().insert(names.to_vec(), Order { finding, until: retry_at.plus(DOCTOR_ORDER_AGE) });
     }
 
     /// Forgets an order, because a new certificate with its names is in use.
     pub(crate) fn end(&self, names: &[String]) {
-        self.0.lock().remove(names);
+        self.orders.lock().remove(names);
     }
 
     /// Returns the findings, first those about a certificate for `host`.
     pub(super) fn findings(&self, host: &str, now: Timestamp) -> Vec<Finding> {
-        let orders = self.0.lock();
+        let orders = self.orders.lock();
         let mut current: Vec<_> = orders.iter().filter(|(_, order)| order.until > now).collect();
         current.sort_by_key(|(names, _)| names.iter().all(|name| name.as_str() != host));
-        current.into_iter().take(DOCTOR_ORDERS).map(|(_, order)| order.finding.clone()).collect()
+        let ceiling = Ceiling::AutomaticNames.check(SERVER, self.automatic_percent.load(Ordering::Relaxed));
+        current
+            .into_iter()
+            .take(DOCTOR_ORDERS)
+            .map(|(_, order)| order.finding.clone())
+            .chain(ceiling)
+            .collect()
     }
 }
 
@@ -100,5 +117,13 @@ mod tests {
         assert!(orders.findings(&host[0], now.plus(DOCTOR_ORDER_AGE)).is_empty());
         orders.end(&host);
         assert_eq!(orders.findings(&host[0], now).len(), 1);
+    }
+
+    #[test]
+    fn last_automatic_certificate_is_reported() {
+        let orders = OrderStates::default();
+        orders.set_automatic_percent(100);
+        let found = orders.findings("mail.a.example", Timestamp::from_secs(0));
+        assert_eq!((found[0].check.as_str(), found[0].state), ("automatic certificates", State::Problem));
     }
 }

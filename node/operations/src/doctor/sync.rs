@@ -1,9 +1,12 @@
 //! Checks that accounts follow their sources.
 
+use sterna_gateway_login::SYNC_ENTRIES;
 use sterna_node_api::finding::{Finding, SERVER, State};
 use sterna_node_api::{SyncSourceView, Text, text};
 use sterna_node_provision::SyncService;
 use sterna_storage_types::{Timestamp, boxed};
+
+use super::ceilings::Ceiling;
 
 /// A sync is reported if its next run is late by more than this time, in seconds.
 const SYNC_LATE_SECONDS: u64 = 60 * 60;
@@ -23,12 +26,22 @@ pub async fn check_sync(sync: &SyncService, has_scim_setting: bool) -> Vec<Findi
     let mut findings: Vec<Finding> = sources.iter().filter_map(judge).collect();
     for source in &sources {
         findings.extend(closed_groups(source));
+        findings.extend(nearly_too_large(source));
         if source.groups > 0 && sync.keeps_groups_open(&source.name, has_scim_setting).await.unwrap_or(false)
         {
             findings.push(open_by_default(source));
         }
     }
     findings
+}
+
+/// Users and groups are found by separate searches. What the sync leaves out was found too.
+fn nearly_too_large(source: &SyncSourceView) -> Option<Finding> {
+    let entries = (source.accounts.max(source.groups) + source.left_out_count) as usize;
+    let percent = if source.kind == "ldap" { entries * 100 / SYNC_ENTRIES } else { 0 };
+    let cure =
+        text!("narrow the filters of {source}, or give its domains to several sources", source = source.name);
+    Some(Ceiling::SyncEntries.check(SERVER, percent)?.with_values([&source.name]).with_cure(cure))
 }
 
 fn closed_groups(source: &SyncSourceView) -> Option<Finding> {

@@ -14,7 +14,10 @@ use tokio::time::Instant;
 use crate::model::{Account, Domain, DomainScripts, FilterScript, Settings};
 use crate::records::{AddressRecord, CacheKey};
 
-/// Memory of a node's directory cache, in octets: about 100,000 accounts with their addresses.
+/// Memory of a node's directory cache, in octets: about 75,000 accounts with their addresses.
+///
+/// Past the limit: lookups of further accounts read the database. The doctor warns.
+/// No test: only slows lookups.
 const DIRECTORY_CACHE_OCTETS: u64 = 64 << 20;
 /// How long a node trusts its cache after the last successful poll for directory changes. The time can run
 /// out if the node was suspended or the store is slow. Clients' timeouts are longer than this time.
@@ -63,6 +66,10 @@ impl CachedValue {
     }
 }
 
+fn weigh(key: &CacheKey, found: &CachedValue) -> u32 {
+    160 + key.text_octets() + found.weight()
+}
+
 /// The cache of directory lookups. Cheap to clone.
 #[derive(Clone)]
 pub(crate) struct Cache {
@@ -79,11 +86,17 @@ pub(crate) struct Cache {
 
 impl Cache {
     pub(crate) fn new() -> Self {
-        let weigh = |key: &CacheKey, found: &CachedValue| 160 + key.text_octets() + found.weight();
         let table = Table::builder().weigher(weigh).max_capacity(DIRECTORY_CACHE_OCTETS).build();
         let current = Arc::new(RwLock::new(Some(Instant::now())));
         let requests = CacheRequests::new("directory");
         Self { table, requests, generation: Arc::default(), current, cut_off: Arc::default() }
+    }
+
+    /// Returns how full the cache is. Absence does not count: in time, unknown recipients fill any cache.
+    pub(crate) fn percent(&self) -> usize {
+        let present = self.table.iter().filter(|(_, found)| !matches!(found, CachedValue::Nothing));
+        let octets: u64 = present.map(|(key, found)| u64::from(weigh(&key, &found))).sum();
+        (octets * 100 / DIRECTORY_CACHE_OCTETS) as usize
     }
 
     /// Records that all changes made before `at` have been applied.
@@ -168,6 +181,19 @@ impl Cache {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn absent_entries_do_not_count_as_use() {
+        let cache = Cache::new();
+        for id in 0..5_000 {
+            cache.table.insert(CacheKey::Account(AccountId(id)), CachedValue::Nothing);
+        }
+        assert_eq!(cache.percent(), 0);
+        for id in 0..5_000 {
+            cache.table.insert(CacheKey::Account(AccountId(id)), CachedValue::Name(DomainId(1)));
+        }
+        assert_eq!(cache.percent(), 1);
+    }
 
     #[tokio::test]
     async fn cache_is_bypassed_when_change_log_lags() {

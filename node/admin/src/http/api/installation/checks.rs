@@ -7,8 +7,8 @@ use axum::extract::State as Shared;
 use sterna_node_api::{ChecksQuery, DomainChecksQuery, RelayTarget, Text, text};
 use sterna_node_cluster::readiness::STORES_ANSWER_TIMEOUT;
 use sterna_node_operations::doctor::{
-    Checker, Finding, Installation, State, check_backups, check_bodies, check_damage, check_key_task,
-    check_leavers, check_open_groups, check_server, check_sync, check_tokens, check_versions,
+    Ceiling, Checker, Finding, Installation, SERVER, State, check_backups, check_bodies, check_damage,
+    check_key_task, check_leavers, check_open_groups, check_server, check_sync, check_tokens, check_versions,
     shows_pending_key, without_phishing_checks,
 };
 use sterna_storage_directory::Domain;
@@ -80,6 +80,10 @@ async fn server_findings(
     }
     findings.extend(Box::pin(check_sync(&state.sync, state.access.scim.group_senders.is_some())).await);
     findings.extend(check_tokens(&state.directory, state.access.tokens_gain_rights).await);
+    findings.extend(Ceiling::DirectoryCache.check(SERVER, state.directory.cache_percent()));
+    if let Some(jmap) = &state.jmap {
+        findings.extend(Ceiling::PushWatches.check(SERVER, jmap.push_watch_percent()));
+    }
     let mut hosts = Vec::new();
     if with_hosts {
         let all = state.mail_hosts().await?;
@@ -118,6 +122,8 @@ async fn setting_findings(state: &ApiState, domain: &Domain, name: &DomainName) 
     }
     if domain.name == *name {
         findings.extend(check_leavers(&state.directory, name).await?);
+        let percent = state.groupware.company_book_percent(domain.id).await?;
+        findings.extend(Ceiling::CompanyBook.check(name.as_str(), percent));
     }
     Ok(findings)
 }
