@@ -2,7 +2,6 @@
 //! revision that all its changes raise, so it needs one watch. Only the accounts whose watch has fired are read again.
 
 use std::collections::{BTreeSet, HashMap};
-use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
