@@ -24,7 +24,7 @@ mail:
     # Elastic IP addresses, one for each subnet, keep the DNS records valid:
     # service.beta.kubernetes.io/aws-load-balancer-eip-allocations: eipalloc-1111,eipalloc-2222,eipalloc-3333
 # The balancer may follow its checks 30 seconds late. A pod that stops serves until then, and an upgrade waits as long
-# for each new pod.
+# for each new pod: give `helm upgrade --wait` a `--timeout 15m`.
 minReadySeconds: 50
 config:
   server: {closing_delay_seconds: 50}
@@ -38,5 +38,5 @@ outbound:
 tls:
   certManager:
     issuer: letsencrypt
-    # For each mail domain. The issuer must be able to validate all names.
-    extraNames: [autoconfig.example.org, autodiscover.example.org, mta-sts.example.org]
+    # Add these names for each mail domain. The issuer must be able to validate all of them:
+    # extraNames: [autoconfig.example.org, autodiscover.example.org, mta-sts.example.org]

@@ -26,5 +26,5 @@ outbound:
 tls:
   certManager:
     issuer: letsencrypt
-    # For each mail domain. The issuer must be able to validate all names.
-    extraNames: [autoconfig.example.org, autodiscover.example.org, mta-sts.example.org]
+    # Add these names for each mail domain. The issuer must be able to validate all of them:
+    # extraNames: [autoconfig.example.org, autodiscover.example.org, mta-sts.example.org]
