@@ -69,7 +69,6 @@ async fn lasting_refusal_names_remedy_without_retry() {
     let folder = tempfile::tempdir().expect("a folder");
     let config = bucket_config(&server, folder.path());
     let refusals = [
-        (400, "ExpiredToken", "renew the credentials"),
         (400, "InvalidRegionName", "does not know the `region`"),
         (501, "NotImplemented", "lacks a feature"),
     ];
@@ -82,6 +81,14 @@ async fn lasting_refusal_names_remedy_without_retry() {
         assert_eq!(server.plan().failed() - before, 1, "{code}");
         assert!(bodies.is_unavailable(), "{code}");
     }
+}
+
+#[tokio::test]
+async fn request_outlasts_renewal_of_token() {
+    let fixture = BucketFixture::new(settings()).await;
+    fixture.server.plan().next(RequestKind::Get, Fault::Refused(400, "ExpiredToken"));
+    fixture.bodies.check_bucket().await.expect("the retry succeeds");
+    assert_eq!(fixture.server.plan().left(), 0);
 }
 
 #[tokio::test]

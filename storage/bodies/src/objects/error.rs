@@ -47,20 +47,20 @@ fn has_code(error: &E, codes: &[&str]) -> bool {
     codes.iter().any(|code| text.contains(&format!("<Code>{code}</Code>")))
 }
 
-/// S3's error codes for a session token that it no longer accepts.
+/// S3's error codes for a session token that it no longer accepts. Such a request is retried, because a renewed
+/// token is read only within a minute, and a long restore must outlast that.
 const TOKEN: [&str; 3] = ["ExpiredToken", "InvalidToken", "TokenRefreshRequired"];
 
 /// If the service refuses a request for good with status 400 or 501, returns the remedy. Such a refusal is not
 /// retried. It stops no start either: the bucket counts as unavailable, and the server keeps accepting mail.
 pub(super) fn lasting_refusal(error: &E) -> Option<&'static str> {
-    const REMEDIES: [(&[&str], &str); 3] = [
-        (&TOKEN, "the session token has expired or is invalid, renew the credentials"),
+    const REMEDIES: [(&str, &str); 2] = [
         // Cloudflare R2.
-        (&["InvalidRegionName"], "the service does not know the `region`, set one that it names"),
-        (&["NotImplemented"], "the service lacks a feature, check `endpoint` or use another service"),
+        ("InvalidRegionName", "the service does not know the `region`, set one that it names"),
+        ("NotImplemented", "the service lacks a feature, check `endpoint` or use another service"),
     ];
     let E::Generic { .. } = error else { return None };
-    REMEDIES.iter().find(|(codes, _)| has_code(error, codes)).map(|(_, remedy)| *remedy)
+    REMEDIES.iter().find(|(code, _)| has_code(error, &[code])).map(|(_, remedy)| *remedy)
 }
 
 /// If the service rejects every request because of a wrong setting, returns what the operator has to change.
@@ -156,7 +156,9 @@ pub(super) fn sorted_write(error: E) -> Error {
 
 /// Returns the error in one line, after its remedy if one is known.
 pub(super) fn with_remedy(error: &E) -> String {
-    match rejected_setting(error).as_deref().or_else(|| lasting_refusal(error)) {
+    let renewal =
+        has_code(error, &TOKEN).then_some("the session token is no longer valid, renew the credentials");
+    match rejected_setting(error).as_deref().or_else(|| lasting_refusal(error)).or(renewal) {
         Some(remedy) => format!("{remedy}: {}", in_one_line(error)),
         None => in_one_line(error),
     }

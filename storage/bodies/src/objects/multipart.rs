@@ -12,7 +12,7 @@ use sterna_storage_types::{Result, boxed};
 
 use super::client::ObjectClient;
 use super::completion::Completion;
-use super::error::{into_storage_error, is_retryable};
+use super::error::{into_storage_error, is_retryable, lasting_refusal};
 use crate::records::object_name::ObjectName;
 
 /// A part that is being sent. Pass its result to [`MultipartWrite::sent`], because completing the upload
@@ -69,6 +69,7 @@ impl ObjectClient {
             Err(error) if is_retryable(&error) && !is_unknown_upload(&error) => {
                 Err(into_storage_error(error))
             }
+            Err(error) if lasting_refusal(&error).is_some() => Err(into_storage_error(error)),
             _ => Ok(()),
         }
     }
