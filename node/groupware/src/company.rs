@@ -74,23 +74,25 @@ impl Groupware {
             compute(|| page.items.into_iter().for_each(|entry| book.add(entry))).await;
             memory.grow_to(book.octets, GROUPWARE_WAIT).await?;
             after = page.next;
-            let Some(last) = &after else { return Ok((book, memory)) };
-            if book.octets >= self.book_octets {
-                // Meaning: the addresses of the domain after `last` are missing from its address book.
-                // Remedy: see the [ceilings](docs/operate/sizing.md#ceilings).
-                tracing::warn!(domain = domain.0, last, "company's address book is full");
+            if after.is_none() || book.octets >= self.book_octets {
                 return Ok((book, memory));
             }
         }
     }
 
-    /// Returns how full a company's address book is, in percent; 100 if addresses are missing from it. Keeps only one
-    /// page in memory.
+    /// Returns how full a company's address book is, in percent; 100 if addresses are missing from it.
     #[boxed]
     pub async fn company_book_percent(&self, domain: DomainId) -> sterna_storage_types::Result<usize> {
         if !self.config.list_principals {
             return Ok(0);
         }
+        let key = (domain, self.directory.listing_state(domain).await?);
+        self.book_percents.try_load(key, self.measure_book(domain)).await.map_err(Arc::unwrap_or_clone)
+    }
+
+    /// Computes [`Self::company_book_percent`], with only one page in memory.
+    #[boxed]
+    pub(crate) async fn measure_book(&self, domain: DomainId) -> sterna_storage_types::Result<usize> {
         let mut octets = 0;
         let mut after = None;
         while octets < self.book_octets {
@@ -109,6 +111,11 @@ impl Groupware {
     #[boxed]
     async fn load_book(&self, domain: DomainId, state: &str) -> Result<Arc<Book>> {
         let (mut book, _memory) = self.read_book(domain).await?;
+        if book.octets >= self.book_octets {
+            // Meaning: further addresses of the domain are missing from its address book.
+            // Remedy: see the [ceilings](docs/operate/sizing.md#ceilings).
+            tracing::warn!(domain = domain.0, "company's address book is full");
+        }
         let (head, log) = self.store.update_listing(domain, state, &book.hashes()).await?;
         book.octets += size_of_val(log.as_slice());
         book.head = Some(head);

@@ -30,6 +30,8 @@ pub(crate) const GROUPWARE_WAIT: Duration = Duration::from_secs(30);
 const COMPANY_BOOK_OCTETS: usize = 48 << 20;
 /// Memory of the companies' address books that a node keeps, in octets.
 const CACHED_BOOKS_OCTETS: u64 = 96 << 20;
+/// Number of books whose size a node remembers for the doctor.
+const CACHED_BOOK_PERCENTS: u64 = 1_000;
 /// How long a node keeps such a book after its last use.
 const BOOK_IDLE_TIME: Duration = Duration::from_secs(600);
 
@@ -61,6 +63,8 @@ pub struct Groupware {
     pub(crate) config: GroupwareConfig,
     /// The companies' address books, by the directory's state and by their token.
     pub(crate) books: Cache<(DomainId, String, String), Arc<Book>>,
+    /// How full they are, by the directory's state.
+    pub(crate) book_percents: Cache<(DomainId, String), usize>,
     /// [`COMPANY_BOOK_OCTETS`], except in tests.
     pub(crate) book_octets: usize,
     pub(crate) mailer: Option<Arc<dyn Mailer>>,
@@ -85,6 +89,7 @@ impl Groupware {
             budget,
             config,
             books,
+            book_percents: Cache::new(CACHED_BOOK_PERCENTS),
             book_octets: COMPANY_BOOK_OCTETS,
             mailer: None,
             reception: Reception::default(),

@@ -40,10 +40,11 @@ async fn full_company_book_is_reported() -> Result<()> {
     let whole = it.groupware.read_book(domain).await?.0;
     for (limit, percent) in [(whole.octets * 2, 50), (whole.octets - 1, 99), (whole.octets / 2, 100)] {
         it.groupware.book_octets = limit;
-        assert_eq!(it.groupware.company_book_percent(domain).await?, percent);
+        assert_eq!(it.groupware.measure_book(domain).await?, percent);
         let book = it.groupware.read_book(domain).await?.0;
         assert_eq!(book.entries().count() < whole.entries().count(), percent == 100);
     }
+    assert_eq!(it.groupware.company_book_percent(domain).await?, 100);
     Ok(())
 }
 

@@ -166,8 +166,11 @@ impl Feed {
         }
         let mut permit = None;
         if let Some(limit) = &self.limit {
-            let is_own = subject == Subject::Account(self.user);
-            permit = if is_own { limit.permit() } else { limit.unreserved_permit() };
+            permit = match subject {
+                Subject::Account(account) if account == self.user => limit.permit(),
+                Subject::Account(_) => limit.shared_permit(),
+                Subject::Grants(_) => limit.unreserved_permit(),
+            };
             if permit.is_none() {
                 return Ok(true);
             }
