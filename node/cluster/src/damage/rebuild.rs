@@ -14,6 +14,7 @@ use sterna_storage_raft::{Group, NodeId, Role};
 use sterna_storage_types::{Backoff, Error, Result, Timestamp, spawn_blocking};
 use tokio::time::Instant;
 
+use super::scrub::DEVICE_OUTAGE;
 use crate::copies::old_copies;
 use crate::node::ClusterNode;
 use crate::replica_health::{self, Demands, ReplicaHealth, has_sound_majority};
@@ -73,7 +74,8 @@ impl Rebuild {
         if let Some(obstacle) = self.own_obstacle(group).await.map(str::to_owned).or(obstacle) {
             return Some(obstacle);
         }
-        // Only a rebuild that nothing else prevents is worth a read of all files on each voter.
+        // Only a rebuild that nothing else prevents is worth a read of all files on each voter. The voters also
+        // compare their content, or the copy of a wrong leader would make it a majority.
         let now = Instant::now();
         let asked = &mut self.damaged.entry(group.name().to_owned()).or_default().asked;
         let first = asked.filter(|(_, last)| now < *last + CHECK_VALIDITY).map_or(now, |(first, _)| first);
@@ -94,7 +96,7 @@ impl Rebuild {
         let voters: Vec<NodeId> = status.members.iter().filter(|it| it.is_voter).map(|it| it.node).collect();
         let others: Vec<NodeId> = voters.iter().copied().filter(|voter| *voter != status.node).collect();
         let others = replica_health::ask(&*self.node.caller, &others, group.name(), demands).await;
-        let obstacle = group_obstacle(status.node, &voters, &others);
+        let obstacle = group_obstacle(status.node, status.leader, &voters, &others);
         (others, obstacle)
     }
 
@@ -126,6 +128,9 @@ impl Rebuild {
             () if !group.is_member() || group.has_unfinished_change() => {
                 "the members of the group are changing"
             }
+            () if group.health().may_be_outage(DEVICE_OUTAGE) => {
+                "the disk has refused reads for less than a minute"
+            }
             () if !group.has_room_for_copy() => "the disk has no room for a second copy",
             () if self.was_just_rebuilt(group).await => {
                 "it was rebuilt less than an hour ago, so check the disk"
@@ -135,10 +140,8 @@ impl Rebuild {
     }
 
     async fn was_just_rebuilt(&self, group: &Group) -> bool {
-        let path = time_file(group);
-        let saved = spawn_blocking(move || checked_file::read(&path).ok().flatten()).await.ok().flatten();
-        let Some(millis) = saved.and_then(|octets| octets.first_chunk().copied()) else { return false };
-        let last = Timestamp::from_millis(i64::from_le_bytes(millis));
+        let last = last_rebuild(group).await.filter(|last| !last.is_first_attempt_on(group));
+        let Some(last) = last.map(|last| last.time) else { return false };
         let Ok(now) = self.node.mail_database().now().await else { return true };
         let interval = Duration::from_secs(lowered("rebuild_seconds", REBUILD_INTERVAL.as_secs()));
         last.minus(interval) < now && now < last.plus(interval)
@@ -158,11 +161,20 @@ impl Rebuild {
         let now = self.node.mail_database().now().await?;
         let withdrawal = group.withdraw().await?;
         // Another node may have decided at the same time, perhaps for the other group. At least one sees the other.
+        // If both give way, the jitter of their pauses decides.
         if let (_, Some(obstacle)) = self.ask_voters(group, Demands::default()).await {
             return Err(Error::Unavailable(obstacle.into()));
         }
+        let is_repeated =
+            last_rebuild(group).await.is_some_and(|last| last.incarnation == group.incarnation());
+        let content = [
+            &now.as_millis().to_le_bytes()[..],
+            &group.incarnation().to_le_bytes(),
+            &[u8::from(is_repeated)],
+        ]
+        .concat();
         let path = time_file(group);
-        let saved = spawn_blocking(move || checked_file::write(&path, &now.as_millis().to_le_bytes())).await;
+        let saved = spawn_blocking(move || checked_file::write(&path, &content)).await;
         saved.unwrap_or(Err(Error::Closed))?;
         withdrawal.confirm();
         self.node.placement.request_restart("a damaged replica is rebuilt");
@@ -175,18 +187,49 @@ fn time_file(group: &Group) -> PathBuf {
     group.config().path.with_file_name(format!("{}-rebuilt", group.name()))
 }
 
+/// The content of that file.
+struct LastRebuild {
+    time: Timestamp,
+    /// The incarnation of the folder that has withdrawn.
+    incarnation: u64,
+    /// Whether that folder had withdrawn before.
+    is_repeated: bool,
+}
+
+impl LastRebuild {
+    /// Returns whether a crash may have kept the folder in its place, which earns another attempt at once. A folder
+    /// that cannot be moved earns no more.
+    fn is_first_attempt_on(&self, group: &Group) -> bool {
+        self.incarnation == group.incarnation() && !self.is_repeated
+    }
+}
+
+async fn last_rebuild(group: &Group) -> Option<LastRebuild> {
+    let path = time_file(group);
+    let saved = spawn_blocking(move || checked_file::read(&path).ok().flatten()).await.ok().flatten()?;
+    let (millis, rest) = saved.split_first_chunk()?;
+    Some(LastRebuild {
+        time: Timestamp::from_millis(i64::from_le_bytes(*millis)),
+        incarnation: rest.first_chunk().map_or(0, |octets| u64::from_le_bytes(*octets)),
+        is_repeated: rest.get(8) == Some(&1),
+    })
+}
+
 /// Returns why the other voters cannot do without the replica of the node `own`, if they cannot.
-fn group_obstacle(own: NodeId, voters: &[NodeId], others: &[(NodeId, ReplicaHealth)]) -> Option<String> {
-    let is_voter = voters.contains(&own);
-    if is_voter && voters.len() < 3 {
+fn group_obstacle(
+    own: NodeId,
+    leader: Option<NodeId>,
+    voters: &[NodeId],
+    others: &[(NodeId, ReplicaHealth)],
+) -> Option<String> {
+    if voters.contains(&own) && voters.len() < 3 {
         return Some("the group has no quorum without it".to_owned());
     }
-    let goes_first = |(node, health): &(NodeId, ReplicaHealth)| match health {
-        ReplicaHealth::Rebuilding => true,
-        ReplicaHealth::Damaged => is_voter && *node < own,
-        _ => false,
-    };
-    if has_sound_majority(others, voters.len()) && !others.iter().any(goes_first) {
+    // The copy comes from the leader.
+    let must_wait = others.iter().any(|(node, health)| {
+        *health == ReplicaHealth::Rebuilding || (Some(*node) == leader && *health != ReplicaHealth::Sound)
+    });
+    if has_sound_majority(others, voters.len()) && !must_wait {
         return None;
     }
     let unsound = others.iter().filter(|(_, health)| *health != ReplicaHealth::Sound);
@@ -197,26 +240,27 @@ fn group_obstacle(own: NodeId, voters: &[NodeId], others: &[(NodeId, ReplicaHeal
 
 #[cfg(test)]
 mod tests {
-    use super::ReplicaHealth::{Checking, Damaged, Lagging, NotVoting, Rebuilding, Sound, Unknown};
+    use super::ReplicaHealth::{Checking, Damaged, Disputed, Lagging, NotVoting, Rebuilding, Sound, Unknown};
     use super::*;
 
-    /// Decides for the node `own` in a group whose voters have the numbers from 1 on.
+    /// Decides for the node `own` in a group whose voters have the numbers from 1 on. The last one leads.
     fn may_rebuild(own: u64, voters: &[ReplicaHealth]) -> bool {
         let all: Vec<_> = (1..).map(NodeId).zip(voters.iter().copied()).collect();
         let numbers: Vec<_> = all.iter().map(|(node, _)| *node).collect();
         let others: Vec<_> = all.into_iter().filter(|(node, _)| node.0 != own).collect();
-        group_obstacle(NodeId(own), &numbers, &others).is_none()
+        group_obstacle(NodeId(own), numbers.last().copied(), &numbers, &others).is_none()
     }
 
     #[test]
     fn rebuild_needs_sound_majority_of_others() {
         assert!(may_rebuild(1, &[Damaged, Sound, Sound]));
         assert!(!may_rebuild(1, &[Damaged]) && !may_rebuild(1, &[Damaged, Sound]));
-        for other in [Checking, Lagging, Damaged, Rebuilding, NotVoting, Unknown] {
+        for other in [Checking, Lagging, Damaged, Disputed, Rebuilding, NotVoting, Unknown] {
             assert!(!may_rebuild(1, &[Damaged, Sound, other]), "{other:?}");
         }
         let five = [Damaged, Damaged, Sound, Sound, Sound];
-        assert!(may_rebuild(1, &five) && !may_rebuild(2, &five));
+        assert!(may_rebuild(1, &five) && may_rebuild(2, &five), "the first may be blocked for good");
+        assert!(!may_rebuild(1, &[Damaged, Sound, Sound, Sound, Checking]));
         assert!(!may_rebuild(2, &[Rebuilding, Damaged, Sound, Sound, Sound]));
         assert!(may_rebuild(9, &[Sound]) && !may_rebuild(9, &[Damaged]), "a learner");
     }
