@@ -4,7 +4,7 @@ use std::os::unix::process::CommandExt;
 use std::process::ExitCode;
 use std::time::Duration;
 
-use sterna_node::cli::{self, Cli, Command, GlobalOptions};
+use sterna_node::cli::{self, Cli, Command, GlobalOptions, SalvagedWithLosses};
 use sterna_node_cluster::Restart;
 use sterna_node_server::node::Node;
 use sterna_node_server::telemetry::{self, SpanExport};
@@ -46,7 +46,11 @@ fn main() -> ExitCode {
         Err(error) if cli::is_closed_pipe(&error) => ExitCode::SUCCESS,
         Err(error) => {
             cli::print_error(&error, json);
-            ExitCode::FAILURE
+            if error.is::<SalvagedWithLosses>() {
+                SalvagedWithLosses::STATUS.into()
+            } else {
+                ExitCode::FAILURE
+            }
         }
     }
 }

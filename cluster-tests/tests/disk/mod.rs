@@ -9,4 +9,5 @@ mod full_voter;
 mod metadata_scrub;
 mod missing_volume;
 pub(crate) mod power_loss;
+mod salvage;
 mod scrub;

@@ -16,6 +16,7 @@ mod monitoring;
 pub mod node;
 pub(crate) mod open_files;
 pub mod recovery;
+pub mod salvage;
 mod services;
 pub mod shortened_stores;
 mod tls_files;

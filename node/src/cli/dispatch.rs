@@ -13,7 +13,7 @@ use super::args::{
     BackupCommand, BodiesCommand, ClusterCommand, Command, DomainCommand, GlobalOptions, RegionCommand,
     SieveCommand,
 };
-use super::commands::{backup, check, cluster, migrate, recovery, sieve};
+use super::commands::{backup, check, cluster, migrate, recovery, salvage, sieve};
 use super::output::{Output, must_finish};
 use super::{help, mail_export, setup};
 
@@ -56,6 +56,7 @@ pub async fn run(options: &GlobalOptions, command: Command) -> anyhow::Result<()
         }
         Command::Sieve(SieveCommand::Check { file }) => return sieve::check(file, &output),
         Command::Migrate(arguments) => return migrate::run(&config, arguments, &output).await,
+        Command::Salvage(arguments) => return salvage::run(&config, arguments, &output).await,
         Command::Backup(BackupCommand::Restore(wanted)) if wanted.all => {
             return backup::restore_all(&config, wanted, &output).await;
         }
@@ -156,6 +157,7 @@ async fn run_on_server(commands: ApiCommands, config: Config, command: Command) 
         | Command::Demo(_)
         | Command::Probe(_)
         | Command::Migrate(_)
+        | Command::Salvage(_)
         | Command::Restored { .. } => Ok(()),
         Command::DocumentText
         | Command::WorkbookTable

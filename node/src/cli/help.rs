@@ -34,7 +34,7 @@ const HEADINGS: [(&str, &[&str]); 6] = [
         "Mail and reports",
         &["resolve", "sieve", "export", "search", "statistics", "report", "audit", "webhook"],
     ),
-    ("Backups and storage", &["backup", "restored", "bodies", "damage", "migrate", "move"]),
+    ("Backups and storage", &["backup", "restored", "salvage", "bodies", "damage", "migrate", "move"]),
     ("Clusters and regions", &["cluster", "region", "witness", "probe"]),
     ("This program", &["version", "completion"]),
 ];

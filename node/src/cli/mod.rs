@@ -29,6 +29,7 @@ mod setup;
 mod table_layout;
 
 pub use args::{Cli, Command, GlobalOptions};
+pub use commands::salvage::SalvagedWithLosses;
 pub use data_owner::assume_owner;
 pub use dispatch::run;
 pub use hints::parse;

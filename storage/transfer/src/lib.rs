@@ -6,6 +6,7 @@ pub mod backup;
 pub mod fuzzing;
 pub mod migrate;
 mod owner_names;
+pub mod salvage;
 pub mod standby;
 mod store_tables;
 mod upload_records;

@@ -23,6 +23,7 @@ use super::moving::MoveCommand;
 use super::queue::QueueCommand;
 use super::region::RegionCommand;
 use super::report::ReportCommand;
+use super::salvage::SalvageArgs;
 use super::search::SearchCommand;
 use super::settings::SettingsCommand;
 use super::setup::SetupArgs;
@@ -191,6 +192,9 @@ pub enum Command {
         #[arg(long, value_name = "FOLDER")]
         store: Option<String>,
     },
+    /// Write all that is readable of a stopped single server with damaged metadata into a new data folder. The exit
+    /// status is 3 if anything is lost
+    Salvage(SalvageArgs),
     /// Show and change global settings
     #[command(subcommand)]
     Settings(SettingsCommand),

@@ -40,6 +40,7 @@ mod region_drill;
 mod region_merge;
 pub(in crate::cli) mod relay_recipients;
 pub(in crate::cli) mod report;
+pub(in crate::cli) mod salvage;
 pub(in crate::cli) mod search;
 pub(in crate::cli) mod settings;
 pub(in crate::cli) mod share;

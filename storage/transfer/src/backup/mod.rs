@@ -9,7 +9,7 @@
 //! (layout of the bucket or folder), `layers` and `patch` (changes of tables), `metadata_reader` and `inventory`
 //! (the source), `run` (one backup) with `snapshot`, `metadata_copier`, `recorded_copier`, `copied_objects`,
 //! `keep_rule` and `expiry`; `findings`, `plan`, `verify`, `scrub` and `affected` (find damage);
-//! `engine` and `contents` (open a backup like a database),
+//! `engine`, `contents` and `newest_state` (open a backup like a database),
 //! `foreign_message`, `missing`, `copied_tables`, `preferences` and `restore` (accounts),
 //! `restore_objects`, `gaps`, `damage` and `losses` (a whole installation);
 //! `state`, `lease` and `request` (shared by the nodes).
@@ -37,6 +37,7 @@ mod missing;
 #[cfg(test)]
 mod model_tests;
 mod moment;
+mod newest_state;
 mod patch;
 mod plan;
 mod preferences;
@@ -61,6 +62,7 @@ pub use damage::MetadataHealth;
 pub(crate) use findings::Findings;
 pub use keep_rule::KeepRule;
 pub use lease::BackupLease;
+pub(crate) use newest_state::BackedUpState;
 pub(crate) use recorded_copier::{CopyOutcome, RecordedCopier};
 pub(crate) use records::CopiedObject;
 pub use records::{BackupProgress, BackupSummary};

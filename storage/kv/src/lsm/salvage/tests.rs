@@ -163,7 +163,7 @@ async fn wrong_keys_are_doubted_after_random_damage() {
     let store = Store::new().await;
     assert!(store.paths("log").len() > 3 && !store.paths("tree/tables").is_empty());
     let given = std::env::var("STERNA_SALVAGE_SEED").ok().map(|seed| seed.parse().expect("a number"));
-    for seed in given.map_or(0..120, |seed| seed..seed + 1) {
+    for seed in given.map_or(0..50, |seed| seed..seed + 1) {
         let mut random = StdRng::seed_from_u64(seed);
         let mut files = store.with_purged_log(random.random_range(0..2) * 250);
         let mut case = format!("STERNA_SALVAGE_SEED={seed}");

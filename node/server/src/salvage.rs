@@ -1,0 +1,196 @@
+//! `sterna salvage`: writes a new data folder from that of a stopped single server whose metadata is damaged. This
+//! module handles the folders; `sterna_storage_transfer::salvage` fills the new store.
+
+use std::fs::{self, File};
+use std::io;
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context, anyhow, bail, ensure};
+use rustix::io::Errno;
+use sterna_node_config::{BackupSection, Config, MetadataEngine, body_storage, cluster_key, data_folder};
+use sterna_node_operations::backups::open_target;
+use sterna_storage_bodies::Bucket;
+use sterna_storage_bodies::objects::existing_folder;
+use sterna_storage_kv::local::UNFINISHED_SALVAGE;
+use sterna_storage_kv::lsm::salvage::Remains;
+use sterna_storage_kv::{Database, LocalConfig, LocalEngine, durable_fs};
+use sterna_storage_transfer::backup::BackupTarget;
+use sterna_storage_transfer::salvage::{Loss, LossKind, Salvage, Salvaged};
+use sterna_storage_types::{ClusterKey, Error, boxed};
+
+/// Name of the list of losses in the new folder.
+pub const LOSSES_FILE: &str = "salvage.json";
+const STORE: &str = "metadata";
+/// What the new folder does not get from the old one.
+const NOT_COPIED: [&str; 4] = [STORE, LOSSES_FILE, "cache", "lost+found"];
+
+/// The options of the command.
+#[derive(Debug, Clone, Copy)]
+pub struct SalvageOptions {
+    /// Whether the configured backups fill gaps.
+    pub uses_backup: bool,
+    /// Whether doubtful credentials, rights and accounts stay as they are.
+    pub keeps_access: bool,
+}
+
+/// A new folder that has all data, but that no server opens yet.
+pub struct NewFolder {
+    path: PathBuf,
+    /// What it has and lacks.
+    pub salvaged: Salvaged,
+}
+
+impl NewFolder {
+    /// Saves the list of losses, and then lets a server open the folder.
+    pub fn finish(&self, list: &[u8]) -> io::Result<()> {
+        data_folder::create(&self.path.join(LOSSES_FILE), list)?;
+        fs::remove_file(self.path.join(STORE).join(UNFINISHED_SALVAGE))?;
+        durable_fs::sync_folder(&self.path.join(STORE))
+    }
+}
+
+/// Fails unless the configuration is that of a stopped single server, and `to` may become its new data folder.
+/// Changes nothing. No server starts while the result exists.
+pub fn check(config: &Config, to: &Path) -> anyhow::Result<Option<File>> {
+    let data = &config.server.data;
+    match config.metadata.engine {
+        MetadataEngine::Local if config.metadata.is_alone() => {}
+        MetadataEngine::Local => bail!("remove metadata.move_to from the configuration first"),
+        MetadataEngine::FoundationDb => bail!("the metadata is in FoundationDB, and not in the data folder"),
+        MetadataEngine::Raft => bail!(
+            "this command is for a single server. Replace a damaged node of a cluster, or, if no voter is sound, \
+             restore a backup: see docs/operate/damaged-files.md"
+        ),
+    }
+    ensure!(data.is_dir(), "{} is not a folder: is `server.data` wrong?", data.display());
+    let lock = Remains::lock(&data.join(STORE)).map_err(|error| match error {
+        Error::Unavailable(_) => anyhow!("{error}: stop the server first"),
+        error => error.into(),
+    })?;
+    let existing = match to.exists() {
+        true => to.canonicalize(),
+        false => durable_fs::parent(to).canonicalize(),
+    };
+    let existing = existing.with_context(|| format!("opening the folder above {}", to.display()))?;
+    ensure!(!existing.starts_with(data.canonicalize()?), "{} must be outside the data folder", to.display());
+    if to.exists() {
+        let mut entries = fs::read_dir(to).with_context(|| format!("reading {}", to.display()))?;
+        let is_empty = entries.all(|entry| entry.is_ok_and(|entry| entry.file_name() == "lost+found"));
+        ensure!(is_empty, "{} is not empty: name a new folder", to.display());
+    }
+    Ok(lock)
+}
+
+/// Writes the new data folder `to`. `progress` gets the number of files and keys that are written.
+#[boxed]
+pub async fn salvage(
+    config: &Config,
+    to: &Path,
+    options: SalvageOptions,
+    progress: &(dyn Fn(u64) + Send + Sync),
+) -> anyhow::Result<NewFolder> {
+    let _lock = check(config, to)?;
+    let data = &config.server.data;
+    let key = cluster_key::load(&data.join("cluster.key"));
+    let key =
+        key.with_context(|| format!("reading {}/cluster.key: put your copy of it back", data.display()))?;
+    let backups = if options.uses_backup { open_backups(config, &key).await? } else { None };
+
+    let store = to.join(STORE);
+    data_folder::make_folder(to).with_context(|| format!("creating {}", to.display()))?;
+    durable_fs::create_folder(&store)?;
+    File::create(store.join(UNFINISHED_SALVAGE))?;
+    durable_fs::sync_folder(&store)?;
+    let mut copy = FolderCopy { files: 0, losses: Vec::new(), progress };
+    copy.folder(data, to, &NOT_COPIED)?;
+    let FolderCopy { files, losses, .. } = copy;
+
+    let bucket = open_bodies(config, to).await?;
+    let database =
+        Database::new(LocalEngine::open(LocalConfig { path: store, ..LocalConfig::default() }).await?);
+    let scratch = to.join(STORE).join("scratch");
+    let run = Salvage {
+        store: &data.join(STORE),
+        scratch: &scratch,
+        to: &database,
+        cluster_key: &key,
+        bucket,
+        backups: backups.as_ref(),
+        keeps_access: options.keeps_access,
+        progress: &|keys| progress(files + keys),
+    };
+    let salvaged = run.run().await;
+    database.close().await;
+    let mut salvaged = salvaged.with_context(|| format!("{} is unfinished", to.display()))?;
+    fs::remove_dir_all(&scratch)?;
+    salvaged.losses.extend(losses);
+    salvaged.losses.sort_by_key(|loss| loss.kind);
+    Ok(NewFolder { path: to.to_owned(), salvaged })
+}
+
+async fn open_backups(config: &Config, key: &ClusterKey) -> anyhow::Result<Option<BackupTarget>> {
+    if config.backup.location().is_none() {
+        return Ok(None);
+    }
+    let section = BackupSection { is_read_only: true, ..config.backup.clone() };
+    let context = "opening the backups (--no-backup does without them)";
+    let target = open_target(&section, key.clone()).await.context(context)?;
+    target.points().await.context(context)?;
+    Ok(Some(target))
+}
+
+/// Opens the copy of the folder `bodies`, or, without changing it, the place that the configuration names.
+async fn open_bodies(config: &Config, to: &Path) -> anyhow::Result<Bucket> {
+    if let Some(path) = config.bodies.folder.as_ref().filter(|_| config.bodies.bucket().is_none()) {
+        let name = format!("the folder {}", path.display());
+        let folder = existing_folder(path).await.with_context(|| format!("opening {name}"))?;
+        return Ok(Bucket::shared_folder(folder, name));
+    }
+    let mut moved = config.clone();
+    moved.server.data = to.to_owned();
+    Ok(body_storage::open(&moved, true).await?)
+}
+
+/// Copies the files beside the store, durably.
+struct FolderCopy<'a> {
+    files: u64,
+    losses: Vec<Loss>,
+    progress: &'a (dyn Fn(u64) + Send + Sync),
+}
+
+impl FolderCopy<'_> {
+    fn folder(&mut self, from: &Path, to: &Path, skipped: &[&str]) -> anyhow::Result<()> {
+        for entry in fs::read_dir(from).with_context(|| format!("reading {}", from.display()))? {
+            let entry = entry?;
+            if skipped.iter().any(|name| entry.file_name() == *name) {
+                continue;
+            }
+            let source = entry.path();
+            let target = to.join(entry.file_name());
+            let kind = entry.file_type()?;
+            if kind.is_dir() {
+                fs::create_dir(&target)?;
+                self.folder(&source, &target, &[])?;
+            } else if kind.is_symlink() {
+                std::os::unix::fs::symlink(fs::read_link(&source)?, &target)?;
+            } else if kind.is_file() {
+                self.file(&source, &target).with_context(|| format!("copying {}", source.display()))?;
+            }
+        }
+        Ok(durable_fs::sync_folder(to)?)
+    }
+
+    fn file(&mut self, source: &Path, target: &Path) -> io::Result<()> {
+        match fs::copy(source, target) {
+            // What was copied before the error may still be of use.
+            Err(error) if Errno::from_io_error(&error) == Some(Errno::IO) && target.exists() => {
+                let text = format!("{}: not copied completely: {error}", source.display());
+                self.losses.push(Loss::general(LossKind::File, text));
+            }
+            copied => drop(copied?),
+        }
+        self.files += 1;
+        (self.progress)(self.files);
+        File::open(target)?.sync_all()
+    }
+}
