@@ -154,6 +154,9 @@ impl Original {
     fn assert_promise(&mut self, losses: &[Value]) {
         let server = &self.server;
         let ann = address("ann");
+        if has(losses, "domain_rebuilt") {
+            server.cli(&["domain", "set", DOMAIN, "--enable"]);
+        }
         if has(losses, "account_rebuilt") || has(losses, "account_locked") {
             server.cli(&["account", "set", &ann, "--enable"]);
             let mut command = server.command(&["account", "password", &ann, "--password-stdin"]);

@@ -13,7 +13,7 @@ use sterna_storage_bodies::Bucket;
 use sterna_storage_bodies::objects::existing_folder;
 use sterna_storage_kv::local::UNFINISHED_SALVAGE;
 use sterna_storage_kv::lsm::salvage::Remains;
-use sterna_storage_kv::{Database, LocalConfig, LocalEngine, durable_fs};
+use sterna_storage_kv::{Database, LocalConfig, LocalEngine, damaged_file, durable_fs};
 use sterna_storage_transfer::backup::BackupTarget;
 use sterna_storage_transfer::salvage::{Loss, LossKind, Salvage, Salvaged};
 use sterna_storage_types::{ClusterKey, Error, boxed};
@@ -63,6 +63,12 @@ pub fn check(config: &Config, to: &Path) -> anyhow::Result<Option<File>> {
         ),
     }
     ensure!(data.is_dir(), "{} is not a folder: is `server.data` wrong?", data.display());
+    let is_unfinished = data.join(STORE).join(UNFINISHED_SALVAGE).exists();
+    ensure!(
+        !is_unfinished,
+        "{} is an unfinished salvage: put the damaged folder back in its place",
+        data.display()
+    );
     let lock = Remains::lock(&data.join(STORE)).map_err(|error| match error {
         Error::Unavailable(_) => anyhow!("{error}: stop the server first"),
         error => error.into(),
@@ -180,17 +186,18 @@ impl FolderCopy<'_> {
         Ok(durable_fs::sync_folder(to)?)
     }
 
-    fn file(&mut self, source: &Path, target: &Path) -> io::Result<()> {
+    fn file(&mut self, source: &Path, target: &Path) -> anyhow::Result<()> {
         match fs::copy(source, target) {
-            // What was copied before the error may still be of use.
-            Err(error) if Errno::from_io_error(&error) == Some(Errno::IO) && target.exists() => {
-                let text = format!("{}: not copied completely: {error}", source.display());
+            Err(error) if Errno::from_io_error(&error) == Some(Errno::IO) => {
+                damaged_file::copy(source, target)?;
+                let text =
+                    format!("{}: its copy has zeros where the disk gave read errors", source.display());
                 self.losses.push(Loss::general(LossKind::File, text));
             }
             copied => drop(copied?),
         }
         self.files += 1;
         (self.progress)(self.files);
-        File::open(target)?.sync_all()
+        Ok(File::open(target)?.sync_all()?)
     }
 }

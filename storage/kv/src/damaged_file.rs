@@ -1,7 +1,7 @@
 //! Reads files that are known to be damaged, and finds a single flipped bit.
 
 use std::fs::{self, File};
-use std::io::{self, ErrorKind};
+use std::io::{self, ErrorKind, Write};
 use std::os::unix::fs::FileExt;
 use std::path::Path;
 
@@ -10,6 +10,8 @@ use sterna_storage_types::{Error, Result};
 
 /// What a read error costs, in octets.
 const PAGE_OCTETS: usize = 4096;
+/// Octets that are copied at a time.
+const COPY_OCTETS: usize = 1 << 20;
 /// So many zeros in a row are taken for an overwritten part, in which no single bit is searched.
 const ZEROED_OCTETS: usize = 128;
 
@@ -47,6 +49,15 @@ pub(crate) fn read(path: &Path, offset: u64, octets: usize) -> Result<Vec<u8>> {
         at += page.len() as u64;
     }
     Ok(part)
+}
+
+/// Copies a file, with zeros where the disk cannot read it.
+pub fn copy(from: &Path, to: &Path) -> Result<()> {
+    let mut target = File::create(to)?;
+    for offset in (0..length(from)?).step_by(COPY_OCTETS) {
+        target.write_all(&read(from, offset, COPY_OCTETS)?)?;
+    }
+    Ok(target.set_permissions(fs::metadata(from)?.permissions())?)
 }
 
 /// Returns the numbers in the names of a folder's files, ascending. A missing folder has none.

@@ -77,7 +77,7 @@ pub mod transaction;
 pub mod checked_file;
 pub mod damage;
 pub mod damage_record;
-mod damaged_file;
+pub mod damaged_file;
 mod disk_reader;
 pub mod durable_fs;
 pub mod simulation;

@@ -45,7 +45,12 @@ pub(in crate::cli) async fn run(
     let Salvaged { losses, damaged_files, backup } = &folder.salvaged;
     let files = damaged_files.iter().map(|path| path.strip_prefix(&config.server.data).unwrap_or(path));
     let files: Vec<String> = files.map(|path| path.display().to_string()).collect();
-    let list = json!({ "losses": losses, "damaged_files": files, "backup": backup.time() });
+    let problem = match backup {
+        BackupUse::Unrelated => Some("unrelated"),
+        BackupUse::Damaged(_) => Some("damaged"),
+        BackupUse::Nothing | BackupUse::Filled(_) => None,
+    };
+    let list = json!({ "losses": losses, "damaged_files": files, "backup": backup.time(), "backup_problem": problem });
     folder.finish(format!("{list:#}\n").as_bytes())?;
 
     let printed = match output.json {

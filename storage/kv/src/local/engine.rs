@@ -117,7 +117,7 @@ impl LocalEngine {
 
     fn open_with_format(config: LocalConfig) -> Result<Arc<Self>> {
         if config.path.join(UNFINISHED_SALVAGE).try_exists()? {
-            let text = "`sterna salvage` has not finished this folder: empty it, and repeat the command";
+            let text = "`sterna salvage` has not finished this folder: salvage the damaged one again";
             return Err(Error::Invalid(format!("{}: {text}", config.path.display()).into()));
         }
         let path = config.path.join(release::FORMAT_FILE);

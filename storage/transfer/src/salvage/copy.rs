@@ -32,7 +32,7 @@ pub(super) struct Copier<'a> {
     pub(super) tables: &'a KnownTables,
     pub(super) keeps_access: bool,
     pub(super) tally: &'a mut Tally,
-    /// The accounts whose records are probably outdated.
+    /// The accounts whose records may be outdated.
     pub(super) outdated: Vec<AccountId>,
     /// The arrival of the last message that is known to precede all lost commits.
     pub(super) last_arrival: Option<Timestamp>,
@@ -79,10 +79,10 @@ impl Copier<'_> {
             );
             return Ok(None);
         }
-        if *doubt == Some(Doubt::Likely) && !self.keeps_access && tables.accounts.has(key) {
+        if *doubt == Some(Doubt::LostBlock) && !self.keeps_access && tables.accounts.has(key) {
             self.outdated.extend(tables.accounts.owner_of(key).map(AccountId));
         }
-        if let Some(mailbox) = mailbox_of(tables.messages, key).filter(|_| *doubt >= Some(Doubt::Possible)) {
+        if let Some(mailbox) = mailbox_of(tables.messages, key).filter(|_| *doubt == Some(Doubt::LostBlock)) {
             self.tally.add_uids(LossKind::MessagesDoubtful, mailbox, (uid_of(key), uid_of(key)));
         }
         if tables.bodies.has(key) && Some(found.version) < self.remains.gaps().first_lost_commit() {

@@ -32,7 +32,9 @@ impl Loss {
 
     fn describe(&self) -> String {
         let what = match self.kind {
-            LossKind::DomainRebuilt => "the domain is there again, without its settings and DKIM keys",
+            LossKind::DomainRebuilt => {
+                "the domain has no settings or DKIM keys, and refuses mail until you enable it"
+            }
             LossKind::AccountRebuilt => {
                 "the account has its mail, but is suspended and has no password or settings"
             }

@@ -131,7 +131,7 @@ impl Salvage<'_> {
         let mut losses = general_losses(remains.gaps(), last_arrival);
         losses.extend(name_all(tally, &directory, &MailStore::new(self.to.clone(), bodies, settings)).await?);
 
-        self.skip_ids(remains.has_gap(&tables.counters.range())).await?;
+        self.skip_ids(tables.of_ids.iter().any(|table| remains.has_gap(&table.range()))).await?;
         Ok(Salvaged { losses, damaged_files: remains.damaged_files().iter().cloned().collect(), backup })
     }
 

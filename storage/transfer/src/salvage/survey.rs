@@ -22,8 +22,7 @@ pub(super) struct Survey<'a> {
 
 impl Survey<'_> {
     pub(super) async fn run(&mut self) -> Result<()> {
-        let KnownTables { accounts, domains, mailboxes, messages, summaries, of_flags, given, .. } =
-            self.tables;
+        let KnownTables { accounts, domains, mailboxes, messages, of_flags, given, .. } = self.tables;
         // The tables whose gaps are listed by owner.
         let mut partial = Vec::new();
         for table in given.iter().copied().filter(|table| self.remains.has_gap(&table.range())) {
@@ -34,8 +33,7 @@ impl Survey<'_> {
                 partial.push(table);
             }
         }
-        if [accounts, mailboxes, messages, summaries].iter().all(|table| self.remains.has_gap(&table.range()))
-        {
+        if [accounts, mailboxes, messages].iter().all(|table| self.remains.has_gap(&table.range())) {
             self.tally.add(LossKind::Records, Whose::Anyone, Some(messages.name));
         }
         for (owners, kind) in [(accounts, OwnerKind::Account), (domains, OwnerKind::Domain)] {
@@ -60,7 +58,7 @@ impl Survey<'_> {
     }
 
     fn is_doubted(&self, key: &[u8]) -> Result<bool> {
-        Ok(self.remains.doubt(key)? >= Some(Doubt::Possible))
+        Ok(self.remains.doubt(key)? == Some(Doubt::LostBlock))
     }
 
     fn survey_owner(&mut self, id: u64, kind: OwnerKind, partial: &[&'static Schema]) -> Result<()> {
@@ -74,10 +72,10 @@ impl Survey<'_> {
                 self.tally.add(LossKind::Records, Whose::owner(table, Some(id)), Some(table.name));
             }
         }
-        // A folder can vanish only together with its messages.
-        let KnownTables { mailboxes, messages, summaries, .. } = self.tables;
+        // The repair finds a folder by a key in any of these tables.
+        let KnownTables { mailboxes, names, counters, messages, .. } = self.tables;
         if kind == messages.owner
-            && [mailboxes, messages, summaries].iter().all(|table| with_gap(table).is_some())
+            && [mailboxes, names, counters, messages].iter().all(|table| with_gap(table).is_some())
         {
             self.tally.add(LossKind::Records, Whose::owner(messages, Some(id)), Some(messages.name));
         }

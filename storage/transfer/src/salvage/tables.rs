@@ -27,12 +27,15 @@ pub(super) struct KnownTables {
     pub(super) acls: &'static Schema,
     pub(super) bodies: &'static Schema,
     pub(super) mailboxes: &'static Schema,
+    pub(super) names: &'static Schema,
     pub(super) counters: &'static Schema,
     pub(super) messages: &'static Schema,
     pub(super) summaries: &'static Schema,
     pub(super) expunged: &'static Schema,
     /// Each has one record for a mailbox, on which the flags of all its messages depend.
     pub(super) of_flags: [&'static Schema; 2],
+    /// Each has the next id of something.
+    pub(super) of_ids: [&'static Schema; 3],
     pub(super) grants: [&'static Schema; GRANTS.len()],
     /// The tables that have what users or administrators have given, and that no other table can replace.
     pub(super) given: Vec<&'static Schema>,
@@ -60,11 +63,13 @@ impl KnownTables {
             acls: named("ACLS"),
             bodies: named("BODIES"),
             mailboxes: named("MAILBOXES"),
+            names: named("MAILBOX_NAMES"),
             counters: named("MAILBOX_COUNTERS"),
             messages: named("MESSAGES"),
             summaries: named("SUMMARIES"),
             expunged: named("EXPUNGED_MESSAGES"),
             of_flags: ["KEYWORD_TABLES", "FLAG_RANGES"].map(named),
+            of_ids: ["MAILBOX_COUNTERS", "MAIL_ACCOUNTS", "NEXT_ID"].map(named),
             grants: GRANTS.map(named),
             given: all.iter().copied().filter(is_given).collect(),
         }
@@ -100,21 +105,31 @@ pub(super) fn uids_in(prefix: &[u8], keys: &KeyRange) -> (u32, u32) {
 
 #[cfg(test)]
 mod tests {
+    use sterna_storage_kv::table::Undelete;
+
     use super::*;
 
     #[test]
     fn only_given_records_are_listed() {
         let tables = KnownTables::new();
         let given: Vec<_> = tables.given.iter().map(|table| table.name).collect();
-        println!("{given:?}");
         for name in
             ["ACCOUNTS", "ADDRESSES", "MAILBOXES", "QUEUE_ENTRIES", "SCRIPTS_OF_ACCOUNTS", "LEGAL_HOLDS"]
         {
-            assert!(given.contains(&name), "{name}");
+            assert!(given.contains(&name), "{name}: {given:?}");
         }
         for name in ["SUMMARIES", "MAILBOX_COUNTERS", "REFERENCES", "EMAILS", "DUE_ENTRIES"] {
             assert!(!given.contains(&name), "{name}");
         }
+    }
+
+    #[test]
+    fn all_credentials_count_as_grants() {
+        let is_revoked =
+            |table: &&Schema| table.fates.undelete == Undelete::Cleared("the deletion revokes it");
+        let revoked: Vec<_> =
+            ALL_TABLES.to_vec().into_iter().filter(is_revoked).map(|table| table.name).collect();
+        assert!(!revoked.is_empty() && revoked.iter().all(|name| GRANTS.contains(name)), "{revoked:?}");
     }
 
     #[test]

@@ -25,7 +25,7 @@ pub enum LossKind {
     DomainRebuilt,
     /// The record of an account was lost.
     AccountRebuilt,
-    /// The record of an account is probably outdated.
+    /// The record of an account may be outdated.
     AccountLocked,
     /// Records that grant something were doubtful.
     AccessRemoved,
@@ -118,6 +118,7 @@ impl Tally {
                     Lost::QueueState => self.add(LossKind::QueueHeld, whose, None),
                     Lost::Account => self.add(LossKind::AccountRebuilt, whose, None),
                     Lost::Domain => self.add(LossKind::DomainRebuilt, whose, None),
+                    Lost::UnknownMessages => self.add(LossKind::Records, owner, Some(tables.messages.name)),
                     Lost::DeletedMessage => self.add(LossKind::Records, owner, Some(tables.expunged.name)),
                     _ => self.add(LossKind::Records, owner, Some(finding.table)),
                 };

@@ -28,8 +28,8 @@ const FAILED_CORRECTIONS: u32 = 8;
 /// Keys of a table that cannot be read. `None` is the table's beginning or end.
 pub(super) struct LostKeys {
     pub(super) after: Option<Slice>,
-    /// The next readable key, whose newer versions may be lost.
-    pub(super) through: Option<Slice>,
+    /// The next readable item, whose newer versions may be lost.
+    pub(super) through: Option<InternalValue>,
 }
 
 /// Returns the readable items of a table in order.
@@ -79,7 +79,7 @@ impl TableScan {
         Ok(self.items.next())
     }
 
-    fn end_skip(&mut self, through: Option<Slice>) {
+    fn end_skip(&mut self, through: Option<InternalValue>) {
         if std::mem::take(&mut self.has_skipped) {
             self.is_damaged = true;
             self.lost.push(LostKeys { after: self.last.clone(), through });
@@ -123,7 +123,7 @@ impl TableScan {
             self.has_skipped = true;
             return Ok(());
         };
-        self.end_skip(Some(first.clone()));
+        self.end_skip(items.first().cloned());
         self.first.get_or_insert_with(|| first.clone());
         self.last = Some(last.clone());
         self.items = items.into_iter();

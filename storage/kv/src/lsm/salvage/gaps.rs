@@ -10,15 +10,13 @@ use super::scratch::Item;
 use crate::key::subspace;
 use crate::range::KeyRange;
 
-/// Why a key may have had a later write than the one that was found, from the weakest reason to the strongest.
+/// Why a key may have had a later write than the one that was found, the weaker reason first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Doubt {
     /// Later commits of the log are lost. They may have written any key.
     LostCommits,
-    /// The key is within the lost part of a newer table.
-    Possible,
-    /// That table's filter has the key too. It errs for about one key in a hundred.
-    Likely,
+    /// The key is within the lost part of a newer table, and that table's filter does not rule it out.
+    LostBlock,
 }
 
 /// Returns all keys except those of the engine.
@@ -47,12 +45,18 @@ impl TableGap {
     }
 
     /// Returns whether the lost parts may have had the key.
-    fn doubt(&self, key: &[u8]) -> Option<Doubt> {
+    fn may_have(&self, key: &[u8]) -> bool {
         let at = self.ranges.partition_point(|range| range.end[..] <= *key);
-        self.ranges.get(at).filter(|range| range.contains(key))?;
-        let Some(table) = &self.table else { return Some(Doubt::Possible) };
-        table.get(key, u64::MAX >> 1, Builder::get_hash(key)).is_err().then_some(Doubt::Likely)
+        // A failing disk may return a block that it has refused before.
+        let is_ruled_out = |table| matches!(newest_in(table, key), Ok(None));
+        self.ranges.get(at).is_some_and(|range| range.contains(key))
+            && !self.table.as_ref().is_some_and(is_ruled_out)
     }
+}
+
+/// Returns the sequence number of a key's newest item in a table.
+pub(super) fn newest_in(table: &Table, key: &[u8]) -> lsm_tree::Result<Option<u64>> {
+    Ok(table.get(key, u64::MAX >> 1, Builder::get_hash(key))?.map(|item| item.key.seqno))
 }
 
 /// The losses of a store.
@@ -105,9 +109,10 @@ impl Gaps {
         let hides = |gap: &&TableGap| {
             gap.rank <= item.rank && self.first_hole(next.max(gap.first), gap.last).is_some()
         };
-        let in_tables = self.tables.iter().filter(hides).filter_map(|gap| gap.doubt(key)).max();
-        in_tables
-            .or_else(|| self.first_hole(next.max(self.flushed + 1), u64::MAX).map(|_| Doubt::LostCommits))
+        if self.tables.iter().filter(hides).any(|gap| gap.may_have(key)) {
+            return Some(Doubt::LostBlock);
+        }
+        self.first_hole(next.max(self.flushed + 1), u64::MAX).map(|_| Doubt::LostCommits)
     }
 
     /// Returns whether all keys can be taken from the state at `version`. Compaction drops tombstones, so an old write
@@ -124,7 +129,7 @@ impl Gaps {
 
     /// Returns whether the tables may lack a write of this key and version.
     pub(super) fn may_lack(&self, key: &[u8], version: u64) -> bool {
-        let has_key = |gap: &TableGap| gap.first <= version && gap.doubt(key).is_some();
+        let has_key = |gap: &TableGap| gap.first <= version && gap.may_have(key);
         version > self.flushed || self.replaces_tables(version) || self.tables.iter().any(has_key)
     }
 
@@ -136,7 +141,7 @@ impl Gaps {
 
     /// Returns whether a backup of this version may have a lost write of the key.
     pub(super) fn needs_backup(&self, key: &[u8], version: u64) -> bool {
-        self.needs_whole_backup(version) || self.open_gaps(version).any(|gap| gap.doubt(key).is_some())
+        self.needs_whole_backup(version) || self.open_gaps(version).any(|gap| gap.may_have(key))
     }
 
     /// Returns the parts of `keys` in which a backup of this version may have lost writes.

@@ -142,9 +142,12 @@ impl Remains {
     pub async fn had_state(&mut self, backup: &Database, version: u64) -> Result<bool> {
         self.replay(version)?;
         let mut tx = backup.begin();
-        let losses = self.get(&DATA_LOSSES.key())?.and_then(|found| found.value);
-        let is_known = losses.is_some() || self.doubt(&DATA_LOSSES.key())? <= Some(Doubt::LostCommits);
-        if is_known && number(&losses.unwrap_or_default()) != data_loss::count(&mut tx).await? {
+        let losses = number(&self.get(&DATA_LOSSES.key())?.and_then(|found| found.value).unwrap_or_default());
+        let may_be_higher = self.doubt(&DATA_LOSSES.key())? == Some(Doubt::LostBlock)
+            || self.gaps.may_lack_tables()
+            || self.gaps.first_lost_commit().is_some_and(|lost| lost <= version);
+        let counted = data_loss::count(&mut tx).await?;
+        if counted < losses || (counted > losses && !may_be_higher) {
             return Ok(false);
         }
         let Some(Found { value: Some(own), version: written, .. }) = self.get(&CLOCK.key())? else {

@@ -10,7 +10,7 @@ use lsm_tree::{Cache, Checksum, DescriptorTable, InternalValue, Slice, Table};
 use sterna_storage_types::{Error, Result};
 
 use super::blocks::{CORRECTED_OCTETS, TableScan};
-use super::gaps::{TableGap, all_keys};
+use super::gaps::{TableGap, all_keys, newest_in};
 use super::scratch::Item;
 use crate::damaged_file::{self, correct_bit};
 use crate::lsm::manifest::{self, CURRENT, ListedTable};
@@ -146,7 +146,15 @@ impl TableMerge {
             let bounds = self.bounds(at, table.as_ref());
             let ranges = scan.lost.iter().filter_map(|lost| {
                 let begin = lost.after.as_deref().map_or(bounds.begin.clone(), key_after);
-                let end = lost.through.as_deref().map_or(bounds.end.clone(), key_after);
+                let end =
+                    lost.through.as_ref().map_or(bounds.end.clone(), |InternalValue { key, .. }| {
+                        let newest = table.as_ref().and_then(|table| newest_in(table, &key.user_key).ok()?);
+                        if newest == Some(key.seqno) {
+                            key.user_key.to_vec().into()
+                        } else {
+                            key_after(&key.user_key)
+                        }
+                    });
                 KeyRange::new(begin, end).intersection(&all_keys())
             });
             // A table of level 0 has only writes that came after those of all later runs.

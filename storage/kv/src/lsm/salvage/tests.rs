@@ -12,7 +12,9 @@ use tempfile::TempDir;
 use super::gaps::all_keys;
 use super::*;
 use crate::testing::damaged_files::{files_below, record_bounds};
-use crate::{Database, KeyRange, LocalConfig, LocalEngine, MemoryEngine, RangeOptions, Transaction};
+use crate::{
+    Database, KeyRange, LocalConfig, LocalEngine, MemoryEngine, RangeOptions, Transaction, record_data_loss,
+};
 
 const KEYS: u32 = 1_500;
 const COMMITS: u32 = 400;
@@ -240,6 +242,21 @@ async fn tables_and_log_replace_lost_manifest() {
     let mut files = store.files.clone();
     store.paths("tree").iter().for_each(|path| drop(files.remove(path)));
     assert_eq!(store.salvage(&files, false, "no manifest").await, 0);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn backup_of_restored_store_is_unrelated() {
+    let store = Store::new().await;
+    let (backup, version) = &store.backup;
+    record_data_loss(backup).await.expect("commits");
+    let scratch = tempfile::tempdir().expect("a folder");
+    let mut remains = Remains::read(store.folder.path(), scratch.path()).expect("reads");
+    assert!(!remains.had_state(backup, *version).await.expect("reads"));
+
+    // The store may have counted that loss in what it has lost.
+    let mut files = store.with_purged_log(250);
+    files.retain(|path, _| !path.starts_with(store.folder.path().join("tree")));
+    assert_eq!(store.salvage(&files, true, "no tree").await, 0);
 }
 
 #[tokio::test(flavor = "multi_thread")]
