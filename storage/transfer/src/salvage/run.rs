@@ -10,6 +10,7 @@ use sterna_storage_kv::data_loss::{self, record_data_losses};
 use sterna_storage_kv::key::subspace;
 use sterna_storage_kv::lsm::salvage::{Gaps, Remains};
 use sterna_storage_kv::moving::DatabaseRole;
+use sterna_storage_kv::table::Schema;
 use sterna_storage_kv::{Database, KeyRange};
 use sterna_storage_mail::mailstore::{MailStore, MailStoreConfig};
 use sterna_storage_types::calendar::{DateTime, Day};
@@ -131,7 +132,7 @@ impl Salvage<'_> {
         let mut losses = general_losses(remains.gaps(), last_arrival);
         losses.extend(name_all(tally, &directory, &MailStore::new(self.to.clone(), bodies, settings)).await?);
 
-        self.skip_ids(tables.of_ids.iter().any(|table| remains.has_gap(&table.range()))).await?;
+        self.skip_ids(remains.has_gap(&tables.counters.range())).await?;
         Ok(Salvaged { losses, damaged_files: remains.damaged_files().iter().cloned().collect(), backup })
     }
 
@@ -186,14 +187,22 @@ impl Salvage<'_> {
     }
 
     async fn repair(&self, remains: &Remains, tally: Tally, tables: &KnownTables) -> Result<Tally> {
-        // With these, a folder that may have lost its own ACL inherits none.
-        let mut gaps = remains.gaps().ranges_within(&KeyRange::new(vec![0], vec![subspace::ENGINE]));
-        gaps.extend(remains.gaps().first_lost_commit().map(|_| tables.acls.range()));
+        let gaps_in = |begin: &[u8], end: &[u8]| {
+            remains.gaps().ranges_within(&KeyRange::new(begin.to_vec(), end.to_vec()))
+        };
+        let [acls, names] = [tables.acls, tables.names].map(Schema::range);
+        let mut gaps = [gaps_in(&[0], &acls.begin), gaps_in(&acls.end, &names.begin)].concat();
+        gaps.extend(gaps_in(&names.end, &[subspace::ENGINE]));
+        if !self.keeps_access {
+            // With these, a folder that may have lost its own ACL or its place inherits no rights.
+            gaps.extend([&acls, &names].into_iter().flat_map(|keys| remains.gaps().ranges_within(keys)));
+            gaps.extend(remains.gaps().first_lost_commit().map(|_| acls));
+        }
         let stores = Stores {
             databases: &InstallationDatabases { mail: self.to.clone(), config: self.to.clone() },
             cluster_key: self.cluster_key,
             bucket: Some(self.bucket.clone()),
-            gaps: if self.keeps_access { &[] } else { &gaps },
+            gaps: &gaps,
         };
         let tally = Mutex::new(tally);
         repair(&stores, &|finding: Finding| tally.lock().add_finding(&finding, tables)).await?;

@@ -34,8 +34,6 @@ pub(super) struct KnownTables {
     pub(super) expunged: &'static Schema,
     /// Each has one record for a mailbox, on which the flags of all its messages depend.
     pub(super) of_flags: [&'static Schema; 2],
-    /// Each has the next id of something.
-    pub(super) of_ids: [&'static Schema; 3],
     pub(super) grants: [&'static Schema; GRANTS.len()],
     /// The tables that have what users or administrators have given, and that no other table can replace.
     pub(super) given: Vec<&'static Schema>,
@@ -69,7 +67,6 @@ impl KnownTables {
             summaries: named("SUMMARIES"),
             expunged: named("EXPUNGED_MESSAGES"),
             of_flags: ["KEYWORD_TABLES", "FLAG_RANGES"].map(named),
-            of_ids: ["MAILBOX_COUNTERS", "MAIL_ACCOUNTS", "NEXT_ID"].map(named),
             grants: GRANTS.map(named),
             given: all.iter().copied().filter(is_given).collect(),
         }
