@@ -10,4 +10,5 @@ mod metadata_scrub;
 mod missing_volume;
 pub(crate) mod power_loss;
 mod replica_comparison;
+mod salvage;
 mod scrub;
