@@ -4,6 +4,7 @@
 //! program does what a test needs. A failure panics with the source location and the server's log.
 
 pub mod admin_api;
+pub mod azurite;
 pub mod background;
 pub mod binary;
 pub mod bind;
@@ -16,6 +17,7 @@ pub mod crash_writer;
 pub mod data_copy;
 pub mod dav_client;
 pub mod delay_proxy;
+pub mod distant_bucket;
 pub mod dns;
 pub mod dovecot;
 pub mod exim;

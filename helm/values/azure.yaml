@@ -24,4 +24,7 @@ outbound:
     login: example
     existingSecret: relay   # kubectl create secret generic relay --from-literal=password=…
 tls:
-  certManager: {issuer: letsencrypt}
+  certManager:
+    issuer: letsencrypt
+    # Add these names for each mail domain. The issuer must be able to validate all of them:
+    # extraNames: [autoconfig.example.org, autodiscover.example.org, mta-sts.example.org]

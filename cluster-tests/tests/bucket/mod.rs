@@ -2,8 +2,10 @@
 //! it.
 
 mod access;
+mod azure;
 mod backup;
 mod check;
+mod distant;
 mod faults;
 mod outage;
 mod real_service;

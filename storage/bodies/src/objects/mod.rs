@@ -18,6 +18,8 @@ mod credentials;
 mod error;
 mod expected_owner;
 mod generation;
+mod hedging;
+mod identity;
 mod listing;
 mod local_folder;
 mod metrics;
@@ -30,7 +32,7 @@ mod reservation;
 mod service_url;
 mod source;
 #[cfg(test)]
-mod tests;
+pub(crate) mod tests;
 mod transfer_rate;
 
 pub use bucket::Bucket;

@@ -1,5 +1,6 @@
 //! An object store that can be made to fail.
 
+use std::collections::VecDeque;
 use std::fmt;
 use std::ops::Range;
 use std::sync::Arc;
@@ -38,6 +39,10 @@ pub struct Switch {
     pub torn: Mutex<Option<usize>>,
     /// Lengths of all parts that were sent.
     pub sent: Mutex<Vec<usize>>,
+    /// How long a read takes.
+    pub latency: Mutex<Duration>,
+    /// How long the next reads take instead.
+    pub delays: Mutex<VecDeque<Duration>>,
     /// All ranges that were read.
     pub ranges: Mutex<Vec<Range<u64>>>,
     /// Whether a read takes 30 ms and a write 80 ms, as in a cloud.
@@ -140,6 +145,10 @@ impl ObjectStore for Faulty {
             self.switch.throttled.lock().as_ref().is_some_and(|it| location.prefix_matches(it));
         if is_throttled || self.switch.silent.load(Ordering::SeqCst) {
             return Err(fault());
+        }
+        let delay = self.switch.delays.lock().pop_front().unwrap_or(*self.switch.latency.lock());
+        if !delay.is_zero() {
+            tokio::time::sleep(delay).await;
         }
         self.switch.travel(location, 30).await;
         let read = self.inner.get_opts(location, options).await?;

@@ -10,7 +10,7 @@
 //! (the source), `run` (one backup) with `snapshot`, `metadata_copier`, `copy_window`, `recorded_copier`,
 //! `copied_objects`, `keep_rule`, `lacked_objects` and `expiry`;
 //! `findings`, `plan`, `verify`, `scrub` and `affected` (find damage);
-//! `engine` and `contents` (open a backup like a database),
+//! `engine`, `contents` and `newest_state` (open a backup like a database),
 //! `foreign_message`, `missing`, `copied_tables`, `preferences`, `damaged_bodies` and `restore` (accounts),
 //! `restore_objects`, `gaps`, `damage` and `losses` (a whole installation);
 //! `state`, `lease` and `request` (shared by the nodes).
@@ -41,6 +41,7 @@ mod missing;
 #[cfg(test)]
 mod model_tests;
 mod moment;
+mod newest_state;
 mod patch;
 mod plan;
 mod preferences;
@@ -49,6 +50,7 @@ mod records;
 pub(crate) mod request;
 mod restore;
 mod restore_objects;
+mod restored_bodies;
 mod run;
 mod scrub;
 mod sealing;
@@ -65,6 +67,7 @@ pub use damage::MetadataHealth;
 pub(crate) use findings::Findings;
 pub use keep_rule::KeepRule;
 pub use lease::BackupLease;
+pub(crate) use newest_state::BackedUpState;
 pub(crate) use recorded_copier::{ADOPTED, CopyOutcome, RecordedCopier};
 pub(crate) use records::CopiedObject;
 pub use records::{BackupProgress, BackupSummary};

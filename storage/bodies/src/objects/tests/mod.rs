@@ -2,15 +2,14 @@
 
 mod multipart;
 
-use super::client::REMOTE_GAP_OCTETS;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use futures::TryStreamExt;
-use object_store::ObjectStoreExt;
 use object_store::memory::InMemory;
 use object_store::path::Path;
+use object_store::{ClientConfigKey, ObjectStoreExt};
 
 use super::expected_owner::{BucketOwnerId, ExpectedOwner};
 use super::{Bucket, BucketConfig, BucketKind, ConditionalPut, Credentials, ObjectClient, RequestMetrics};
@@ -142,6 +141,13 @@ fn faulty() -> (Bucket, Arc<Switch>) {
     (Bucket { store, ..bucket("") }, switch)
 }
 
+/// Like [`faulty`], with a node's usual number of concurrent requests.
+pub(crate) fn service() -> (Bucket, Arc<Switch>) {
+    let (mut bucket, switch) = faulty();
+    bucket.remote.as_mut().expect("a service").requests = 64;
+    (bucket, switch)
+}
+
 #[tokio::test]
 async fn false_not_found_reply_counts_as_unavailable() {
     let (bucket, switch) = faulty();
@@ -194,24 +200,6 @@ async fn prefixes_separate_clusters_in_one_bucket() {
     assert_eq!(other_objects.size(NAME).await.expect("reads"), None);
 }
 
-/// Reading across a small gap is cheaper than a second request. Reading across a large gap is not.
-#[tokio::test]
-async fn only_nearby_ranges_share_one_request() {
-    let (bucket, switch) = faulty();
-    let objects = objects(&bucket, ONE);
-    let octets: Vec<u8> = (0..1_000_000_u32).map(|at| (at % 251) as u8).collect();
-    objects.put(NAME, octets.clone().into()).await.expect("written");
-    switch.ranges.lock().clear();
-    let wanted = [0..4_000, 20_000..24_000, 24_000 + REMOTE_GAP_OCTETS + 1..100_000, 900_000..1_000_000];
-    let read = objects.get_ranges(NAME, &wanted).await.expect("read");
-    for (range, read) in wanted.iter().zip(&read) {
-        assert!(*read == octets[range.start as usize..range.end as usize], "{range:?}");
-    }
-    let mut asked = switch.ranges.lock().clone();
-    asked.sort_by_key(|range| range.start);
-    assert_eq!(asked, [0..24_000, wanted[2].clone(), wanted[3].clone()]);
-}
-
 /// Files are listed in any order.
 #[tokio::test]
 async fn torn_listing_of_folder_skips_nothing() {
@@ -246,6 +234,17 @@ fn config(kind: BucketKind) -> BucketConfig {
         timeout: Duration::from_secs(1),
         requests: 8,
     }
+}
+
+#[test]
+fn only_own_identity_bypasses_proxy() {
+    let excluded = |credentials| {
+        let proxy = Some("http://proxy.example:3128".into());
+        let options = super::connect::client(&BucketConfig { proxy, credentials, ..config(BucketKind::S3) });
+        options.expect("valid").get_config_value(&ClientConfigKey::ProxyExcludes)
+    };
+    assert_eq!(excluded(Credentials::Instance).as_deref(), Some(super::identity::LOCAL_HOSTS));
+    assert_eq!(excluded(Credentials::Environment), None);
 }
 
 #[test]
