@@ -92,7 +92,8 @@ impl BackupScrub {
         };
         self.failures = if step.is_ok() { 0 } else { self.failures.saturating_add(1) };
         let step = step?;
-        self.damaged = step.checked.into_iter().filter_map(|it| it.problem.map(|_| it.item)).collect();
+        let damaged = step.checked.into_iter().filter(|it| it.problem.is_some() || it.lacks_spare);
+        self.damaged = damaged.map(|it| it.item).collect();
         let has_gaps = has_gaps || step.has_gaps;
         let position = (!step.is_last).then(|| self.verifier.position().to_vec());
         let save = db.run(async |tx| {

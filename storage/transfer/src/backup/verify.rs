@@ -95,7 +95,7 @@ pub(super) struct Step {
 pub(super) struct Checked {
     pub(super) item: Item,
     pub(super) problem: Option<Error>,
-    lacks_spare: bool,
+    pub(super) lacks_spare: bool,
 }
 
 /// A manifest or a piece that is sound.
