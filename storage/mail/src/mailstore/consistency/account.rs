@@ -19,6 +19,9 @@ use crate::mailstore::records::hold::{LEGAL_HOLDS, LegalHold};
 use crate::mailstore::records::mailbox::{MAIL_ACCOUNTS, MAILBOXES, MailAccountRecord};
 use crate::mailstore::records::message::{EXPUNGED_MESSAGES, MESSAGES, SUMMARIES};
 
+/// Stands for a domain of which no trace is left. No domain has this id.
+const NO_DOMAIN: DomainId = DomainId(0);
+
 /// An account whose mailboxes are inspected.
 pub struct InspectedAccount {
     /// Its id.
@@ -66,7 +69,12 @@ pub(crate) async fn inspect_account(
         Presence::Open(domain) | Presence::Closed(domain) => Some(domain),
         Presence::Deleted | Presence::Purged | Presence::Unknown => first_body,
     };
-    let Some(domain) = stored.as_ref().map(|record| record.domain).or(domain) else { return Ok(None) };
+    let domain = match stored.as_ref().map(|record| record.domain).or(domain) {
+        Some(domain) => domain,
+        // All its messages are lost, which the inspection of the mailboxes reports.
+        None if has_message_keys(mail, id).await? => NO_DOMAIN,
+        None => return Ok(None),
+    };
     let is_closed = matches!(presence, Presence::Closed(_));
     let new = MailAccountRecord { domain, next_mailbox: 1, last_uid_validity: 0, deleted: false, is_closed };
     let mut record = stored.clone().unwrap_or(new);
@@ -77,7 +85,7 @@ pub(crate) async fn inspect_account(
     }
     // A creation that has failed leaves empty mailboxes behind, which nobody misses.
     let is_used = first_body.is_some() || mail.get(USED_OCTETS.at(id)).await?.is_some_and(|used| used.0 > 0);
-    if presence == Presence::Unknown && is_used {
+    if presence == Presence::Unknown && is_used && domain != NO_DOMAIN {
         roster.adopt(config, id, domain, address).await?;
     }
     if stored.is_none() {
@@ -132,6 +140,12 @@ async fn inspect_mailboxes(
         }
     }
     Ok(key_domains)
+}
+
+async fn has_message_keys(mail: &mut Inspection<'_>, id: AccountId) -> Result<bool> {
+    Ok(mail.first(MESSAGES.prefix().starting(id)).await?.is_some()
+        || mail.first(EXPUNGED_MESSAGES.prefix().starting(id)).await?.is_some()
+        || mail.first(SUMMARIES.prefix().starting(id)).await?.is_some())
 }
 
 /// Returns the domain of the first body that a message of the account has.

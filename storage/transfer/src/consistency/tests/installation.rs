@@ -11,6 +11,7 @@ use parking_lot::Mutex;
 use sterna_storage_bodies::{BodyStore, BodyStoreConfig, Bucket};
 use sterna_storage_directory::{Directory, NewAccount, NewDomain};
 use sterna_storage_groupware::GroupwareStore;
+use sterna_storage_kv::table::Backup;
 use sterna_storage_kv::{Database, KeyRange, MemoryEngine, RangeOptions, record_data_loss};
 use sterna_storage_mail::mailstore::{
     AccountAfterLoss, EmailFacts, MailStore, MailStoreConfig, MessageMetadata, NewMessage, Quota,
@@ -19,12 +20,16 @@ use sterna_storage_mail::queue::{Queue, QueueConfig};
 use sterna_storage_types::{AccountId, ClusterKey, Flags, MailboxKey, Result, Timestamp, Uid};
 use tempfile::TempDir;
 
+use crate::ALL_TABLES;
 use crate::consistency::{Finding, Stores, check, repair};
 use crate::migrate::InstallationDatabases;
 
 pub(super) type Pairs = BTreeMap<Bytes, Bytes>;
 
 pub(super) const LOCAL_HEADER: &[u8] = b"Received: by test\r\n";
+
+/// Keeps the objects that stale records name. After a repair there is no grace period, so that a wrong deletion shows.
+const GRACE: Duration = Duration::from_secs(24 * 60 * 60);
 
 pub(super) struct Installation {
     pub(super) db: Database,
@@ -71,16 +76,21 @@ async fn bucket(folder: &TempDir) -> Bucket {
     BodyStore::local_folder(folder.path()).await.unwrap().into()
 }
 
+/// Returns the pairs that a copy of the database has.
 pub(super) async fn pairs(db: &Database) -> Pairs {
     let all = KeyRange::new(vec![0], vec![0xff]);
-    db.begin().range(all, RangeOptions::SNAPSHOT).collect().await.unwrap().into_iter().collect()
+    let pairs = db.begin().range(all, RangeOptions::SNAPSHOT).collect().await.unwrap();
+    pairs
+        .into_iter()
+        .filter(|(key, _)| ALL_TABLES.find(key).unwrap().fates.backup == Backup::Copied)
+        .collect()
 }
 
 impl Installation {
     /// Creates the domains `a.example` and `b.example`.
     pub(super) async fn new() -> Self {
         let folder = tempfile::tempdir().unwrap();
-        let it = Self::open(Database::new(MemoryEngine::new()), ClusterKey::random(), folder).await;
+        let it = Self::open(Database::new(MemoryEngine::new()), ClusterKey::random(), folder, GRACE).await;
         for name in ["a.example", "b.example"] {
             it.directory.create_domain(NewDomain::named(name.parse().unwrap())).await.unwrap();
         }
@@ -90,12 +100,8 @@ impl Installation {
         it
     }
 
-    async fn open(db: Database, key: ClusterKey, folder: TempDir) -> Self {
-        let config = BodyStoreConfig {
-            deletion_delay: Duration::ZERO,
-            single_node: true,
-            ..BodyStoreConfig::default()
-        };
+    async fn open(db: Database, key: ClusterKey, folder: TempDir, deletion_delay: Duration) -> Self {
+        let config = BodyStoreConfig { deletion_delay, single_node: true, ..BodyStoreConfig::default() };
         let bodies = BodyStore::open(db.clone(), bucket(&folder).await, key.clone(), config).await.unwrap();
         let config = MailStoreConfig {
             describe_email: Some(describe),
@@ -185,7 +191,7 @@ impl Stopped {
     /// Records a data loss, and recovers from it as a server does.
     pub(super) async fn start(self) -> Installation {
         record_data_loss(&self.databases.mail).await.unwrap();
-        let it = Installation::open(self.databases.mail, self.key, self.folder).await;
+        let it = Installation::open(self.databases.mail, self.key, self.folder, Duration::ZERO).await;
         it.directory.skip_lost_ids().await.unwrap();
         for account in it.directory.accounts_by_id(None, 1_000).await.unwrap() {
             match it.mail.remains_of(account.id).await.unwrap() {

@@ -93,8 +93,8 @@ impl Installation {
                     .unwrap(),
             ),
             7 => drop(self.mail.expunge(account, from, None).await.unwrap()),
-            8 => drop(self.mail.copy(mailbox, to, &some, Quota::default()).await.unwrap()),
-            _ => drop(self.mail.move_messages(account, from, to, &some).await.unwrap()),
+            8 => allow(self.mail.copy(mailbox, to, &some, Quota::default()).await),
+            _ => allow(self.mail.move_messages(account, from, to, &some).await),
         }
     }
 
