@@ -54,11 +54,9 @@ fn inbox(server: &TestServer) -> Inbox {
     uids.into_iter().zip(texts).collect()
 }
 
-/// Writes the state of the stopped server to a new table, and erases the records in its log, except for their large
-/// values. A server does that only after 64 MiB of log.
-fn flush_and_purge(server: &TestServer) {
+/// Writes the state of the stopped server to a new table. A server does that only after 64 MiB of log.
+fn flush(server: &TestServer) {
     let config = LocalConfig { path: server.data().join("metadata"), ..LocalConfig::default() };
-    let mut records = record_bounds(&fs::read(server.data().join(LOG)).expect("a log"));
     tokio::runtime::Runtime::new().expect("a runtime").block_on(async {
         let database = Database::new(LocalEngine::open(config.clone()).await.expect("opens"));
         for is_filled in [true, false] {
@@ -75,6 +73,12 @@ fn flush_and_purge(server: &TestServer) {
         let config = LocalConfig { memtable_octets: MEMTABLE_OCTETS, ..config };
         Database::new(LocalEngine::open(config).await.expect("opens")).close().await;
     });
+}
+
+/// Calls [`flush`], and erases the earlier records in the log, except for their large values.
+fn flush_and_purge(server: &TestServer) {
+    let mut records = record_bounds(&fs::read(server.data().join(LOG)).expect("a log"));
+    flush(server);
     let mut log = fs::read(server.data().join(LOG)).expect("a log");
     records.pop();
     records.into_iter().for_each(|at| log[at..at + 32].fill(0));
@@ -113,10 +117,10 @@ impl Original {
         Self::stop(server, backups, flush_and_purge)
     }
 
-    /// Returns the table, and the offsets of its blocks with the server's data.
+    /// Returns the newest table, and the offsets of its blocks with the server's data.
     fn blocks(&self) -> (PathBuf, Vec<usize>) {
-        let (path, table) =
-            self.files.iter().find(|(path, _)| path.starts_with("metadata/tree/tables")).expect("a table");
+        let is_table = |(path, _): &(&PathBuf, &Vec<u8>)| path.starts_with("metadata/tree/tables");
+        let (path, table) = self.files.iter().rfind(is_table).expect("a table");
         let all: Vec<_> = (0..table.len()).filter(|at| table[*at..].starts_with(DATA_BLOCK)).collect();
         // Those of the filler compress to almost nothing.
         let blocks = all.windows(2).filter(|block| block[1] - block[0] > 600).map(|block| block[0]);
@@ -201,6 +205,12 @@ fn file<'f>(files: &'f mut Files, path: &Path) -> &'f mut Vec<u8> {
     files.get_mut(path).expect("a file")
 }
 
+fn revoke_all(server: &TestServer) {
+    let mut command =
+        server.command(&["account", "password", &address("ann"), "--password-stdin", "--revoke-all"]);
+    programs::run_with(&mut command, format!("{PASSWORD}\n").as_bytes()).succeeded();
+}
+
 fn has_app_password(server: &TestServer) -> bool {
     server.cli(&["account", "app-password", &address("ann")]).stdout.contains("old-phone")
 }
@@ -280,9 +290,7 @@ fn salvage_returns_no_revoked_password() {
     server.cli(&["account", "app-password", &address("ann"), "--add", "old-phone"]);
     deliver(&server, 0..2);
     let end = record_bounds(&fs::read(server.data().join(LOG)).expect("a log")).pop().expect("an end");
-    let mut command =
-        server.command(&["account", "password", &address("ann"), "--password-stdin", "--revoke-all"]);
-    programs::run_with(&mut command, format!("{PASSWORD}\n").as_bytes()).succeeded();
+    revoke_all(&server);
     deliver(&server, 2..3);
     let mut original = Original::stop(server, backups, |_| {});
     let cut = |files: &mut Files| file(files, Path::new(LOG)).truncate(end);
@@ -296,6 +304,29 @@ fn salvage_returns_no_revoked_password() {
 
     assert!(!has(&original.salvage(cut, &["--keep-access"]), "access_removed"));
     assert!(has_app_password(&original.server));
+}
+
+#[test]
+fn salvage_locks_account_with_lost_change() {
+    let backups = tempfile::tempdir().expect("a folder");
+    let mut server = start(&backups);
+    server.cli(&["account", "app-password", &address("ann"), "--add", "old-phone"]);
+    deliver(&server, 0..2);
+    server.stop();
+    flush(&server);
+    server.run();
+    revoke_all(&server);
+    let mut original = Original::stop(server, backups, flush_and_purge);
+    let (table, blocks) = original.blocks();
+    let zero = |files: &mut Files| blocks.iter().for_each(|at| file(files, &table)[*at..at + 512].fill(0));
+
+    let losses = original.salvage(zero, &[]);
+    let locked = losses.iter().filter(|loss| loss["kind"] == "account_locked");
+    assert!(locked.map(|loss| &loss["account"]).any(|account| *account == address("ann")));
+    let shown = original.server.cli(&["account", "show", &address("ann"), "--json"]).stdout;
+    assert_eq!(serde_json::from_str::<Value>(&shown).expect("JSON")["enabled"], false);
+    assert!(!has_app_password(&original.server));
+    original.assert_promise(&losses);
 }
 
 #[test]
