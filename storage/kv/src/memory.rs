@@ -156,18 +156,18 @@ impl Engine for MemoryEngine {
         store.check(at)?;
         let mut chunk = Chunk::default();
         let mut octets = 0;
-        let mut keys = keys_within(&store.keys, &range);
-        if limit.reverse {
-            keys.reverse();
+        if range.is_empty() {
+            return Ok(chunk);
         }
-        for key in keys {
-            let Some(value) = store.value(at, &key) else { continue };
+        let mut keys = store.keys.range::<Bytes, _>(&range.begin..&range.end);
+        while let Some((key, history)) = if limit.reverse { keys.next_back() } else { keys.next() } {
+            let Some(value) = value_at(history, at) else { continue };
             if chunk.pairs.len() >= limit.pairs || octets >= limit.octets {
                 chunk.more = true;
                 break;
             }
             octets += key.len() + value.len();
-            chunk.pairs.push((key, value));
+            chunk.pairs.push((key.clone(), value));
         }
         Ok(chunk)
     }
