@@ -18,7 +18,7 @@ use super::recorded_copier::{BACKUP_TARGET, CopyOutcome, RecordedCopier};
 use super::records::{CopiedObject, Manifest};
 use super::sealing::BlobId;
 use super::table::{Chunker, Pair, decode_pairs};
-use super::target::{BACKUP_CONCURRENCY, BackupTarget, TableWriter, WrittenBlobs};
+use super::target::{BackupTarget, TableWriter, WrittenBlobs};
 use crate::migrate::retry::MIGRATION_TIMEOUT;
 
 /// A running backup saves its progress each time it has copied this many objects.
@@ -195,7 +195,7 @@ impl CopiedObjects {
             Ok::<_, Error>((name, copied))
         });
         let copies = stream::iter(copies).buffer_unordered(this.copier.window.width);
-        // The copies go on while their progress is saved.
+        // The copies go on while their progress is saved, unless this buffer is full.
         let batches = copies.try_chunks(BACKUP_PROGRESS_OBJECTS);
         let saves = batches.map(|batch| async move {
             match batch {
@@ -203,7 +203,7 @@ impl CopiedObjects {
                 Err(TryChunksError(batch, error)) => save_progress(target, &batch).await.and(Err(error)),
             }
         });
-        let all: Vec<Attempted> = saves.buffered(BACKUP_CONCURRENCY).try_concat().await?;
+        let all: Vec<Attempted> = saves.buffered(this.copier.window.width).try_concat().await?;
         let mut gone = BTreeSet::new();
         for (name, copied) in all {
             match copied {
