@@ -8,13 +8,17 @@ use sterna_storage_kv::table::{Merge, Restore};
 use crate::ALL_TABLES;
 
 /// The derived tables that no inspection names.
-const UNNAMED: [(&[&str], &str); 4] = [
+const UNNAMED: [(&[&str], &str); 5] = [
     (
         &["ACL_REVISIONS", "GRANTS_REVISIONS", "IDENTITY_REVISIONS", "NAMES_REVISIONS"],
         "only a change of the number has a meaning",
     ),
     (&["TRACE_PERIODS", "TRACE_SIZES", "AUDIT_PERIODS", "AUDIT_SIZES"], "they are inspected through `Log`"),
     (&["TRACE_SCOPED_SIZES", "AUDIT_SCOPED_SIZES"], "a wrong size only makes a search slower"),
+    (
+        &["ACCOUNT_MODELS", "ACCOUNT_REPUTATIONS"],
+        "they are trained, and no exact value follows from the examples",
+    ),
     (&["OWN_SEEN_BLOCKS"], "any blocks are valid, and none follows from other data"),
 ];
 
