@@ -9,7 +9,7 @@ use std::time::Duration;
 use anyhow::{Context, Result, ensure};
 
 use super::census::{Census, read_addresses, read_folders, readers};
-use super::comparison::{Differences, NEW_MAIL, compare};
+use super::comparison::{Breach, Differences, NEW_MAIL, compare};
 use super::list::{Cover, List};
 use super::steps::{self, SUCCESSOR};
 use crate::audit::verdict::step;
@@ -24,6 +24,7 @@ use crate::world::files_below;
 const SOUND: &str = "sound";
 const SALVAGED: &str = "var/lib/sterna.new";
 const START_TIMEOUT: Duration = Duration::from_secs(60);
+const STEP_TIMEOUT: Duration = Duration::from_secs(400);
 const STATUS_FAILED: i32 = 1;
 const STATUS_LOSSES: i32 = 3;
 
@@ -34,12 +35,22 @@ struct Original {
     scheduled: Vec<String>,
 }
 
-/// Lets the load act, and then carries out each fault of the plan as a case. A finding ends the run.
+/// Lets the load act, and then carries out each fault of the plan as a case. The cases are independent, so all of them
+/// run, and the first breach is the finding.
 pub(crate) async fn audit_salvages(company: &Company, plan: &Plan) {
     let original = step(company, "I1: a sound server cannot be read", prepare(company, plan.length)).await;
+    let it = &company.it;
+    let mut first = None;
     for fault in &plan.faults {
-        company.it.world.count(format!("fault: {}", fault.kind.name()));
-        run_case(company, fault, &original).await;
+        it.world.count(format!("fault: {}", fault.kind.name()));
+        if let Err((rule, evidence)) = run_case(company, fault, &original).await {
+            it.world.count(format!("breach: {rule}"));
+            it.tell("auditor", format!("{rule}: {evidence}"));
+            first.get_or_insert((rule, format!("after fault {}: {evidence}", fault.number)));
+        }
+    }
+    if let Some((rule, evidence)) = first {
+        it.world.fail(rule, "", evidence);
     }
 }
 
@@ -70,23 +81,25 @@ async fn prepare(company: &Company, length: Duration) -> Result<Original> {
     Ok(Original { census, scheduled })
 }
 
-async fn run_case(company: &Company, fault: &Fault, original: &Original) {
+async fn run_case(company: &Company, fault: &Fault, original: &Original) -> Result<(), Breach> {
     let it = &company.it;
     let node = &it.nodes[0];
-    let (harm, list) = step(company, "I14: a salvage fails", damage_and_salvage(company, fault)).await;
-    let Some(mut list) = list else { return it.world.count("salvage: refused, as no account is left") };
+    let salvaged = it.within(STEP_TIMEOUT, damage_and_salvage(company, fault)).await;
+    let (harm, list) = salvaged.map_err(|error| ("I14: a salvage fails", format!("{error:#}")))?;
+    let Some(mut list) = list else {
+        it.world.count("salvage: refused, as no account is left");
+        return Ok(());
+    };
     list.losses.iter().for_each(|loss| it.tell("salvage", format!("{}: {}", loss.kind, loss.text)));
     it.release(node);
-    let after =
-        step(company, "I14: a salvaged server does not work", resume(company, &mut list, original)).await;
+    let after = it.within(STEP_TIMEOUT, resume(company, &mut list, original)).await;
     it.hold(node);
     it.world.kill(node.machine);
-    let outcome = compare(&original.census, &after, &company.ledger());
-    let outcome = outcome.and_then(|differences| judge(company, &harm, &list, &differences));
-    if let Err((rule, evidence)) = outcome {
-        it.world.fail(rule, "", format!("after fault {}: {evidence}", fault.number));
-        std::future::pending::<()>().await;
-    }
+    let after = after.map_err(|error| ("I14: a salvaged server does not work", format!("{error:#}")))?;
+    let differences = compare(&original.census, &after, &company.ledger())?;
+    let letters = original.census.folders.values().flatten().flat_map(|folder| &folder.letters);
+    letters.for_each(|_| it.world.count("audit: messages before a salvage"));
+    judge(company, &harm, &list, &differences)
 }
 
 /// Leaves the salvaged folder in the place of the data folder. Returns no list if the command has refused to write one.
@@ -138,20 +151,16 @@ async fn resume(company: &Company, list: &mut List, original: &Original) -> Resu
 }
 
 /// Checks that the list covers each difference, and that the damage justifies the list. Counts how exact the list is.
-fn judge(
-    company: &Company,
-    harm: &Harm,
-    list: &List,
-    differences: &Differences,
-) -> Result<(), (&'static str, String)> {
+fn judge(company: &Company, harm: &Harm, list: &List, differences: &Differences) -> Result<(), Breach> {
     let world = &company.it.world;
     let mut needed = None;
+    let mut unlisted = None;
     for (subject, description) in differences {
-        let cover =
-            list.cover(subject).ok_or(("I14: a salvage does not list a loss", description.clone()))?;
-        if !harm.has_hit_records {
-            return Err(("I14: a salvage loses what is not damaged", description.clone()));
-        }
+        let Some(cover) = list.cover(subject) else {
+            company.it.tell("auditor", format!("not listed: {description}"));
+            unlisted.get_or_insert(description);
+            continue;
+        };
         let how = match cover {
             Cover::Narrow => "named by the list",
             Cover::Table => "covered only by `records` of all accounts",
@@ -160,6 +169,12 @@ fn judge(
         company.it.tell("auditor", format!("{how}: {description}"));
         world.count(format!("difference {how}: {}", subject.class));
         needed = needed.max(Some(cover));
+    }
+    if let Some(description) = unlisted {
+        return Err(("I14: a salvage does not list a loss", description.clone()));
+    }
+    if let Some((_, description)) = differences.first().filter(|_| !harm.has_hit_records) {
+        return Err(("I14: a salvage loses what is not damaged", description.clone()));
     }
     let broadest = list.losses.iter().map(|loss| loss.breadth()).max();
     if broadest == Some(Cover::Everything) && !harm.has_hit_bounds {

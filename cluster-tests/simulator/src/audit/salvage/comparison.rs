@@ -12,8 +12,8 @@ const FOLDER: &[&str] = &["folder_rebuilt", "MAILBOXES"];
 /// A queue entry that returns is delivered again.
 const DELIVERED_AGAIN: &[&str] = &["QUEUE_ENTRIES"];
 
-/// The rule that no entry of the list excuses, and the evidence.
-type Breach = (&'static str, String);
+/// The rule, and the evidence.
+pub(super) type Breach = (&'static str, String);
 
 /// What the list must cover, each with a description.
 pub(super) type Differences = Vec<(Subject, String)>;

@@ -78,7 +78,10 @@ pub(super) async fn verify_bodies(company: &Company) -> Result<()> {
 }
 
 pub(super) fn compose(from: &str, subject: &str, body: &str) -> String {
-    format!("From: <{from}>\r\nSubject: {subject}\r\nDate: Fri, 01 Jan 2027 12:00:00 +0000\r\n\r\n{body}")
+    format!(
+        "From: <{from}>\r\nTo: <all@one.example>\r\nSubject: {subject}\r\nMessage-ID: <{subject}@remote.example>\r\n\
+         Date: Fri, 01 Jan 2027 12:00:00 +0000\r\n\r\n{body}"
+    )
 }
 
 /// Sends a message from outside.
