@@ -4,15 +4,16 @@
 use std::rc::Rc;
 use std::time::Duration;
 
-use anyhow::{Result, bail};
+use anyhow::{Result, bail, ensure};
 use serde_json::Value;
 
 use crate::installation::{DamagedObject, Installation, Node, Place, Replica, is_body};
 use crate::plan::Kind;
 
 const LOOK_INTERVAL: Duration = Duration::from_millis(250);
-/// Covers several scrubs, and the time until backups expire and garbage is deleted.
-const REPAIR_TIMEOUT: Duration = Duration::from_secs(400);
+/// Covers several scrubs, and the time until backups expire and garbage is deleted. A failed backup is repeated
+/// after ten minutes.
+const REPAIR_TIMEOUT: Duration = Duration::from_secs(850);
 
 /// Follows each damaged object until it is repaired or deleted.
 pub(crate) async fn follow_damage(it: Rc<Installation>) {
@@ -99,10 +100,14 @@ fn check_objects(it: &Installation, leaks: &[&str]) -> Result<()> {
     let history = it.history.borrow();
     let has_leaked =
         |key: &str| leaks.iter().any(|leak| key.split('/').next_back().is_some_and(|it| leak.contains(it)));
-    match history.damaged.iter().find(|it| it.ended.is_none() && !has_leaked(&it.replica.key)) {
-        Some(damage) => bail!("{} is damaged since {:.1?}", it.describe(&damage.replica), damage.at),
-        None => Ok(()),
-    }
+    let describe = |damage: &DamagedObject| {
+        let state = if damage.damaged.is_some() { "damaged" } else { "missing" };
+        format!("{} is {state} since {:.1?}", it.describe(&damage.replica), damage.at)
+    };
+    let open = history.damaged.iter().filter(|it| it.ended.is_none() && !has_leaked(&it.replica.key));
+    let open: Vec<_> = open.map(describe).collect();
+    ensure!(open.is_empty(), open.join("; "));
+    Ok(())
 }
 
 async fn check_record(it: &Installation, node: &Node) -> Result<()> {

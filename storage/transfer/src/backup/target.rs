@@ -391,14 +391,20 @@ impl BackupTarget {
         self.objects.put_named(&spare_path(path), sealed).await.map(|()| octets)
     }
 
-    /// Replaces a damaged object by its spare, or the reverse. Leaves a missing manifest, which may have expired.
+    /// Replaces a damaged object by its spare, or the reverse. Leaves a missing manifest, which may have expired,
+    /// unless it is the newest.
     pub(super) async fn repair_copies(&self, path: &Path) -> Result<()> {
         let spare = spare_path(path);
         let first = self.read_copy(path, path).await;
         let second = self.read_copy(path, &spare).await;
+        if matches!(first, Err(Error::NotFound(_))) && !path.as_ref().starts_with(METADATA) {
+            let moments = self.restorable_moments().await?;
+            if !moments.iter().any(|moment| moment.path() == *path) {
+                return Ok(());
+            }
+        }
         let (sound, damaged) = match (first, second) {
             (Err(error), _) | (_, Err(error)) if !is_damage(&error) => return Err(error),
-            (Err(Error::NotFound(_)), _) if !path.as_ref().starts_with(METADATA) => return Ok(()),
             (Err(_), Ok(_)) => (&spare, path),
             (Ok(_), Err(_)) => (path, &spare),
             _ => return Ok(()),

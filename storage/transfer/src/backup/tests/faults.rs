@@ -142,6 +142,7 @@ async fn missing_and_used_spares_are_reported() {
     std::fs::remove_file(home.folder.path().join(format!("backup/spare/metadata/{index}"))).expect("removed");
     let report = verify().await;
     assert_eq!((report.missing_spares, report.problem_count), (1, 0));
+    std::fs::remove_file(home.only_file("backup/backups")).expect("removed");
     let interval = Duration::ZERO;
     let config = BackupScrubConfig { interval, octets_per_second: 1 << 30, node_id: None, single_node: true };
     let mut scrub = BackupScrub::new(home.source(), home.target.clone(), config);
@@ -150,7 +151,7 @@ async fn missing_and_used_spares_are_reported() {
         goes_on = scrub.step().await.expect("reads");
         scrub.repair(None).await.expect("repairs");
     }
-    assert_eq!(verify().await.missing_spares, 0, "the scrub writes it again");
+    assert_eq!((verify().await.missing_spares, has_used_spare().await), (0, false), "the scrub writes both");
     flip_bit(&home.only_file("backup/backups"), 20);
     assert!(has_used_spare().await);
 }
