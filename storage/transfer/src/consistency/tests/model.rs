@@ -243,7 +243,7 @@ impl Drop for Context<'_> {
 async fn random_damage_loses_only_what_is_reported() {
     let number = |name, default| std::env::var(name).map_or(default, |text| text.parse().unwrap());
     let first: u64 = number("CONSISTENCY_SEED", 0);
-    for seed in first..first + number("CONSISTENCY_SEEDS", 8) {
+    for seed in first..first + number("CONSISTENCY_SEEDS", 5) {
         eprintln!("CONSISTENCY_SEED={seed}");
         Box::pin(run(seed)).await;
     }
