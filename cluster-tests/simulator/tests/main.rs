@@ -75,7 +75,10 @@ fn damaged_voter_is_rebuilt() {
 #[test]
 fn salvage_lists_all_that_is_lost() {
     require!(simulation());
-    assert_sound("--with salvage --seconds 15", &["damage by kind: table", "fault: salvage"]);
+    assert_sound(
+        "--with salvage --seconds 15",
+        &["damage by kind: table", "audit: messages before a salvage"],
+    );
 }
 
 #[test]

@@ -114,7 +114,11 @@ async fn damage_and_salvage(company: &Company, fault: &Fault) -> Result<(Harm, O
     let damaged = contents(&data)?;
     let (status, line) = it.world.wait_for(it.start(node, &format!("sterna salvage --to /{SALVAGED}"))).await;
     ensure!(contents(&data)? == damaged, "the original has changed");
-    if status == STATUS_FAILED && harm.has_hit_records && line.contains("no domain") {
+    if status == STATUS_FAILED
+        && harm.has_hit_records
+        && harm.has_more_than_flips
+        && line.contains("no domain")
+    {
         it.tell("salvage", line);
         return Ok((harm, None));
     }

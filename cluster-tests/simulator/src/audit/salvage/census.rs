@@ -6,11 +6,11 @@ use anyhow::{Context, Result};
 use futures::future::try_join_all;
 use serde_json::Value;
 
-use super::list::Subject;
+use super::list::{APP_PASSWORD_REVOCATION, Subject};
 use crate::audit::mailboxes::{Held, Mail};
 use crate::clients::imap::{Imap, Response, word_after};
 use crate::installation::PASSWORD;
-use crate::load::{ACCOUNTS, Company, FEATURES, number_in};
+use crate::load::{ACCOUNTS, Company, FEATURES, Leaver, number_in};
 
 const ACCOUNT_COVERS: &[&str] = &["account_rebuilt", "account_locked", "ACCOUNTS"];
 const DOMAIN_COVERS: &[&str] = &["domain_rebuilt", "DOMAINS"];
@@ -78,6 +78,10 @@ pub(super) async fn read_addresses(company: &Company) -> Result<BTreeMap<u64, St
 
 pub(super) fn text(row: &Value, field: &str) -> String {
     row[field].as_str().unwrap_or_default().into()
+}
+
+pub(super) fn loses_app_password(leaver: &Leaver) -> bool {
+    matches!(leaver.revocation, Some((_, "removed app password", _)))
 }
 
 fn unless_absent<T>(result: Result<T>) -> Result<Option<T>> {
@@ -204,9 +208,11 @@ impl Census {
         let leavers = company.ledger().leavers.clone();
         for leaver in &leavers {
             let Some((secret, how, _)) = &leaver.revocation else { continue };
-            if company.it.imap(&company.it.nodes[0], &leaver.address, secret).await.is_err() {
+            let login = company.it.imap(&company.it.nodes[0], &leaver.address, secret).await;
+            if login.is_err_and(|error| error.to_string().starts_with("NO [")) {
+                let class = if loses_app_password(leaver) { APP_PASSWORD_REVOCATION } else { "revocation" };
                 let name = format!("of {} by {how}", leaver.address);
-                self.add(subject("revocation", &[], &leaver.address), &name, "holds".into());
+                self.add(subject(class, &[], &leaver.address), &name, "holds".into());
             }
         }
     }

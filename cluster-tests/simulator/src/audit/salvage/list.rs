@@ -2,6 +2,9 @@
 
 use serde::Deserialize;
 
+/// The class that `commits` does not cover, since the salvage then removes doubtful app passwords.
+pub(super) const APP_PASSWORD_REVOCATION: &str = "revocation of an app password";
+
 #[derive(Debug, Deserialize)]
 pub(super) struct List {
     pub(super) losses: Vec<Loss>,
@@ -54,6 +57,9 @@ impl Loss {
     }
 
     fn covers(&self, subject: &Subject) -> bool {
+        if self.breadth() == Cover::Everything {
+            return self.kind == "unverified" || subject.class != APP_PASSWORD_REVOCATION;
+        }
         let domain = subject.owner.rsplit('@').next().unwrap_or_default();
         let is_in_range = |uid| self.uids.iter().any(|(first, last)| (*first..=*last).contains(&uid));
         subject.covers.contains(&self.table.as_deref().unwrap_or(&self.kind))
@@ -77,9 +83,7 @@ impl List {
 
     /// Returns the most exact cover of a difference.
     pub(super) fn cover(&self, subject: &Subject) -> Option<Cover> {
-        let covering =
-            self.losses.iter().filter(|loss| loss.breadth() == Cover::Everything || loss.covers(subject));
-        covering.map(Loss::breadth).min()
+        self.losses.iter().filter(|loss| loss.covers(subject)).map(Loss::breadth).min()
     }
 }
 

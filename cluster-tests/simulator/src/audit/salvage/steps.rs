@@ -5,7 +5,7 @@ use std::time::Duration;
 use anyhow::{Context, Result, ensure};
 use serde_json::{Value, json};
 
-use super::census::{Census, read_addresses, text};
+use super::census::{Census, loses_app_password, read_addresses, text};
 use super::list::List;
 use crate::audit::damage::is_leak;
 use crate::installation::PASSWORD;
@@ -46,7 +46,10 @@ pub(super) async fn follow_list(
         let is_listed = |kind: &str| {
             list.losses.iter().any(|it| it.kind == kind && it.account.as_ref() == Some(&address))
         };
-        if readers.contains(former) && (is_listed("account_rebuilt") || is_listed("account_locked")) {
+        // A suspension would hide an app password that has returned.
+        let is_needed = readers.contains(former)
+            || company.ledger().leavers.iter().any(|it| it.address == *former && loses_app_password(it));
+        if is_needed && (is_listed("account_rebuilt") || is_listed("account_locked")) {
             let change = json!({"password": PASSWORD, "enabled": true});
             call(company, &format!("PATCH /accounts/{address}"), change).await?;
         }
