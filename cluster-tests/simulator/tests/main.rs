@@ -75,7 +75,10 @@ fn damaged_voter_is_rebuilt() {
 #[test]
 fn salvage_lists_all_that_is_lost() {
     require!(simulation());
-    assert_sound("--with salvage --seconds 15", &["damage by kind: table", "fault: salvage"]);
+    assert_sound(
+        "--with salvage --seconds 15",
+        &["damage by kind: table", "audit: messages before a salvage"],
+    );
 }
 
 #[test]
@@ -116,4 +119,24 @@ fn each_planted_bug_has_its_place() {
         let text = std::fs::read_to_string(folder.join("../..").join(file)).unwrap();
         assert_eq!(text.matches(sound).count(), 1, "{name}: {file} has changed; update planted/bugs.toml");
     }
+}
+
+#[test]
+fn server_logs_each_branch_of_recovery() {
+    fn append_sources(folder: &Path, text: &mut String) {
+        for path in std::fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path()) {
+            if path.is_dir() && !path.ends_with("node_modules") {
+                append_sources(&path, text);
+            } else if path.extension().is_some_and(|it| it == "rs") && !path.ends_with("tests.rs") {
+                text.push_str(&std::fs::read_to_string(path).unwrap());
+            }
+        }
+    }
+    let mut sources = String::new();
+    for layer in ["storage", "gateway", "node"] {
+        append_sources(&Path::new(env!("CARGO_MANIFEST_DIR")).join("../..").join(layer), &mut sources);
+    }
+    let branches = include_str!("../src/command/branches.txt").lines().filter(|line| !line.starts_with('#'));
+    let gone: Vec<_> = branches.filter(|branch| !sources.contains(branch)).collect();
+    assert!(gone.is_empty(), "update branches.txt: {gone:?}");
 }

@@ -9,4 +9,6 @@ mod full_voter;
 mod metadata_scrub;
 mod missing_volume;
 pub(crate) mod power_loss;
+mod replica_comparison;
+mod salvage;
 mod scrub;

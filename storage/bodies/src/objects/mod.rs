@@ -19,6 +19,7 @@ mod error;
 mod expected_owner;
 mod generation;
 mod hedging;
+mod identity;
 mod listing;
 mod local_folder;
 mod metrics;
