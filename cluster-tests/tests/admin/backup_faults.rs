@@ -111,6 +111,10 @@ fn lower_keep_rule_frees_full_disk() {
 /// Kills the server, and leaves only the cluster key in its data folder.
 fn lose(server: &mut TestServer) {
     server.kill();
+    empty_data_folder(server);
+}
+
+fn empty_data_folder(server: &TestServer) {
     let file = server.data().join("cluster.key");
     let key = fs::read(&file).expect("a key");
     fs::remove_dir_all(server.data()).expect("removed");
@@ -418,8 +422,9 @@ fn messages_of_skipped_metadata_stay_usable() {
     wait_until_packed(&server);
     back_up(&server);
     remove_spares(folder.path());
+    server.kill();
     let list = files(&folder.path().join("metadata")).into_iter().find_map(|file| {
-        lose(&mut server);
+        empty_data_folder(&server);
         flip_bit(&file);
         restore_all(&server, &["--skip-unreadable"]);
         flip_bit(&file);
