@@ -141,11 +141,14 @@ fn faulty() -> (Bucket, Arc<Switch>) {
     (Bucket { store, ..bucket("") }, switch)
 }
 
-/// Like [`faulty`], with a node's usual number of concurrent requests.
+/// Like [`faulty`], with a node's usual number of concurrent requests. It also has the objects of multipart
+/// uploads.
 pub(crate) fn service() -> (Bucket, Arc<Switch>) {
-    let (mut bucket, switch) = faulty();
-    bucket.remote.as_mut().expect("a service").requests = 64;
-    (bucket, switch)
+    let limits = super::bucket::RequestLimits { timeout: Duration::from_secs(5), requests: 64 };
+    let bucket = Bucket::remote(InMemory::new(), Path::default(), Arc::default(), "bucket".into(), limits);
+    let switch = Arc::<Switch>::default();
+    let store = Arc::new(Faulty { inner: bucket.store.clone(), switch: switch.clone() });
+    (Bucket { store, ..bucket }, switch)
 }
 
 #[tokio::test]
