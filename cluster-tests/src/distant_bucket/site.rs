@@ -76,7 +76,7 @@ impl Site {
             site.file(&format!("Filed/{folder}"), first..first + sizes.filed);
         }
         let copy = format!("COPY 1:{} Archive", sizes.archive);
-        for command in ["CREATE Archive", "CREATE Large", "SELECT INBOX", &copy] {
+        for command in ["CREATE Large", "SELECT INBOX", &copy] {
             client.run(command);
         }
         client.append("Large", [with_attachment(0, sizes.attachment_octets)].into_iter());
