@@ -69,13 +69,13 @@ async fn prepare(company: &Company, length: Duration) -> Result<Original> {
     steps::drain_queue(company, &scheduled).await?;
     stores::check_features(company, node).await?;
     stores::check_revocations(company).await;
-    let mut census = Census::take(company, &readers(company)).await?;
+    let mut census = Census::take(company, &readers(company), &Census::default()).await?;
     copies::check(company, &census.mail());
 
     let probe = ACCOUNTS[4];
     let imap = it.imap(node, probe, PASSWORD).await?;
     imap.append("INBOX", &steps::compose(probe, "last", "The last commit.\r\n")).await?;
-    census.folders.insert(probe.into(), read_folders(&imap).await?);
+    census.folders.insert(probe.into(), read_folders(&imap, &[]).await?);
     halt_server(it, &mut it.world.random()).await?;
     fs::rename(it.path(node, DATA), it.path(node, SOUND))?;
     Ok(Original { census, scheduled })
@@ -147,7 +147,7 @@ async fn resume(company: &Company, list: &mut List, original: &Original) -> Resu
     readers.retain(|reader| addresses.values().any(|address| address == reader));
     steps::send(company, &readers, "new", NEW_MAIL).await?;
     steps::drain_queue(company, &original.scheduled).await?;
-    let mut census = Census::take(company, &readers).await?;
+    let mut census = Census::take(company, &readers, &original.census).await?;
     ensure!(census.folders.contains_key(SUCCESSOR), "a new account cannot log in");
     census.facts.retain(|_, (subject, _)| subject.owner != SUCCESSOR);
     steps::verify_bodies(company).await?;

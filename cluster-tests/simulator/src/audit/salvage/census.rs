@@ -47,6 +47,8 @@ pub(super) struct Folder {
     pub(super) highest_modseq: u64,
     /// By their UIDs.
     pub(super) letters: BTreeMap<u64, Letter>,
+    /// The UIDs that a client gets when it asks for the changes since the former census.
+    pub(super) changed: Vec<u64>,
 }
 
 #[derive(Default)]
@@ -113,14 +115,16 @@ fn feature_covers(title: &str) -> (&'static str, &'static [&'static str]) {
 
 impl Census {
     /// Reads the server. What does not exist is left out, and any other refusal is an error.
-    pub(super) async fn take(company: &Company, readers: &[String]) -> Result<Self> {
+    pub(super) async fn take(company: &Company, readers: &[String], former: &Self) -> Result<Self> {
         let it = &company.it;
         let mut census = Self { addresses: read_addresses(company).await?, ..Self::default() };
         let readings = readers.iter().map(async |account| {
             let Some(imap) = unless_absent(it.imap(&it.nodes[0], account, PASSWORD).await)? else {
                 return Ok(None);
             };
-            let folders = read_folders(&imap).await.with_context(|| format!("the mail of {account}"))?;
+            let known = former.folders.get(account).map_or(&[][..], Vec::as_slice);
+            let folders =
+                read_folders(&imap, known).await.with_context(|| format!("the mail of {account}"))?;
             anyhow::Ok(Some((account.clone(), folders)))
         });
         census.folders = try_join_all(readings).await?.into_iter().flatten().collect();
@@ -157,7 +161,8 @@ impl Census {
         for row in list("/queue").await? {
             let id = text(&row, "id");
             let entry = subject("queued message", QUEUE_COVERS, &text(&row, "sender"));
-            let value = values(&row, &["sender", "size_octets", "state", "recipients"]);
+            let mut value: String = values(&row, &["sender", "size_octets", "state"]);
+            value.extend(row["recipients"].as_array().into_iter().flatten().map(|it| text(it, "address")));
             self.add(Subject { queue_id: Some(id.clone()), ..entry }, &id, value);
         }
         for row in list("/quarantine").await? {
@@ -240,7 +245,7 @@ pub(super) fn subject(class: &'static str, covers: &'static [&'static str], owne
     Subject { class, covers, owner: owner.into(), ..Subject::default() }
 }
 
-pub(super) async fn read_folders(imap: &Imap) -> Result<Vec<Folder>> {
+pub(super) async fn read_folders(imap: &Imap, known: &[Folder]) -> Result<Vec<Folder>> {
     let mut folders = Vec::new();
     let list = r#"LIST "" % RETURN (STATUS (MESSAGES UIDVALIDITY UIDNEXT HIGHESTMODSEQ MAILBOXID))"#;
     for response in imap.command(list).await? {
@@ -255,9 +260,20 @@ pub(super) async fn read_folders(imap: &Imap) -> Result<Vec<Folder>> {
         let letters: BTreeMap<_, _> =
             fetch.context(name.to_owned())?.into_iter().filter_map(letter).collect();
         anyhow::ensure!(number("MESSAGES")? == letters.len() as u64, "{name} has {}: {items}", letters.len());
+        let name = name.trim_matches('"');
+        let id = word_after(items, "MAILBOXID").context("no MAILBOXID")?;
+        let former = known.iter().find(|it| it.name == name).or(known.iter().find(|it| it.id == id));
+        let mut changed = Vec::new();
+        if let Some(former) = former.filter(|_| !letters.is_empty()) {
+            let command = format!("UID FETCH 1:* (FLAGS) (CHANGEDSINCE {})", former.highest_modseq.max(1));
+            let responses = imap.command(&command).await?;
+            changed
+                .extend(responses.iter().filter_map(|it| word_after(&it.line, "UID")?.parse::<u64>().ok()));
+        }
         folders.push(Folder {
-            name: name.trim_matches('"').into(),
-            id: word_after(items, "MAILBOXID").context("no MAILBOXID")?.into(),
+            name: name.into(),
+            id: id.into(),
+            changed,
             uid_validity: number("UIDVALIDITY")?,
             uid_next: number("UIDNEXT")?,
             highest_modseq: number("HIGHESTMODSEQ")?,

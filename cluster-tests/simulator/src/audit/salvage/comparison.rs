@@ -148,7 +148,9 @@ impl Pair<'_> {
             if uid < old.uid_next && !was.map_or_else(was_removed, |was| is_same_message(was, is)) {
                 return Err(("I2: a UID is used again", format!("{}; {counters}", self.place(uid))));
             }
-            if is.modseq <= old.highest_modseq && was.is_none_or(|was| was.state != is.state) {
+            // An old flag keeps its MODSEQ, so the server must send it to a client that has seen a later one.
+            let is_hidden = was.is_none_or(|was| was.state != is.state) && !new.changed.contains(&uid);
+            if is_hidden || uid >= old.uid_next && is.modseq <= old.highest_modseq {
                 let evidence =
                     format!("{} has changed, with MODSEQ {}; {counters}", self.place(uid), is.modseq);
                 return Err(("I2: a MODSEQ is used again", evidence));
