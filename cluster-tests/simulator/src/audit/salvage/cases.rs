@@ -69,13 +69,13 @@ async fn prepare(company: &Company, length: Duration) -> Result<Original> {
     steps::drain_queue(company, &scheduled).await?;
     stores::check_features(company, node).await?;
     stores::check_revocations(company).await;
-    let mut census = Census::take(company, &readers(company)).await?;
+    let mut census = Census::take(company, &readers(company), &Census::default()).await?;
     copies::check(company, &census.mail());
 
     let probe = ACCOUNTS[4];
     let imap = it.imap(node, probe, PASSWORD).await?;
     imap.append("INBOX", &steps::compose(probe, "last", "The last commit.\r\n")).await?;
-    census.folders.insert(probe.into(), read_folders(&imap).await?);
+    census.folders.insert(probe.into(), read_folders(&imap, &[]).await?);
     halt_server(it, &mut it.world.random()).await?;
     fs::rename(it.path(node, DATA), it.path(node, SOUND))?;
     Ok(Original { census, scheduled })
@@ -114,7 +114,11 @@ async fn damage_and_salvage(company: &Company, fault: &Fault) -> Result<(Harm, O
     let damaged = contents(&data)?;
     let (status, line) = it.world.wait_for(it.start(node, &format!("sterna salvage --to /{SALVAGED}"))).await;
     ensure!(contents(&data)? == damaged, "the original has changed");
-    if status == STATUS_FAILED && harm.has_hit_records && line.contains("no domain") {
+    if status == STATUS_FAILED
+        && harm.has_hit_records
+        && harm.has_more_than_flips
+        && line.contains("no domain")
+    {
         it.tell("salvage", line);
         return Ok((harm, None));
     }
@@ -143,7 +147,7 @@ async fn resume(company: &Company, list: &mut List, original: &Original) -> Resu
     readers.retain(|reader| addresses.values().any(|address| address == reader));
     steps::send(company, &readers, "new", NEW_MAIL).await?;
     steps::drain_queue(company, &original.scheduled).await?;
-    let mut census = Census::take(company, &readers).await?;
+    let mut census = Census::take(company, &readers, &original.census).await?;
     ensure!(census.folders.contains_key(SUCCESSOR), "a new account cannot log in");
     census.facts.retain(|_, (subject, _)| subject.owner != SUCCESSOR);
     steps::verify_bodies(company).await?;

@@ -6,11 +6,11 @@ use anyhow::{Context, Result};
 use futures::future::try_join_all;
 use serde_json::Value;
 
-use super::list::Subject;
+use super::list::{APP_PASSWORD_REVOCATION, Subject};
 use crate::audit::mailboxes::{Held, Mail};
 use crate::clients::imap::{Imap, Response, word_after};
 use crate::installation::PASSWORD;
-use crate::load::{ACCOUNTS, Company, FEATURES, number_in};
+use crate::load::{ACCOUNTS, Company, FEATURES, Leaver, number_in};
 
 const ACCOUNT_COVERS: &[&str] = &["account_rebuilt", "account_locked", "ACCOUNTS"];
 const DOMAIN_COVERS: &[&str] = &["domain_rebuilt", "DOMAINS"];
@@ -47,6 +47,8 @@ pub(super) struct Folder {
     pub(super) highest_modseq: u64,
     /// By their UIDs.
     pub(super) letters: BTreeMap<u64, Letter>,
+    /// The UIDs that a client gets when it asks for the changes since the former census.
+    pub(super) changed: Vec<u64>,
 }
 
 #[derive(Default)]
@@ -80,6 +82,10 @@ pub(super) fn text(row: &Value, field: &str) -> String {
     row[field].as_str().unwrap_or_default().into()
 }
 
+pub(super) fn loses_app_password(leaver: &Leaver) -> bool {
+    matches!(leaver.revocation, Some((_, "removed app password", _)))
+}
+
 fn unless_absent<T>(result: Result<T>) -> Result<Option<T>> {
     match result {
         Err(error) if ABSENCES.iter().any(|part| error.to_string().contains(part)) => Ok(None),
@@ -109,14 +115,16 @@ fn feature_covers(title: &str) -> (&'static str, &'static [&'static str]) {
 
 impl Census {
     /// Reads the server. What does not exist is left out, and any other refusal is an error.
-    pub(super) async fn take(company: &Company, readers: &[String]) -> Result<Self> {
+    pub(super) async fn take(company: &Company, readers: &[String], former: &Self) -> Result<Self> {
         let it = &company.it;
         let mut census = Self { addresses: read_addresses(company).await?, ..Self::default() };
         let readings = readers.iter().map(async |account| {
             let Some(imap) = unless_absent(it.imap(&it.nodes[0], account, PASSWORD).await)? else {
                 return Ok(None);
             };
-            let folders = read_folders(&imap).await.with_context(|| format!("the mail of {account}"))?;
+            let known = former.folders.get(account).map_or(&[][..], Vec::as_slice);
+            let folders =
+                read_folders(&imap, known).await.with_context(|| format!("the mail of {account}"))?;
             anyhow::Ok(Some((account.clone(), folders)))
         });
         census.folders = try_join_all(readings).await?.into_iter().flatten().collect();
@@ -153,7 +161,8 @@ impl Census {
         for row in list("/queue").await? {
             let id = text(&row, "id");
             let entry = subject("queued message", QUEUE_COVERS, &text(&row, "sender"));
-            let value = values(&row, &["sender", "size_octets", "state", "recipients"]);
+            let mut value: String = values(&row, &["sender", "size_octets", "state"]);
+            value.extend(row["recipients"].as_array().into_iter().flatten().map(|it| text(it, "address")));
             self.add(Subject { queue_id: Some(id.clone()), ..entry }, &id, value);
         }
         for row in list("/quarantine").await? {
@@ -204,9 +213,11 @@ impl Census {
         let leavers = company.ledger().leavers.clone();
         for leaver in &leavers {
             let Some((secret, how, _)) = &leaver.revocation else { continue };
-            if company.it.imap(&company.it.nodes[0], &leaver.address, secret).await.is_err() {
+            let login = company.it.imap(&company.it.nodes[0], &leaver.address, secret).await;
+            if login.is_err_and(|error| error.to_string().starts_with("NO [")) {
+                let class = if loses_app_password(leaver) { APP_PASSWORD_REVOCATION } else { "revocation" };
                 let name = format!("of {} by {how}", leaver.address);
-                self.add(subject("revocation", &[], &leaver.address), &name, "holds".into());
+                self.add(subject(class, &[], &leaver.address), &name, "holds".into());
             }
         }
     }
@@ -234,7 +245,7 @@ pub(super) fn subject(class: &'static str, covers: &'static [&'static str], owne
     Subject { class, covers, owner: owner.into(), ..Subject::default() }
 }
 
-pub(super) async fn read_folders(imap: &Imap) -> Result<Vec<Folder>> {
+pub(super) async fn read_folders(imap: &Imap, known: &[Folder]) -> Result<Vec<Folder>> {
     let mut folders = Vec::new();
     let list = r#"LIST "" % RETURN (STATUS (MESSAGES UIDVALIDITY UIDNEXT HIGHESTMODSEQ MAILBOXID))"#;
     for response in imap.command(list).await? {
@@ -249,9 +260,20 @@ pub(super) async fn read_folders(imap: &Imap) -> Result<Vec<Folder>> {
         let letters: BTreeMap<_, _> =
             fetch.context(name.to_owned())?.into_iter().filter_map(letter).collect();
         anyhow::ensure!(number("MESSAGES")? == letters.len() as u64, "{name} has {}: {items}", letters.len());
+        let name = name.trim_matches('"');
+        let id = word_after(items, "MAILBOXID").context("no MAILBOXID")?;
+        let former = known.iter().find(|it| it.name == name).or(known.iter().find(|it| it.id == id));
+        let mut changed = Vec::new();
+        if let Some(former) = former.filter(|_| !letters.is_empty()) {
+            let command = format!("UID FETCH 1:* (FLAGS) (CHANGEDSINCE {})", former.highest_modseq.max(1));
+            let responses = imap.command(&command).await?;
+            changed
+                .extend(responses.iter().filter_map(|it| word_after(&it.line, "UID")?.parse::<u64>().ok()));
+        }
         folders.push(Folder {
-            name: name.trim_matches('"').into(),
-            id: word_after(items, "MAILBOXID").context("no MAILBOXID")?.into(),
+            name: name.into(),
+            id: id.into(),
+            changed,
             uid_validity: number("UIDVALIDITY")?,
             uid_next: number("UIDNEXT")?,
             highest_modseq: number("HIGHESTMODSEQ")?,
