@@ -64,12 +64,9 @@ fn damaged_objects_are_repaired() {
 }
 
 #[test]
-fn damaged_voter_is_rebuilt() {
+fn damaged_voter_beside_lagging_one_loses_nothing() {
     require!(simulation());
-    assert_sound(
-        "--topology cluster --with file-damage --seconds 15",
-        &["phase: table written", "phase: old copy replaced"],
-    );
+    assert_sound("--with chain --seconds 20", &["phase: table written", "phase: chain with file-damage"]);
 }
 
 #[test]

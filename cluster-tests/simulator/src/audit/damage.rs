@@ -54,9 +54,11 @@ pub(crate) async fn follow_damage(it: Rc<Installation>) {
 fn outcome(it: &Installation, damage: &DamagedObject) -> Option<&'static str> {
     let DamagedObject { replica, original, damaged, at, .. } = damage;
     // A backup's metadata is encrypted anew when it is written again, and a key after a rotation.
+    // A domain whose first key was lost with its commit gets another one.
     let is_key = replica.key.starts_with("keys/");
     let has_rotated = it.history.borrow().had(Duration::ZERO, Duration::MAX, |kind| kind == Kind::Rotation);
-    let may_change = if is_key { has_rotated } else { !is_body(&replica.key) };
+    let may_change =
+        if is_key { has_rotated || !it.history.borrow().losses.is_empty() } else { !is_body(&replica.key) };
     let is_sound = |content: &Vec<u8>| content == original || may_change && Some(content) != damaged.as_ref();
     let others: Vec<_> =
         it.other_replicas(replica).iter().filter_map(|other| it.read_object(other)).collect();
