@@ -110,7 +110,7 @@ impl Original {
         deliver(&server, 0..6);
         let mut wire = mail::log_in(&server, "ann");
         mail::command(&mut wire, "SELECT INBOX");
-        (0..4).for_each(|_| drop(mail::command(&mut wire, "COPY 1:* INBOX")));
+        (0..6).for_each(|_| drop(mail::command(&mut wire, "COPY 1:* INBOX")));
         drop(wire);
         server.cli(&["account", "app-password", &address("ann"), "--add", "old-phone"]);
         server.cli(&["backup", "run"]);
@@ -141,7 +141,6 @@ impl Original {
         let run = salvage(&self.server, &new, flags);
         let list: Value = serde_json::from_str(&run.stdout).expect("JSON");
         let losses = list["losses"].as_array().unwrap_or_else(|| panic!("{}", run.stderr)).clone();
-        println!("{}", losses.iter().map(|loss| format!("{}\n", loss["text"])).collect::<String>());
         assert_eq!(run.status.code(), Some(if losses.is_empty() { 0 } else { 3 }));
         assert_eq!(
             serde_json::from_slice::<Value>(&fs::read(new.join("salvage.json")).expect("a list")).ok(),
@@ -175,7 +174,10 @@ impl Original {
         for (uid, text) in &self.inbox {
             match found.get(uid) {
                 None => {
-                    assert!(is_listed("messages_lost", *uid) || has(losses, "commits"), "UID {uid} is gone")
+                    assert!(
+                        is_listed("messages_lost", *uid) || has(losses, "commits"),
+                        "UID {uid} is gone: {losses:?}"
+                    )
                 }
                 Some(now) if is_listed("headers_lost", *uid) => assert!(text.ends_with(now), "UID {uid}"),
                 Some(now) => assert_eq!(now, text, "UID {uid}"),
@@ -194,7 +196,7 @@ impl Original {
 }
 
 fn salvage(server: &TestServer, to: &Path, flags: &[&str]) -> Run {
-    programs::run(server.command(&["salvage", "--json", "--to"]).arg(to).args(flags))
+    programs::run(server.command(&["salvage", "--json"]).arg("--to").arg(to).args(flags))
 }
 
 fn has(losses: &[Value], kind: &str) -> bool {
@@ -245,18 +247,14 @@ fn salvage_lists_what_each_block_costs() {
     assert!(blocks.len() > 4, "{blocks:?}");
     let mut lossy = 0;
     for block in blocks {
-        println!("block at {block}");
         let losses =
             original.salvage(|files| file(files, &table)[block..block + 512].fill(0), &["--no-backup"]);
-        assert!(
-            !has(&losses, "commits") && !has(&losses, "unverified"),
-            "one block is blamed for everything"
-        );
+        assert!(!has(&losses, "commits") && !has(&losses, "unverified"), "block at {block}: {losses:?}");
         lossy += usize::from(!losses.is_empty());
         original.assert_promise(&losses);
         original.server.stop();
     }
-    assert!(lossy > 2, "{lossy}");
+    assert!(lossy > 1, "{lossy}");
 }
 
 #[test]

@@ -189,6 +189,8 @@ impl FolderCopy<'_> {
     fn file(&mut self, source: &Path, target: &Path) -> anyhow::Result<()> {
         match fs::copy(source, target) {
             Err(error) if Errno::from_io_error(&error) == Some(Errno::IO) => {
+                // The partial copy has the mode of its source, which may be read-only.
+                fs::remove_file(target)?;
                 damaged_file::copy(source, target)?;
                 let text =
                     format!("{}: its copy has zeros where the disk gave read errors", source.display());

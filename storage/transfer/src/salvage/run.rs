@@ -132,7 +132,9 @@ impl Salvage<'_> {
         let mut losses = general_losses(remains.gaps(), last_arrival);
         losses.extend(name_all(tally, &directory, &MailStore::new(self.to.clone(), bodies, settings)).await?);
 
-        self.skip_ids(remains.has_gap(&tables.counters.range())).await?;
+        let has_old_counters =
+            [tables.counters, tables.next_id].iter().any(|table| remains.has_gap(&table.range()));
+        self.skip_ids(has_old_counters || remains.gaps().may_lack_tables()).await?;
         Ok(Salvaged { losses, damaged_files: remains.damaged_files().iter().cloned().collect(), backup })
     }
 

@@ -24,6 +24,7 @@ const GRANTS: [&str; 10] = [
 pub(super) struct KnownTables {
     pub(super) accounts: &'static Schema,
     pub(super) domains: &'static Schema,
+    pub(super) next_id: &'static Schema,
     pub(super) acls: &'static Schema,
     pub(super) bodies: &'static Schema,
     pub(super) mailboxes: &'static Schema,
@@ -58,6 +59,7 @@ impl KnownTables {
         Self {
             accounts: named("ACCOUNTS"),
             domains: named("DOMAINS"),
+            next_id: named("NEXT_ID"),
             acls: named("ACLS"),
             bodies: named("BODIES"),
             mailboxes: named("MAILBOXES"),
