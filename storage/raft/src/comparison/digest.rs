@@ -5,35 +5,16 @@
 //! new request.
 
 use bytes::Bytes;
-use sterna_storage_kv::engine::{Chunk, ChunkLimit, Version};
+use sterna_storage_kv::engine::{Chunk, ChunkLimit};
 use sterna_storage_kv::key::subspace;
 use sterna_storage_kv::lsm::store::LsmStore;
 use sterna_storage_kv::range::{KeyRange, key_after};
 use sterna_storage_types::Result;
 
-use crate::codec::wire::wire_fields;
+use crate::rpc::message::DigestRequest;
 
 /// Where a range ends. Reading it takes milliseconds, while a version stays readable for seconds.
 const RANGE_LIMIT: ChunkLimit = ChunkLimit { pairs: 10_000, octets: 512 << 10, reverse: false };
-
-/// Asks for the digest of the range that begins with this key.
-#[derive(Debug, Clone, PartialEq)]
-pub(crate) struct DigestRequest {
-    pub(crate) at: Version,
-    pub(crate) begin: Bytes,
-}
-
-wire_fields!(DigestRequest { at, begin });
-
-/// A voter's answer.
-#[derive(Debug, Clone, PartialEq)]
-pub(crate) struct DigestReply {
-    pub(crate) hash: Bytes,
-    /// Whether the voter is known to be wrong, in this range or another one.
-    pub(crate) is_outvoted: bool,
-}
-
-wire_fields!(DigestReply { hash, is_outvoted });
 
 /// The digest of a range. The default value stands for malformed content, and equals no other one.
 #[derive(Debug, Default)]

@@ -6,12 +6,12 @@ use bytes::Bytes;
 use openraft::async_runtime::WatchReceiver;
 use sterna_storage_types::{Error, Result, boxed, spawn_blocking};
 
-use super::digest::{Digest, DigestReply, DigestRequest};
+use super::digest::Digest;
 use super::verdict::{Ballot, Verdict};
 use crate::group::Group;
 use crate::remote::READ_TIMEOUT;
 use crate::rpc::client::Target;
-use crate::rpc::message::{Request, Response};
+use crate::rpc::message::{DigestReply, DigestRequest, Request, Response};
 use crate::storage::difference::Difference;
 use crate::transport::NodeId;
 

@@ -3,6 +3,6 @@
 //! Reading order: `digest` hashes a range at a version, `verdict` weighs the digests, and `member` gathers them and
 //! notes the result.
 
-pub(crate) mod digest;
+mod digest;
 pub(crate) mod member;
 mod verdict;

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 
-use super::digest::DigestReply;
+use crate::rpc::message::DigestReply;
 use crate::transport::NodeId;
 
 /// The digests of one range at one version.

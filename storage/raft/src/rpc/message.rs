@@ -8,7 +8,6 @@ use sterna_storage_types::{Error, Result};
 
 use crate::codec::kv::take_key;
 use crate::codec::wire::{self, Reader, Wire, Writer, wire_fields, wire_variants};
-use crate::comparison::digest::{DigestReply, DigestRequest};
 use crate::recent_changes::ChangedKeys;
 use crate::storage::snapshot::message::{PartReply, SnapshotPart};
 use crate::transport::{Channel, NodeId};
@@ -226,6 +225,25 @@ pub(crate) struct ReadBatch {
 }
 
 wire_fields!(ReadBatch { at, reads });
+
+/// Asks for the digest of the range that begins with this key.
+#[derive(Debug, Clone, PartialEq)]
+pub(crate) struct DigestRequest {
+    pub(crate) at: Version,
+    pub(crate) begin: Bytes,
+}
+
+wire_fields!(DigestRequest { at, begin });
+
+/// A voter's digest of that range.
+#[derive(Debug, Clone, PartialEq)]
+pub(crate) struct DigestReply {
+    pub(crate) hash: Bytes,
+    /// Whether the voter is known to be wrong, in this range or another one.
+    pub(crate) is_outvoted: bool,
+}
+
+wire_fields!(DigestReply { hash, is_outvoted });
 
 /// Describes a node's folder of the group.
 #[derive(Debug, Clone, PartialEq)]

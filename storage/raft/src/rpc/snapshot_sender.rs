@@ -77,8 +77,9 @@ impl Peer {
                 let (reader, part) =
                     reading.await.map_err(|error| StreamingError::from(NetworkError::new(&error)))?;
                 let part = part.map_err(|error| {
-                    // Meaning: this node has a disk or network problem.
-                    // Remedy: nothing, unless it repeats.
+                    // Meaning: this node has a disk or network problem, or its replica differs from another voter's.
+                    // Remedy: if it repeats, check the disk, and look for a
+                    // [difference](docs/operate/replica-comparison.md#if-replicas-differ).
                     tracing::error!(%error, "cannot read the snapshot to send");
                     StreamingError::Unreachable(Unreachable::from_string(error))
                 })?;

@@ -13,10 +13,10 @@ use sterna_storage_kv::engine::{
 use sterna_storage_types::Error;
 
 use crate::codec::wire;
-use crate::comparison::digest::{DigestReply, DigestRequest};
 use crate::fuzzing::CHECKS;
 use crate::rpc::message::{
-    AdminCommand, Get, GetRange, GroupRequest, LeaderTransfer, ReplicaInfo, Request, Response, StoredVote,
+    AdminCommand, DigestReply, DigestRequest, Get, GetRange, GroupRequest, LeaderTransfer, ReplicaInfo,
+    Request, Response, StoredVote,
 };
 use crate::storage::member_history::MemberHistory;
 use crate::storage::snapshot::message::{PartReply, SnapshotPart, SnapshotTrailer};
