@@ -243,27 +243,6 @@ fn rebuild_of_both_groups_awaits_stopped_voter() {
 }
 
 #[test]
-fn rebuild_begins_again_after_kill() {
-    let bodies = tempfile::tempdir().expect("a folder");
-    let mut cluster = start_cluster(&bodies);
-    restart_with_tables(&mut cluster, |_| {});
-    let node = &mut cluster.nodes[2];
-    // This file keeps the node from moving its folder aside before the kill.
-    let obstacle = node.data().join("groups/mail.unfinished");
-    fs::write(&obstacle, "").expect("writes");
-    let damaged = table(node);
-    flip(&damaged, EARLY_OFFSET);
-    wait_for("the withdrawal", || node.data().join("groups/mail-rebuilt").exists().then_some(()));
-    node.kill();
-    fs::remove_file(obstacle).expect("removes");
-    mail::deliver(&cluster.nodes[0], "ann", "second");
-    cluster.nodes[2].launch();
-    wait_for_rebuild(&cluster.nodes[2], &damaged);
-    assert!(cluster.nodes[2].log().contains("damaged replica moved aside"), "{}", cluster.nodes[2].log());
-    assert_eq!(mail::wait_for_messages(&cluster.nodes[2], "ann", 2).len(), 2);
-}
-
-#[test]
 fn brief_read_fault_rebuilds_no_voter() {
     let bodies = tempfile::tempdir().expect("a folder");
     let cluster = start_cluster(&bodies);

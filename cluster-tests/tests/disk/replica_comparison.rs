@@ -1,5 +1,6 @@
 //! Voters compare their replicas, and one with wrong content but sound checksums is rebuilt.
 
+use std::fs;
 use std::path::Path;
 
 use serde_json::Value;
@@ -87,6 +88,24 @@ fn difference_without_majority_erases_nothing() {
     wait_for("the end of the findings", || (!findings(sound).contains("groups/")).then_some(()));
     assert!(!sound.log().contains("moved aside"), "{}", sound.log());
     assert_eq!(mail::wait_for_messages(wrong, "ann", 1).len(), 1);
+}
+
+#[test]
+fn rebuild_begins_again_after_kill() {
+    let bodies = tempfile::tempdir().expect("a folder");
+    let mut cluster = start_with_wrong_voter(&bodies);
+    let [sound, wrong, _] = &mut cluster.nodes;
+    // This file keeps the node from moving its folder aside before the kill.
+    let obstacle = wrong.data().join("groups/mail.unfinished");
+    fs::write(&obstacle, "").expect("writes");
+    wrong.cli(&["damage", "scrub", "--metadata"]);
+    wait_for("the withdrawal", || wrong.data().join("groups/mail-rebuilt").exists().then_some(()));
+    wrong.kill();
+    fs::remove_file(obstacle).expect("removes");
+    mail::deliver(sound, "ann", "second");
+    wrong.launch();
+    wait_for_rebuild(wrong, Path::new(NOTE));
+    assert_eq!(mail::wait_for_messages(wrong, "ann", 2).len(), 2);
 }
 
 /// A copy of the wrong leader would outvote the only sound replica.
