@@ -338,7 +338,8 @@ fn salvage_refuses_and_leaves_nothing_to_serve() {
         assert!(run.status.code() == Some(1) && run.stderr.contains(reason), "{}", run.stderr);
     };
     refusal(&server, &new, "stop the server first");
-    refusal(&cluster::node(&Options::default()), &new, "is for a single server");
+    let settings = format!("[bodies]\nfolder = {:?}\n", backups.path());
+    refusal(&cluster::node(&Options { settings, ..Options::default() }), &new, "is for a single server");
     server.stop();
     refusal(&server, &data.join("new"), "outside the data folder");
     refusal(&server, data.parent().expect("a folder"), "is not empty");
