@@ -23,7 +23,7 @@ const KINDS: [FileKind; 9] = {
 pub(crate) struct Harm {
     /// Whether a table or the log is damaged. No other file has records.
     pub(crate) has_hit_records: bool,
-    /// Whether the log, `log.end` or a manifest is damaged. Only then the extent of a loss can be unknown.
+    /// Whether the log, `log.end` or a manifest is damaged. Only these show which files and commits exist.
     pub(crate) has_hit_bounds: bool,
     pub(crate) has_more_than_flips: bool,
 }

@@ -180,14 +180,14 @@ fn judge(company: &Company, harm: &Harm, list: &List, differences: &Differences)
     if let Some((_, description)) = differences.first().filter(|_| !harm.has_hit_records) {
         return Err(("I14: a salvage loses what is not damaged", description.clone()));
     }
-    let broadest = list.losses.iter().map(|loss| loss.breadth()).max();
-    if broadest == Some(Cover::Everything) && !harm.has_hit_bounds {
-        return Err((
-            "I14: a salvage doubts everything without a cause",
-            "the log and manifest are sound".into(),
-        ));
+    let kinds: BTreeSet<_> = list.losses.iter().map(|loss| loss.kind.as_str()).collect();
+    // Without the newest table, nothing shows whether a missing file of the log was purged.
+    for (kind, has_cause) in [("commits", harm.has_hit_records), ("unverified", harm.has_hit_bounds)] {
+        if kinds.contains(kind) && !has_cause {
+            return Err(("I14: a salvage doubts everything without a cause", format!("it lists `{kind}`")));
+        }
     }
-    let kinds: BTreeSet<_> = list.losses.iter().map(|loss| &loss.kind).collect();
+    let broadest = list.losses.iter().map(|loss| loss.breadth()).max();
     kinds.into_iter().for_each(|kind| world.count(format!("salvage with an entry: {kind}")));
     let breadth = match broadest {
         None => "complete",
