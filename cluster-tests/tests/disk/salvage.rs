@@ -17,8 +17,9 @@ use crate::support::mail;
 const LOG: &str = "metadata/log/00000000000000000001.log";
 /// The server's data fits into a memtable of this size.
 const MEMTABLE_OCTETS: u64 = 2 << 20;
-/// Each block of a table begins with these octets; the last one says that it has data.
+/// Each block of a table begins with these octets; the last one is its kind.
 const DATA_BLOCK: &[u8] = b"LSM\x03\0";
+const INDEX_BLOCK: &[u8] = b"LSM\x03\x01";
 
 /// The files of a data folder, by their paths within it.
 type Files = BTreeMap<PathBuf, Vec<u8>>;
@@ -121,7 +122,9 @@ impl Original {
     fn blocks(&self) -> (PathBuf, Vec<usize>) {
         let is_table = |(path, _): &(&PathBuf, &Vec<u8>)| path.starts_with("metadata/tree/tables");
         let (path, table) = self.files.iter().rfind(is_table).expect("a table");
-        let all: Vec<_> = (0..table.len()).filter(|at| table[*at..].starts_with(DATA_BLOCK)).collect();
+        // The filter, which follows the index, has the same octets.
+        let index = table.windows(INDEX_BLOCK.len()).position(|part| part == INDEX_BLOCK).expect("an index");
+        let all: Vec<_> = (0..index).filter(|at| table[*at..].starts_with(DATA_BLOCK)).collect();
         // Those of the filler compress to almost nothing.
         let blocks = all.windows(2).filter(|block| block[1] - block[0] > 600).map(|block| block[0]);
         (path.clone(), blocks.collect())
@@ -321,6 +324,8 @@ fn salvage_locks_account_with_lost_change() {
     let losses = original.salvage(zero, &[]);
     let locked = losses.iter().filter(|loss| loss["kind"] == "account_locked");
     assert!(locked.map(|loss| &loss["account"]).any(|account| *account == address("ann")));
+    // The table's filter shows that it had nothing of most folders.
+    assert!(losses.iter().filter(|loss| loss["kind"] == "messages_doubtful").count() < 4, "{losses:?}");
     let shown = original.server.cli(&["account", "show", &address("ann"), "--json"]).stdout;
     assert_eq!(serde_json::from_str::<Value>(&shown).expect("JSON")["enabled"], false);
     assert!(!has_app_password(&original.server));

@@ -20,6 +20,19 @@ const GRANTS: [&str; 10] = [
     "STORED_WEBHOOKS",
 ];
 
+/// Tables that the fates do not show as derived, but that no user would miss, or whose losses are listed by message.
+const UNLISTED: [&str; 9] = [
+    "ACCOUNT_REVISIONS",
+    "AUDIT_SEARCH_TERMS",
+    "BODIES",
+    "INDEXED_ACCOUNTS",
+    "MAIL_ACCOUNTS",
+    "MESSAGES",
+    "OPERATION_RESULTS",
+    "REFERENCES",
+    "TRACE_SEARCH_TERMS",
+];
+
 /// Tables of other crates, which keep their types to themselves.
 pub(super) struct KnownTables {
     pub(super) accounts: &'static Schema,
@@ -45,15 +58,13 @@ impl KnownTables {
         let all = ALL_TABLES.to_vec();
         let named =
             |name: &str| *all.iter().find(|table| table.name == name).expect("a test finds the table");
-        // These are repaired from others, or their losses are listed by message.
-        let is_repaired = |table: &Schema| ["MAIL_ACCOUNTS", "MESSAGES"].contains(&table.name);
         let is_given = |table: &&Schema| {
             let fates = &table.fates;
             let is_kept = fates.export != Export::Internal
                 || matches!(fates.merge, Merge::Applied(_) | Merge::Reported(_) | Merge::By(_))
                 || matches!(fates.restore, Restore::Copied | Restore::By(_))
                 || GRANTS.contains(&table.name);
-            let is_derived = matches!(fates.merge, Merge::Derived(_)) || is_repaired(table);
+            let is_derived = matches!(fates.merge, Merge::Derived(_)) || UNLISTED.contains(&table.name);
             is_kept && !is_derived && fates.backup == Backup::Copied
         };
         Self {
