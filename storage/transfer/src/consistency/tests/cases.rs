@@ -1,8 +1,9 @@
 //! Single damages, with the exact result of their repair.
 
+use sterna_storage_directory::Account;
 use sterna_storage_kv::KeyRange;
 use sterna_storage_mail::mailstore::{AclChange, Grantee, MailboxName, Rights, RightsChange};
-use sterna_storage_types::{AccountId, ClusterKey, Error, Flags, MailboxKey, SystemFlag};
+use sterna_storage_types::{AccountId, ClusterKey, Error, Flags, MailboxKey, Secret, SystemFlag};
 
 use super::installation::{Installation, pairs};
 use crate::ALL_TABLES;
@@ -85,6 +86,29 @@ async fn lost_account_returns_suspended_with_its_mail() {
         assert_eq!((account.id, account.enabled, lost), (mailbox.account, false, vec![Lost::Account]));
         assert_eq!(repaired.messages(mailbox).await, it.messages(mailbox).await);
     }
+}
+
+#[tokio::test]
+async fn former_holder_of_address_returns_without_password() {
+    let it = Installation::new().await;
+    let former = it.create_account("ann@a.example").await.unwrap();
+    let with_password = |account: &mut Account| {
+        account.password_hash = Some(Secret::new("hash".into()));
+        Ok(())
+    };
+    it.directory.update_account(former, with_password).await.unwrap();
+    let mut stale = pairs(&it.db).await;
+    stale.retain(|key, _| ALL_TABLES.find(key).unwrap().name == "ACCOUNTS");
+    it.directory.delete_account(former).await.unwrap();
+    it.create_account("ann@a.example").await.unwrap();
+    let mut pairs = pairs(&it.db).await;
+    pairs.retain(|key, _| ALL_TABLES.find(key).unwrap().name != "DELETED_ACCOUNTS");
+    pairs.extend(stale);
+    let stopped = it.with_pairs(&pairs).await;
+    stopped.repair(&[]).await.unwrap();
+    let account = stopped.start().await.directory.account(former).await.unwrap().unwrap();
+    assert_eq!(account.address.to_string(), format!("recovered-{former}@a.example"));
+    assert_eq!((account.enabled, account.password_hashes().count()), (false, 0));
 }
 
 #[tokio::test]
