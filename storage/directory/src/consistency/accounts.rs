@@ -201,8 +201,12 @@ fn fallback_address(id: AccountId, name: &DomainName) -> Address {
     within(name.as_str()).or_else(|_| within("recovered.invalid")).expect("a valid address")
 }
 
+/// The record may be that of a former holder, whose password must not work once the account is enabled.
 fn store_suspended(config: &mut Inspection<'_>, mut account: Account, fault: Fault) {
     account.suspend();
+    account.password_hash = None;
+    account.temporary_password = None;
+    account.drop_old_scram_keys();
     let loss = Lost::Account.of(Subject::Account(account.id));
     config.replace(ACCOUNTS.at(account.id), &AccountRecord::from(&account), fault, loss);
 }
