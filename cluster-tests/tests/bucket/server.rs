@@ -106,12 +106,13 @@ fn mail_survives_random_bucket_faults() {
 fn bucket_outage_accepts_mail_and_rejects_reads() {
     let s3 = S3Server::start(&[BUCKET]);
     let server = TestServer::start_with(&["ann"], &options(&s3, "away_octets = 2500000\n"));
-    deliver(&server, 0..20, 20_000);
+    // The indexer would bring 16 or more into the cache.
+    deliver(&server, 0..10, 20_000);
     wait_until_packed(&server);
     s3.plan().set_away(true);
     let start = Instant::now();
-    deliver(&server, 20..320, 20_000);
-    print_uncaptured(&format!("300 messages of 20 kB during the bucket outage: {:?}", start.elapsed()));
+    deliver(&server, 10..320, 20_000);
+    print_uncaptured(&format!("310 messages of 20 kB during the bucket outage: {:?}", start.elapsed()));
     deliver(&server, 320..321, 1_500_000);
     let mut wire = mail::greet(&server);
     let refused = hand_in(&mut wire, &message(321, 2_500_000));
