@@ -30,7 +30,7 @@ pub(crate) const GROUPWARE_WAIT: Duration = Duration::from_secs(30);
 const COMPANY_BOOK_OCTETS: usize = 48 << 20;
 /// Memory of the companies' address books that a node keeps, in octets.
 const CACHED_BOOKS_OCTETS: u64 = 96 << 20;
-/// Number of books whose size a node remembers for the doctor.
+/// Number of address book sizes that a node caches for the doctor.
 const CACHED_BOOK_PERCENTS: u64 = 1_000;
 /// How long a node keeps such a book after its last use.
 const BOOK_IDLE_TIME: Duration = Duration::from_secs(600);

@@ -22,7 +22,7 @@ use crate::recover::footer;
 /// How long a failed request to the bucket is retried.
 const RETRY_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Maximum objects whose existence is remembered. Bodies of the same time are mostly in the same segment.
+/// Maximum number of cached existence checks of objects. Bodies of the same time are mostly in the same segment.
 const KNOWN_OBJECTS: usize = 1 << 16;
 
 /// The keys of a domain.

@@ -1,4 +1,4 @@
-//! Tells a client where it gets the credentials that a cloud gives to the machine, container or pod.
+//! Configures a client's source of instance credentials: those of the machine, container or pod.
 
 use object_store::aws::{AmazonS3Builder, AmazonS3ConfigKey};
 use object_store::azure::{AzureConfigKey, MicrosoftAzureBuilder};

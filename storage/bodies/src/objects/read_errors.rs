@@ -1,4 +1,4 @@
-//! Tells an object that gives read errors, as on a bad sector, from an outage of the store or the network.
+//! Distinguishes an object with read errors, as on a bad sector, from an outage of the store or the network.
 
 use std::time::Duration;
 

@@ -5,7 +5,7 @@
 //!
 //! In a bucket, each message that the index lacks costs a search a request. So small mailboxes, and the last
 //! messages of large ones, are indexed there too: when a search has needed them, and with the documents when
-//! enough are new. Old mail that nobody searches is not read.
+//! enough are new. Old mail is not read until it is searched.
 
 use std::ops::RangeInclusive;
 
