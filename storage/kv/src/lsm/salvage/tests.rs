@@ -139,10 +139,12 @@ impl Store {
         let mut files = self.files.clone();
         for path in self.paths("log") {
             let octets = files.get_mut(&path).expect("a segment");
-            for at in record_bounds(octets) {
-                let index =
-                    octets.get(at + 8..).and_then(|rest| rest.first_chunk()).map(|n| u64::from_le_bytes(*n));
-                if index.is_some_and(|index| index <= last_purged) {
+            let mut starts = record_bounds(octets);
+            // The last bound is the end of the last record.
+            starts.pop();
+            for at in starts {
+                let index = u64::from_le_bytes(*octets[at + 8..].first_chunk().expect("a header"));
+                if index <= last_purged {
                     octets[at..at + 32].fill(0);
                 }
             }
