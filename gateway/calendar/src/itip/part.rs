@@ -65,11 +65,12 @@ pub(super) fn answer_stamp(attendee: &Property) -> Option<i64> {
     attendee.parameter(STAMP)?.parse().ok()
 }
 
-/// Returns the stamp of a new message. It is later than the last one, even if the clocks of the nodes differ.
+/// Returns the stamp of a new message. It is later than the last one, even if a clock is or was wrong by decades.
+/// Otherwise the recipient would drop the message as outdated.
 pub(super) fn next_stamp(last: Option<i64>, now_ms: i64) -> i64 {
-    const DAY_MS: i64 = 86_400_000;
+    const CENTURY_MS: i64 = 36_525 * 86_400_000;
     // A file can bring any stamp.
-    last.filter(|last| (now_ms..now_ms + DAY_MS).contains(last)).map_or(now_ms, |last| last + 1)
+    last.filter(|last| (now_ms..now_ms + CENTURY_MS).contains(last)).map_or(now_ms, |last| last + 1)
 }
 
 /// Sets or removes a property that has a plain value.

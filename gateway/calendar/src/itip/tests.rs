@@ -49,6 +49,7 @@ struct World {
     /// The messages of the last write.
     sent: Vec<(Notice, Component)>,
     refreshes: usize,
+    clock_error_ms: i64,
 }
 
 impl World {
@@ -67,7 +68,7 @@ impl World {
             sent_by: None,
             merges_answers: self.merges_answers,
             sends_reply: true,
-            now_ms: NOW_MS,
+            now_ms: NOW_MS + self.clock_error_ms,
         })?;
         match planned.rewritten.or(new) {
             Some(copy) => self.copies.insert(name.to_owned(), copy),
@@ -124,7 +125,7 @@ impl World {
             recipient: &Addresses::new([address(to)]),
             via: (from == "mem" || to == "mem").then_some("team@a.test"),
             origin,
-            now_ms: NOW_MS,
+            now_ms: NOW_MS + self.clock_error_ms,
         })?;
         crate::Object::accept(applied.object.to_string().as_bytes()).unwrap();
         self.copies.insert(to.to_owned(), applied.object);
@@ -412,6 +413,23 @@ fn replies_without_organizer_apply_in_order() {
     let mut copy = world.copies["ann"].clone();
     assert!(!record_deliveries(&mut copy, &[(address("eve"), Delivery::Sent)].into()));
     assert!(text(&copy).contains("SCHEDULE-STATUS=2.0"));
+}
+
+#[test]
+fn wrong_clock_blocks_no_later_message() {
+    const YEAR_MS: i64 = 365 * 86_400_000;
+    for (first, then) in [(YEAR_MS, 0), (0, -YEAR_MS), (0, -NOW_MS)] {
+        let mut world = World { clock_error_ms: first, ..World::default() };
+        world.put("ann", Some(calendar(&[BOB]))).unwrap();
+        world.answer("bob", "ACCEPTED");
+        world.clock_error_ms = then;
+        world.answer("bob", "TENTATIVE");
+        assert!(world.text("ann").contains("PARTSTAT=TENTATIVE"), "{first} {then}");
+        world.edit("ann", "SUMMARY:Plan", "SUMMARY:Talk").unwrap();
+        assert!(world.text("bob").contains("SUMMARY:Talk"), "{first} {then}");
+        world.put("ann", None).unwrap();
+        assert!(world.text("bob").contains("STATUS:CANCELLED"), "{first} {then}");
+    }
 }
 
 #[test]
