@@ -4,8 +4,8 @@
 use sterna_storage_kv::damage_record::Place;
 use sterna_storage_types::{DomainId, Error, Result};
 
+use crate::key_copies::sound_copy;
 use crate::records::object_name::ObjectName;
-use crate::records::wrapped_keys::{DOMAIN_KEY_COPY_OCTETS, WrappedKeys};
 use crate::store::BodyStore;
 
 /// Start of the name of a finding about a record or about staged octets. The id of a body follows, or the path of
@@ -33,7 +33,7 @@ impl BodyStore {
         let name = ObjectName::DomainKey(domain);
         let objects = &self.inner.objects;
         let is_record_damaged = self.check_key_record(domain).await?;
-        let copy = match self.sound_key_copy(domain).await {
+        let copy = match sound_copy(objects, domain).await {
             Err(error) => objects.lasting_read_error(name).await?.map(|_| None).ok_or(error)?,
             Ok(copy) => copy,
         };
@@ -51,21 +51,5 @@ impl BodyStore {
             }
         }
         self.damage_record().resolve(Place::Bodies, name.path().as_ref()).await
-    }
-
-    async fn sound_key_copy(&self, domain: DomainId) -> Result<Option<WrappedKeys>> {
-        let name = ObjectName::DomainKey(domain);
-        let Some(octets) = self.inner.objects.size(name).await? else { return Ok(None) };
-        let mut copy = None;
-        if (1..=DOMAIN_KEY_COPY_OCTETS).contains(&octets) {
-            let decoded = WrappedKeys::decode_copy(&self.inner.objects.get(name, 0..octets).await?);
-            copy = decoded.ok().and_then(|(owner, keys)| (owner == domain).then_some(keys));
-        }
-        if copy.is_none() {
-            // Meaning: the scrub has found it, and writes it again from the metadata.
-            // Remedy: check the disk or the service of the bodies.
-            tracing::warn!(object = %name.path(), "damaged copy of a domain's keys");
-        }
-        Ok(copy)
     }
 }

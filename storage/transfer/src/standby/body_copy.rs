@@ -110,7 +110,7 @@ pub struct BodyCopy {
     pub(super) metadata: Database,
     group: Option<Arc<Group>>,
     node: u64,
-    owner: [u8; 16],
+    pub(super) owner: [u8; 16],
     /// The shards of the objects that this node copies without waiting for another standby.
     shards: Mutex<ShardSet>,
     others: OtherStandbys,
@@ -654,6 +654,7 @@ impl BodyCopy {
         let mut compared = 0;
         let replica = self.replica()?;
         self.doubt_reported(&replica).await?;
+        self.record_garbage().await?;
         for range in naming_ranges() {
             let mut pager = Pager::new(range, STANDBY_PAGE);
             while let Some(page) = pager.next(&replica).await? {
@@ -699,16 +700,17 @@ impl BodyCopy {
                 self.delete_if_unknown(STANDBY_OBJECTS.parse(&key)?).await?;
             }
         }
-        Ok(())
+        self.mend_key_copies().await
     }
 
     /// Deletes the copy of an object that the metadata no longer refers to. The local replica alone cannot
     /// decide this, because after a restart the replica may not yet have applied the commit that added the
     /// object. So if the replica does not refer to an object, the primary region's metadata is checked too.
     async fn delete_if_unknown(&self, name: ObjectName) -> Result<()> {
-        let is_recorded = self.records.begin().get_snapshot(&STANDBY_OBJECTS.key(name)).await?.is_some();
-        if !is_recorded
-            || is_known(&mut self.replica()?.begin(), name).await?
+        if matches!(name, ObjectName::DomainKey(_)) {
+            return self.mend_key_copies().await;
+        }
+        if is_known(&mut self.replica()?.begin(), name).await?
             || is_known(&mut self.metadata.begin(), name).await?
         {
             return Ok(());

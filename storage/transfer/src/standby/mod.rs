@@ -20,6 +20,7 @@ pub(crate) mod hand_over_tables;
 mod hand_overs;
 pub(crate) mod held_mail;
 mod journal_reader;
+mod leftovers;
 mod lost;
 mod merge;
 mod merge_accounts;

@@ -101,6 +101,7 @@ impl BodyCopy {
                     }
                 }
             }
+            self.mend_key_copies().await?;
         }
         let saved = self.metadata.now().await?;
         self.save_scrub(saved, None).await

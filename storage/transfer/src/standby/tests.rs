@@ -669,3 +669,81 @@ async fn former_primary_bucket_is_repaired_after_switch() {
     }
     assert!(std::fs::read(&north).expect("reads") == sound);
 }
+
+impl Region {
+    /// Makes the standby's bucket that of a former primary region, with these files of the present one.
+    async fn inherit(&self, paths: &[&std::path::Path]) {
+        run_until(&*self.copy().await, |status| status.age == Some(Duration::ZERO)).await;
+        for path in paths {
+            let [south, north] = ["south", "north"].map(|region| self.folder.path().join(region).join(path));
+            std::fs::create_dir_all(north.parent().expect("a folder")).expect("made");
+            std::fs::copy(south, north).expect("copied");
+        }
+        let mut tx = self.db.begin();
+        FORMER_IDS.at(OWNER).set(&mut tx, &());
+        tx.commit().await.expect("commits");
+    }
+
+    async fn reopen_bodies(&mut self, deletion_delay: Duration) {
+        let config = BodyStoreConfig { deletion_delay, ..BodyStoreConfig::default() };
+        let bucket = bucket(&self.folder, "south").await;
+        self.bodies = BodyStore::open(self.db.clone(), bucket, Secret::new([7; 32]), config).await.expect("opens");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn garbage_from_before_switch_is_deleted() {
+    for is_running in [true, false] {
+        let mut region = Region::new().await;
+        let (name, [south, north]) = region.only_object().await;
+        region.inherit(&[]).await;
+        region.reopen_bodies(Duration::from_secs(3600)).await;
+        region.mail.delete_account(ACCOUNT).await.expect("deleted");
+        wait_for("the end of the last reference", async || {
+            region.mail.run_due_tasks(region.db.now().await.expect("a time")).await.expect("purges");
+            region.bodies.run_gc().await.expect("collects");
+            !lost::is_needed(&region.db, name).await.expect("reads")
+        })
+        .await;
+        assert!(south.exists() && north.exists());
+
+        let records = Database::new(MemoryEngine::new());
+        let mut copy = region.copy_on(NODE.0, records.clone()).await;
+        run_until(&copy, |status| status.age == Some(Duration::ZERO)).await;
+        assert!(north.exists(), "the grace period holds");
+        region.reopen_bodies(Duration::ZERO).await;
+        wait_for("the deletion", async || region.bodies.run_gc().await.is_ok() && !south.exists()).await;
+        if !is_running {
+            copy = region.copy_on(NODE.0, records).await;
+        }
+        tokio::select! {
+            () = copy.run() => {}
+            () = wait_for("the deletion of the copy", async || !north.exists()) => {}
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn keys_in_former_primary_bucket_are_repaired_and_erased() {
+    let region = Region::new().await;
+    region.append(LONG, 1).await;
+    let path = PathBuf::from(ObjectName::DomainKey(DomainId(1)).path().as_ref());
+    region.inherit(&[&path]).await;
+    let file = region.folder.path().join("north").join(path);
+    let sound = std::fs::read(&file).expect("reads");
+    let config = region.config(NODE.0, region.records.clone()).await;
+    let config = BodyCopyConfig { scrub_interval: Some(Duration::ZERO), ..config };
+    let copy = BodyCopy::open(Some(region.group.clone()), region.db.clone(), config).await.expect("opens");
+    let scenario = async {
+        for damaged in [&sound[..30], b""] {
+            std::fs::write(&file, damaged).expect("damaged");
+            wait_for("the repair", async || std::fs::read(&file).is_ok_and(|found| found == sound)).await;
+        }
+        region.bodies.erase_domain_key(DomainId(1)).await.expect("erased");
+        wait_for("the erasure", async || !file.exists()).await;
+    };
+    tokio::select! {
+        () = copy.run() => {}
+        () = scenario => {}
+    }
+}

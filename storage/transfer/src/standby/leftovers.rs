@@ -1,0 +1,42 @@
+//! Looks after what a standby has not copied into its bucket itself: the objects of an earlier standby, or of the time
+//! when its region was the primary one. Without this, deleted mail and erased keys would stay there for good.
+
+use sterna_storage_bodies::{dropping_ranges, garbage_named_by};
+use sterna_storage_kv::Pager;
+use sterna_storage_types::Result;
+
+use super::body_copy::{BodyCopy, STANDBY_PAGE};
+use super::other_standbys::BEGUN;
+use crate::backup::CopiedObject;
+use crate::backup::state::{FORMER_IDS, STANDBY_OBJECTS};
+
+impl BodyCopy {
+    /// Records the objects that wait for their deletion as unfinished copies, so that they go with their originals.
+    pub(super) async fn record_garbage(&self) -> Result<()> {
+        let replica = self.replica()?;
+        for range in dropping_ranges() {
+            let mut pager = Pager::new(range, STANDBY_PAGE);
+            while let Some(page) = pager.next(&replica).await? {
+                let record = self.records.run_idempotent(async |tx| {
+                    for (key, value) in &page {
+                        let Some(name) = garbage_named_by(key, value) else { continue };
+                        if !STANDBY_OBJECTS.at(name).exists(tx).await? {
+                            STANDBY_OBJECTS.at(name).set(tx, &CopiedObject { octets: 0, hash: BEGUN });
+                        }
+                    }
+                    Ok(())
+                });
+                record.await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Mends the copies of the domains' keys, if the bucket has any because it was a primary region's.
+    pub(super) async fn mend_key_copies(&self) -> Result<()> {
+        if self.replica()?.begin().get_snapshot(&FORMER_IDS.key(self.owner)).await?.is_none() {
+            return Ok(());
+        }
+        self.keys().await?.mend_key_copies(&self.target).await
+    }
+}
