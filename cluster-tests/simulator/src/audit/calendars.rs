@@ -122,12 +122,12 @@ impl Audit<'_> {
         let copies = self.copies(item.attendee(), item);
         demand(copies.len() <= 1, "I3: an invitation is doubled", item)?;
         let is_invited = copies.iter().any(|text| !text.contains("\nSTATUS:CANCELLED\n"));
-        demand(is_invited || !self.must_exist(item), "I3: an invitation does not arrive", item)?;
-        demand(
-            !is_invited || !self.has_lasting(item, Change::Deletion),
-            "I13: a cancellation does not arrive",
-            item,
-        )?;
+        // A request without an answer has taken effect for both or for neither.
+        let is_stored = self.history.losses.is_empty().then(|| !self.copies(item.owner, item).is_empty());
+        let must_be_invited = self.must_exist(item) || is_stored == Some(true);
+        demand(is_invited || !must_be_invited, "I3: an invitation does not arrive", item)?;
+        let must_be_cancelled = self.has_lasting(item, Change::Deletion) || is_stored == Some(false);
+        demand(!is_invited || !must_be_cancelled, "I13: a cancellation does not arrive", item)?;
         let is_accepted = item.acceptance.is_some_and(|acceptance| {
             self.history.is_firm(acceptance) && !self.meets_merge(item.created, acceptance)
         });

@@ -1,5 +1,8 @@
-//! Damages objects of which an intact copy remains, and files of the caches.
+//! Damages objects of which an intact copy remains or returns, and files of the caches.
 
+use std::time::Duration;
+
+use rand::seq::IndexedRandom;
 use serde_json::Value;
 
 use super::corruption::{FileDamage, FileKind, Mode, choose_file};
@@ -7,22 +10,69 @@ use super::strike::Strike;
 use crate::installation::{DATA, DamagedObject, Place, Replica, is_body};
 
 const MOST_AT_ONCE: usize = 14;
+/// Covers a scrub and an attempt at the repair.
+const TIME_WITHOUT_COPY: Duration = Duration::from_secs(40);
 
 impl Strike {
     pub(super) async fn damage_objects(&self) {
         let it = &self.it;
+        if self.chance(0.15) {
+            return self.damage_every_copy().await;
+        }
         let mut uncopied = Vec::new();
         for _ in 0..self.among(1..=MOST_AT_ONCE) {
             let Some((kind, replica)) = self.choose_object() else { break };
             let backup = Replica { place: Place::BACKUP, key: replica.key.clone() };
             let awaits_backup =
                 it.shape.has_backups && is_body(&backup.key) && it.read_object(&backup).is_none();
-            let damaged = self.damage_object(kind, replica.clone());
+            let mode = Mode::draw(&mut self.random.borrow_mut());
+            mode.count(&it.world, kind);
+            let damaged = self.damage_object(mode, replica.clone());
             uncopied.extend(damaged.filter(|_| awaits_backup).map(|damaged| (backup, damaged)));
         }
         self.damage_cache();
         if !uncopied.is_empty() && self.chance(0.5) {
             self.back_up_damage(&uncopied).await;
+        }
+    }
+
+    /// Damages each copy of an object with bodies in its own way. Later the operator puts them back from elsewhere.
+    async fn damage_every_copy(&self) {
+        let it = &self.it;
+        let mut all = it.objects_in(it.places()[0]);
+        all.retain(|object| {
+            let was_damaged = it.history.borrow().damaged.iter().any(|it| it.replica.key == object.key);
+            is_body(&object.key) && self.kind_of(object).is_some() && !was_damaged
+        });
+        let backup_of = |object: &Replica| Replica { place: Place::BACKUP, key: object.key.clone() };
+        // Those that a backup has yet to copy are few.
+        if self.chance(0.5) {
+            all.retain(|object| it.read_object(&backup_of(object)).is_none());
+        }
+        let Some(original) = all.choose(&mut *self.random.borrow_mut()) else { return };
+        let sound = it.read_object(original);
+        let mut copies = [vec![original.clone()], it.other_replicas(original)].concat();
+        copies.retain(|copy| it.read_object(copy) == sound);
+        it.world.count("phase: every copy of an object damaged");
+        let damage = |copy: &Replica| {
+            // After a deletion, nothing would show whether the object has become garbage.
+            self.damage_object(self.one_of(&[Mode::Flip, Mode::Zero, Mode::Truncate]), copy.clone())
+        };
+        let left: Vec<_> = copies.iter().map(damage).collect();
+        let backup = backup_of(original);
+        if let Some(damaged) = left[0].clone().filter(|_| it.shape.has_backups && !copies.contains(&backup)) {
+            self.back_up_damage(&[(backup, damaged)]).await;
+        }
+        self.wait(TIME_WITHOUT_COPY).await;
+        let found = it.read_object(original);
+        if ![&None, &left[0], &sound].contains(&&found) && original.place == it.places()[0] {
+            it.world.fail("I14: a repair writes a damaged copy", &original.key, it.describe(original));
+        }
+        self.tell(format!("the operator puts {} back", original.key));
+        for (copy, damaged) in copies.iter().zip(left) {
+            if it.read_object(copy) == damaged {
+                it.overwrite_object(copy, sound.as_deref());
+            }
         }
     }
 
@@ -82,13 +132,11 @@ impl Strike {
     }
 
     /// Returns what is left of the object.
-    fn damage_object(&self, kind: &str, replica: Replica) -> Option<Vec<u8>> {
+    fn damage_object(&self, mode: Mode, replica: Replica) -> Option<Vec<u8>> {
         let it = &self.it;
         let original = it.read_object(&replica)?;
-        let mode = Mode::draw(&mut self.random.borrow_mut());
         let (damaged, offset) = mode.apply(&original, &mut self.random.borrow_mut());
         self.tell(format!("{mode:?} at {offset} of {}: {}", original.len(), it.describe(&replica)));
-        mode.count(&it.world, kind);
         it.overwrite_object(&replica, damaged.as_deref());
         let at = it.world.now();
         let record = DamagedObject { replica, original, damaged: damaged.clone(), at, ended: None };

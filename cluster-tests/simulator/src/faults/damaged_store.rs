@@ -70,3 +70,16 @@ pub(crate) fn damage_store(it: &Installation, fault: &Fault) -> Result<Harm> {
     }
     Ok(harm)
 }
+
+/// Damages the manifest that is in use in a tree of the halted server, or the file that points to it. Describes the damage.
+pub(crate) fn damage_manifest(it: &Installation, tree: &str, random: &mut StdRng) -> Result<String> {
+    let data = it.path(&it.nodes[0], DATA);
+    let current = Path::new(tree).join("current");
+    let number = std::fs::read(data.join(&current))?.first_chunk().copied().map(u64::from_le_bytes);
+    let manifest = Path::new(tree).join(format!("v{}", number.context("no number of a manifest")?));
+    let path = if random.random_bool(0.5) { current } else { manifest };
+    // Only a checksum reveals a flipped bit.
+    let mode = if random.random_bool(0.5) { Mode::Flip } else { Mode::draw(random) };
+    let offset = FileDamage::inflict(&data, &path, mode, random)?.offset;
+    Ok(format!("{mode:?} {} at {offset}", path.display()))
+}

@@ -15,5 +15,5 @@ mod sequences;
 mod services;
 mod strike;
 
-pub(crate) use damaged_store::{Harm, damage_store, halt_server};
+pub(crate) use damaged_store::{Harm, damage_manifest, damage_store, halt_server};
 pub(crate) use schedule::carry_out;

@@ -101,6 +101,17 @@ impl Company {
         }
     }
 
+    /// Creates one meeting after the other.
+    pub(super) async fn invite_while(
+        &self,
+        random: &mut StdRng,
+        node: &Node,
+        mut goes_on: impl FnMut() -> bool,
+    ) {
+        let owner = random.random_range(0..COLLEAGUES.len());
+        while goes_on() && self.create(node, owner, Sort::Meeting, 20).await.is_ok() {}
+    }
+
     /// Sends a write, and notes its outcome. Returns `None` if the server has refused it for good.
     async fn write(&self, login: Login<'_>, request: &str, condition: &str, text: &str) -> Option<Attempt> {
         let media_type = if text.starts_with("BEGIN:VCARD") { "vcard" } else { "calendar" };

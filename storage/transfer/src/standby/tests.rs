@@ -687,7 +687,8 @@ impl Region {
     async fn reopen_bodies(&mut self, deletion_delay: Duration) {
         let config = BodyStoreConfig { deletion_delay, ..BodyStoreConfig::default() };
         let bucket = bucket(&self.folder, "south").await;
-        self.bodies = BodyStore::open(self.db.clone(), bucket, Secret::new([7; 32]), config).await.expect("opens");
+        self.bodies =
+            BodyStore::open(self.db.clone(), bucket, Secret::new([7; 32]), config).await.expect("opens");
     }
 }
 

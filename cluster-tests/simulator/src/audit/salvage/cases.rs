@@ -7,10 +7,13 @@ use std::process::Command;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
+use rand::SeedableRng;
+use rand::rngs::StdRng;
 
 use super::census::{Census, read_addresses, read_folders, readers};
 use super::comparison::{Breach, Differences, NEW_MAIL, compare};
 use super::list::{Cover, List};
+use super::refusal::check_refusal;
 use super::steps::{self, SUCCESSOR};
 use crate::audit::verdict::step;
 use crate::audit::{calendars, copies, operator, stores};
@@ -84,6 +87,11 @@ async fn prepare(company: &Company, length: Duration) -> Result<Original> {
 async fn run_case(company: &Company, fault: &Fault, original: &Original) -> Result<(), Breach> {
     let it = &company.it;
     let node = &it.nodes[0];
+    let refused = async {
+        put_back_sound_folder(company)?;
+        check_refusal(it, &mut StdRng::seed_from_u64(!fault.seed)).await
+    };
+    refused.await.map_err(|error| ("I14: a damaged manifest is not refused", format!("{error:#}")))?;
     let salvaged = it.within(STEP_TIMEOUT, damage_and_salvage(company, fault)).await;
     let (harm, list) = salvaged.map_err(|error| ("I14: a salvage fails", format!("{error:#}")))?;
     let Some(mut list) = list else {
@@ -102,14 +110,21 @@ async fn run_case(company: &Company, fault: &Fault, original: &Original) -> Resu
     judge(company, &harm, &list, &differences)
 }
 
+fn put_back_sound_folder(company: &Company) -> Result<()> {
+    let it = &company.it;
+    let node = &it.nodes[0];
+    it.wipe(node);
+    let copy = Command::new("cp").arg("-a").arg(it.path(node, SOUND)).arg(it.path(node, DATA)).status();
+    ensure!(copy?.success(), "cannot copy the data folder");
+    Ok(())
+}
+
 /// Leaves the salvaged folder in the place of the data folder. Returns no list if the command has refused to write one.
 async fn damage_and_salvage(company: &Company, fault: &Fault) -> Result<(Harm, Option<List>)> {
     let it = &company.it;
     let node = &it.nodes[0];
-    it.wipe(node);
+    put_back_sound_folder(company)?;
     let data = it.path(node, DATA);
-    let copy = Command::new("cp").arg("-a").arg(it.path(node, SOUND)).arg(&data).status();
-    ensure!(copy?.success(), "cannot copy the data folder");
     let harm = damage_store(it, fault)?;
     let damaged = contents(&data)?;
     let (status, line) = it.world.wait_for(it.start(node, &format!("sterna salvage --to /{SALVAGED}"))).await;
