@@ -75,7 +75,10 @@ fn learner_accepts_mail_without_quorum() {
     assert!(told_of(&fourth, &address("nobody")).starts_with("550"));
     cluster.nodes.iter().for_each(TestServer::pause);
     wait_for("the node to lose the directory database", || {
-        fourth.log().contains("directory database unavailable").then_some(())
+        // On a busy machine, it may have lost and regained it before.
+        let log = fourth.log();
+        (log.rfind("directory database unavailable") > log.rfind("directory database available"))
+            .then_some(())
     });
     assert!(told_of(&fourth, &team).starts_with("250"));
     for unknown in [&address("nobody"), "someone@foreign.test"] {
