@@ -59,6 +59,8 @@ fn wrong_leader_and_wrong_follower_are_rebuilt() {
     make_leader(&cluster, 1);
     cluster.nodes[0].cli(&["damage", "scrub"]);
     wait_for_rebuild(&cluster.nodes[1], Path::new(NOTE));
+    let confirmed = cluster.nodes[1].data().join("groups/mail/confirmed");
+    wait_for("the confirmation of the copy", || confirmed.exists().then_some(()));
 
     cluster.nodes[2].stop();
     hide_message(&cluster.nodes[2]);

@@ -1,5 +1,5 @@
-//! Compares this node's replicas with those of the voters: at intervals, and at once if another node's rebuild or the
-//! end of a difference waits for it (`docs/develop/decisions/0050`).
+//! Compares this node's replicas with those of the voters: at intervals, and at once if another node's rebuild, the
+//! end of a difference or the confirmation of a copy waits for it (`docs/develop/decisions/0050`).
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -18,7 +18,7 @@ use super::schedule::{ROUND_TIME, Schedule};
 use crate::copies::old_copies;
 use crate::node::ClusterNode;
 
-/// Interval at which a range that has differed is compared again, since other voters may answer now.
+/// Interval at which a range that has differed, or lacks a voter for its confirmation, is compared again.
 const DIFFERENCE_INTERVAL: Duration = Duration::from_secs(5);
 /// Name of the file in the data folder that has the position of an unfinished comparison.
 const POSITION_FILE: &str = "comparison-position";
@@ -38,6 +38,9 @@ pub(super) struct Comparison {
     /// The comparisons that something waits for, by the group's name.
     urgent: BTreeMap<String, ComparisonCursor>,
     next_recheck: Instant,
+    /// The comparisons that confirm a copy, by the group's name. They may wait for a voter, so they hold up no other.
+    confirmations: BTreeMap<String, ComparisonCursor>,
+    next_confirmation: Instant,
 }
 
 impl Comparison {
@@ -52,6 +55,8 @@ impl Comparison {
             regular: None,
             urgent: BTreeMap::new(),
             next_recheck: Instant::now(),
+            confirmations: BTreeMap::new(),
+            next_confirmation: Instant::now(),
         }
     }
 
@@ -81,6 +86,31 @@ impl Comparison {
         self.urgent.remove(group.name());
         checks.lock().end();
         Ok(())
+    }
+
+    /// Continues the confirmation of each replica that is a copy for a round. Returns whether one can go on at once.
+    async fn advance_confirmations(&mut self, groups: &[Arc<Group>]) -> bool {
+        if Instant::now() < self.next_confirmation {
+            return false;
+        }
+        let mut begun = std::mem::take(&mut self.confirmations);
+        let mut has_more = false;
+        for group in groups.iter().filter(|group| !group.health().differs()) {
+            let Some(start) = group.confirmation() else { continue };
+            let mut cursor = begun.remove(group.name()).unwrap_or(start);
+            match compare_for_round(group, &mut cursor, &self.urgent_rate).await {
+                Ok(Compared::AgreesToEnd | Compared::Differs) => continue,
+                Ok(Compared::Agrees(_)) => has_more = true,
+                Err(error) => {
+                    tracing::debug!(group = group.name(), %error, "cannot confirm a copy, retrying")
+                }
+            }
+            self.confirmations.insert(group.name().to_owned(), cursor);
+        }
+        if !has_more && !self.confirmations.is_empty() {
+            self.next_confirmation = Instant::now() + DIFFERENCE_INTERVAL;
+        }
+        has_more
     }
 
     /// Continues the regular comparison for a round, if it is due. Returns whether ranges are left. A difference
@@ -154,8 +184,9 @@ impl Work for Comparison {
             result = result.and(self.advance_urgent(group, rechecks).await);
         }
         self.urgent.retain(|name, _| groups.iter().any(|group| group.name() == name));
+        let is_confirming = self.advance_confirmations(&groups).await;
         result?;
-        let has_more = !self.urgent.is_empty() || self.advance_regular(&groups).await?;
+        let has_more = is_confirming || !self.urgent.is_empty() || self.advance_regular(&groups).await?;
         Ok(if has_more { Outcome::MORE } else { Outcome::CAUGHT_UP })
     }
 }

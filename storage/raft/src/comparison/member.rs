@@ -1,6 +1,7 @@
 //! A member compares one range with the voters, and notes a difference. It judges only itself.
 
-use std::time::Instant;
+use std::sync::atomic::Ordering;
+use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use openraft::async_runtime::WatchReceiver;
@@ -12,8 +13,12 @@ use crate::group::Group;
 use crate::remote::READ_TIMEOUT;
 use crate::rpc::client::Target;
 use crate::rpc::message::{DigestReply, DigestRequest, Request, Response};
+use crate::storage::confirmed_tree;
 use crate::storage::difference::Difference;
 use crate::transport::NodeId;
+
+/// A voter that hears of a dispute compares its own replica, unless it has begun that within this time.
+const DISPUTE_COMPARISON_AGE: Duration = Duration::from_secs(3600);
 
 /// The progress of a comparison. The default value is its start.
 #[derive(Debug, Clone, Default)]
@@ -24,6 +29,8 @@ pub struct ComparisonCursor {
     partners: Vec<NodeId>,
     /// When this replica has first failed to read the next range.
     unreadable_since: Option<Instant>,
+    /// Number of the tree that this comparison confirms if it reaches the end.
+    confirms: Option<u64>,
 }
 
 impl ComparisonCursor {
@@ -62,7 +69,12 @@ impl Group {
                 Verdict::Agreed => {
                     cursor.unreadable_since = None;
                     cursor.partners = partners_among(&ballot);
-                    let Some(next) = own.next else { return Ok(Compared::AgreesToEnd) };
+                    let Some(next) = own.next else {
+                        if let Some(tree) = cursor.confirms {
+                            self.confirm(tree).await?;
+                        }
+                        return Ok(Compared::AgreesToEnd);
+                    };
                     cursor.begin = next;
                     return Ok(Compared::Agrees(own.octets));
                 }
@@ -79,6 +91,35 @@ impl Group {
                 .await?;
             return Ok(Compared::Differs);
         }
+    }
+
+    /// Returns the start of a comparison that makes this replica a witness, if it is a copy that needs one. Fewer
+    /// than three voters would confirm a copy by its source alone.
+    pub fn confirmation(&self) -> Option<ComparisonCursor> {
+        let is_due = self.is_copy() && self.is_voter() && self.voter_nodes().len() > 2;
+        is_due
+            .then(|| ComparisonCursor { confirms: Some(self.log.held().tree), ..ComparisonCursor::default() })
+    }
+
+    /// Returns whether this replica has its state from a snapshot that no comparison has confirmed.
+    fn is_copy(&self) -> bool {
+        self.log.held().tree != self.state.confirmed_tree.load(Ordering::SeqCst)
+    }
+
+    /// The confirmation applies even if it cannot be saved. It is then repeated after a restart.
+    async fn confirm(&self, tree: u64) -> Result<()> {
+        self.state.confirmed_tree.store(tree, Ordering::SeqCst);
+        let pass = self.log.enter()?;
+        let folder = self.config.path.clone();
+        let saved = spawn_blocking(move || {
+            let _pass = pass;
+            confirmed_tree::save(&folder, tree)
+        });
+        saved.await.unwrap_or(Err(Error::Closed))
+    }
+
+    fn voter_nodes(&self) -> Vec<NodeId> {
+        self.raft.metrics().borrow_watched().membership_config.voter_ids().map(NodeId).collect()
     }
 
     /// Returns where this replica differs from voters, if that is known.
@@ -115,9 +156,10 @@ impl Group {
         self.check_comparable()?;
         let at = self.read_version_local().await?.ok_or_else(lagging)?;
         let node = self.config.node;
-        let members = self.raft.metrics().borrow_watched().membership_config.clone();
-        let voters: Vec<NodeId> = members.voter_ids().map(NodeId).collect();
-        let request = DigestRequest { at, begin: cursor.begin.clone() };
+        let voters = self.voter_nodes();
+        let differs = self.health().differs();
+        let is_disputed = differs && !self.health().is_outvoted() && voters.contains(&node);
+        let request = DigestRequest { at, begin: cursor.begin.clone(), is_disputed };
         let mut calls = Vec::new();
         for voter in &voters {
             if *voter != node && only.is_none_or(|only| only.contains(voter)) {
@@ -129,8 +171,13 @@ impl Group {
             Err(Error::Corrupt(_)) if self.has_malformed_content(cursor) => Digest::default(),
             own => own?,
         };
-        let replies = replies.into_iter().flatten().collect();
-        Ok((Ballot { node, hash: own.hash.clone(), voters, replies }, own))
+        let replies: Vec<_> = replies.into_iter().flatten().collect();
+        let mut copies: Vec<_> =
+            replies.iter().filter(|(_, reply)| reply.is_copy).map(|(voter, _)| *voter).collect();
+        copies.extend((voters.contains(&node) && self.is_copy()).then_some(node));
+        // A voter that is silent, or was not asked, may be the only sound one.
+        let needs_proof = differs || only.is_some() || cursor.confirms.is_some();
+        Ok((Ballot { node, hash: own.hash.clone(), voters, replies, copies, needs_proof }, own))
     }
 
     /// Returns whether a failed read is due to the content, such as a wrong pointer to a value, and not to a damaged
@@ -151,8 +198,12 @@ impl Group {
 
     pub(crate) async fn answer_digest(&self, request: DigestRequest) -> Result<DigestReply> {
         self.check_comparable()?;
+        if request.is_disputed && !self.health().differs() {
+            // This replica may be the wrong one, and must know that before it sends another snapshot.
+            self.health().comparisons().lock().ensure(DISPUTE_COMPARISON_AGE);
+        }
         let Digest { hash, .. } = self.digest(request).await?;
-        Ok(DigestReply { hash, is_outvoted: self.health().is_outvoted() })
+        Ok(DigestReply { hash, is_outvoted: self.health().is_outvoted(), is_copy: self.is_copy() })
     }
 
     fn check_comparable(&self) -> Result<()> {
@@ -175,7 +226,11 @@ impl Group {
 }
 
 /// Returns just enough agreeing voters for a majority. Each node begins behind its own id, which spreads the load.
+/// Returns none while there are copies, so that all voters are asked.
 fn partners_among(ballot: &Ballot) -> Vec<NodeId> {
+    if !ballot.copies.is_empty() {
+        return Vec::new();
+    }
     let mut agreeing = ballot.voters_with(&ballot.hash);
     let lower = agreeing.partition_point(|voter| *voter < ballot.node);
     agreeing.rotate_left(lower);

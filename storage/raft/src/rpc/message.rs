@@ -231,9 +231,11 @@ wire_fields!(ReadBatch { at, reads });
 pub(crate) struct DigestRequest {
     pub(crate) at: Version,
     pub(crate) begin: Bytes,
+    /// Whether the sender is a voter that differs from another one, and no majority decides.
+    pub(crate) is_disputed: bool,
 }
 
-wire_fields!(DigestRequest { at, begin });
+wire_fields!(DigestRequest { at, begin, is_disputed });
 
 /// A voter's digest of that range.
 #[derive(Debug, Clone, PartialEq)]
@@ -241,9 +243,11 @@ pub(crate) struct DigestReply {
     pub(crate) hash: Bytes,
     /// Whether the voter is known to be wrong, in this range or another one.
     pub(crate) is_outvoted: bool,
+    /// Whether the voter has its state from a snapshot that no comparison has confirmed.
+    pub(crate) is_copy: bool,
 }
 
-wire_fields!(DigestReply { hash, is_outvoted });
+wire_fields!(DigestReply { hash, is_outvoted, is_copy });
 
 /// Describes a node's folder of the group.
 #[derive(Debug, Clone, PartialEq)]

@@ -1,5 +1,6 @@
 //! What a member keeps on disk: hard state, identity, log, and the tree that entries are applied to.
 
+pub(crate) mod confirmed_tree;
 pub(crate) mod difference;
 pub(crate) mod entry_cache;
 pub(super) mod event;

@@ -2,6 +2,7 @@
 //! durable in its own log. The tree is flushed later, and no acknowledgement waits for the flush.
 
 use std::io;
+use std::sync::atomic::AtomicU64;
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
@@ -22,6 +23,7 @@ use sterna_storage_kv::watches::WatchRegistry;
 use sterna_storage_types::{Error, Result, spawn_blocking};
 use tokio::sync::watch;
 
+use super::confirmed_tree;
 use super::difference::Difference;
 use super::event::Event;
 use super::log_store::{LogStore, io_error};
@@ -61,6 +63,8 @@ pub(crate) struct ReplicaState {
     pub(crate) apply_error: Mutex<Option<Error>>,
     /// Where this member differs from voters.
     pub(crate) difference: Mutex<Option<Difference>>,
+    /// Number of the last tree that a comparison has confirmed.
+    pub(crate) confirmed_tree: AtomicU64,
     workers: ArcSwap<TreeWorkers>,
     applied: Mutex<AppliedState>,
 }
@@ -92,6 +96,7 @@ impl ReplicaState {
         Ok(Arc::new(Self {
             apply_error: Mutex::default(),
             difference: Mutex::new(difference),
+            confirmed_tree: AtomicU64::new(confirmed_tree::load(&trees.folder)),
             trees,
             inbox,
             watches: Arc::default(),

@@ -156,7 +156,11 @@ fn call() -> impl Strategy<Value = Request> {
         Just(Request::ReadIndex(())),
         stored_vote().prop_map(Request::ReadIndexWith),
         Just(Request::StoredVote(())),
-        get().prop_map(|Get { at, key }| Request::Digest(DigestRequest { at, begin: key })),
+        (get(), any::<bool>()).prop_map(|(Get { at, key }, is_disputed)| Request::Digest(DigestRequest {
+            at,
+            begin: key,
+            is_disputed
+        })),
         Just(Request::ReadVersion(())),
         get().prop_map(Request::Get),
         (any::<u64>(), range(), limit).prop_map(|(at, range, limit)| Request::Range(GetRange {
@@ -215,8 +219,9 @@ fn answer() -> impl Strategy<Value = Response> {
             Response::Committed(Committed { version, versionstamp: Versionstamp::new(version, order) })
         }),
         any::<bool>().prop_map(Response::Watched),
-        (octets(), any::<bool>())
-            .prop_map(|(hash, is_outvoted)| Response::Digest(DigestReply { hash, is_outvoted })),
+        (octets(), any::<bool>(), any::<bool>()).prop_map(|(hash, is_outvoted, is_copy)| Response::Digest(
+            DigestReply { hash, is_outvoted, is_copy }
+        )),
         Just(Response::Managed(())),
         any::<Option<u64>>().prop_map(Response::NotLeader),
         Just(Response::Stranger(())),

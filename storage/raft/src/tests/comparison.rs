@@ -15,7 +15,10 @@ use crate::{Compared, ComparisonCursor, Difference};
 
 /// Compares up to the end or the first difference. Returns the last result, and the number of ranges.
 async fn compare_all(group: &Group) -> (Compared, usize) {
-    let mut cursor = ComparisonCursor::default();
+    compare_from(group, ComparisonCursor::default()).await
+}
+
+async fn compare_from(group: &Group, mut cursor: ComparisonCursor) -> (Compared, usize) {
     let mut ranges = 1;
     loop {
         match wait_for(async || group.compare(&mut cursor).await.ok()).await {
@@ -154,6 +157,61 @@ async fn malformed_value_in_sound_files_is_outvoted() {
     group.health().end_check();
     assert_eq!(wait_for(async || group.compare(&mut cursor).await.ok()).await, Compared::Differs);
     assert!(!group.is_serving());
+}
+
+/// Lets the voter that was left behind install a snapshot.
+async fn catch_up(cluster: &Cluster, behind: NodeId) {
+    let last = cluster.groups[&cluster.leader().await].status().applied_entries;
+    cluster.net.heal();
+    wait_until(|| cluster.groups[&behind].status().applied_entries >= last).await;
+    assert!(cluster.net.transfers() > 0);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn wrong_leader_and_its_copy_outvote_nobody() {
+    let mut cluster = Cluster::of(3, 8).await;
+    let copy = leave_behind(&cluster, 60).await;
+    cluster.groups.values().for_each(|group| group.raft.runtime_config().elect(false));
+    let wrong = cluster.leader().await;
+    let sound = cluster.others(wrong).into_iter().find(|node| *node != copy).expect("three voters");
+    tamper(&cluster.groups[&wrong], "small00007", None);
+    catch_up(&cluster, copy).await;
+    cluster.kill(copy);
+    let copy = cluster.open(copy).await.expect("opens");
+    assert_eq!(small_keys(&cluster, copy.config.node).await, 59);
+
+    assert_eq!(compare_all(&cluster.groups[&sound]).await.0, Compared::Differs);
+    assert!(!cluster.groups[&sound].health().is_outvoted(), "the last sound replica would be erased");
+    let confirmation = copy.confirmation().expect("a copy");
+    assert_eq!(compare_from(&copy, confirmation).await.0, Compared::Differs);
+    assert!(copy.confirmation().is_some());
+
+    // The leader hears of the dispute, and the silence of the sound voter does not end it.
+    let leader = cluster.groups[&wrong].clone();
+    assert_eq!(compare_all(&copy).await.0, Compared::Differs);
+    assert!(leader.health().comparisons().lock().is_requested());
+    assert_eq!(compare_all(&leader).await.0, Compared::Differs);
+    cluster.kill(sound);
+    let mut cursor = ComparisonCursor::at(leader.difference().expect("noted").begin);
+    assert!(leader.compare(&mut cursor).await.is_err_and(|error| error.is_temporary()));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn confirmed_copy_outvotes_also_after_restart() {
+    let mut cluster = Cluster::of(3, 9).await;
+    let copy = leave_behind(&cluster, 60).await;
+    catch_up(&cluster, copy).await;
+    let wrong = cluster.others(copy)[0];
+    assert!(cluster.groups[&wrong].confirmation().is_none(), "it has applied the whole log");
+    let confirmation = cluster.groups[&copy].confirmation().expect("a copy");
+    assert_eq!(compare_from(&cluster.groups[&copy], confirmation).await.0, Compared::AgreesToEnd);
+    cluster.kill(copy);
+    cluster.open(copy).await.expect("opens");
+    assert_eq!(small_keys(&cluster, copy).await, 60);
+    let group = &cluster.groups[&wrong];
+    tamper(group, "small00007", None);
+    wait_for(async || (compare_all(group).await.0 == Compared::Differs && !group.is_serving()).then_some(()))
+        .await;
 }
 
 /// Overwrites, adds to and deletes short and long values.
