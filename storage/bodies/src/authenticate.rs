@@ -1,6 +1,6 @@
 //! Checks every octet of an object: the frames by their authentication tags, and the footer by its checksum.
 
-use std::collections::HashSet;
+use std::collections::{BTreeSet, HashSet};
 
 use sterna_storage_types::{BodyId, CompactSort, Error, Result, boxed};
 
@@ -18,6 +18,8 @@ use crate::store::BodyStore;
 
 /// [`ObjectDamage::what`] of an object in which nothing but bodies is damaged.
 pub(crate) const BODY_FAILS: &str = "a body fails its authentication";
+/// [`ObjectDamage::what`] of an object that may be sound.
+const KEYS_FAIL: &str = "it cannot be authenticated while the keys of a domain are damaged";
 
 /// What [`BodyStore::authenticate`] has found.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -37,6 +39,13 @@ pub struct ObjectDamage {
     pub what: String,
     /// The bodies that cannot be read from the object. Empty if the damage is outside of all bodies.
     pub bodies: Vec<BodyId>,
+}
+
+impl ObjectDamage {
+    /// Returns whether only bodies have failed whose domain has damaged keys. The object itself may then be sound.
+    pub fn is_due_to_keys(&self) -> bool {
+        self.what == KEYS_FAIL
+    }
 }
 
 /// The entries by which the bodies of an object were authenticated, by ascending offset. They are those of the
@@ -129,12 +138,19 @@ impl BodyStore {
         }
         let mut pass = HashingPass { window, hasher: blake3::Hasher::new(), hashed: 0 };
         let mut bodies = Vec::new();
+        let mut domains = BTreeSet::new();
         for entry in &entries {
             if !self.is_authentic(entry, &mut pass).await? {
                 bodies.push(entry.id);
+                domains.insert(entry.header.domain);
+            }
+        }
+        for domain in &domains {
+            if !matches!(self.inner.domains.reload(*domain).await, Err(Error::Corrupt(_))) {
                 what.get_or_insert(BODY_FAILS);
             }
         }
+        what = what.or((!domains.is_empty()).then_some(KEYS_FAIL));
         pass.hash_until(u64::MAX).await?;
         let damage = what.map(|what| ObjectDamage { what: what.to_owned(), bodies });
         let health = ObjectHealth { octets: pass.window.octets, hash: pass.hasher.finalize(), damage };

@@ -161,12 +161,14 @@ impl BodyStore {
                 self.check_in_metadata(id).await?;
             }
         }
-        let Some(ObjectDamage { what, bodies }) = health.damage else {
+        let Some(damage) = health.damage else {
             self.damage_record().resolve(Place::Bodies, name.path().as_ref()).await?;
             return Ok(Vec::new());
         };
+        let is_only_in_bodies = damage.is_due_to_keys() || damage.what == BODY_FAILS;
+        let ObjectDamage { what, bodies } = damage;
         let bodies = self.with_sound_keys(&read, bodies).await?;
-        if bodies.is_empty() && what == BODY_FAILS {
+        if bodies.is_empty() && is_only_in_bodies {
             return Ok(bodies);
         }
         self.report_object(name, &what, Some(bodies)).await

@@ -1,18 +1,57 @@
 //! Checks the keys of a domain: their record in the metadata, and their copy in the object store. If the record is
 //! damaged, no body of the domain can be authenticated, and that is no fault of their objects.
 
+use sterna_storage_kv::Database;
 use sterna_storage_kv::damage_record::Place;
-use sterna_storage_types::{DomainId, Error, Result};
+use sterna_storage_types::{DomainId, Error, Result, boxed};
 
 use crate::records::object_name::ObjectName;
-use crate::records::wrapped_keys::{DOMAIN_KEY_COPY_OCTETS, WrappedKeys};
+use crate::records::tables::DOMAIN_KEYS;
+use crate::records::wrapped_keys::{DOMAIN_KEY_COPY_OCTETS, WrappedKeys, no_key};
 use crate::store::BodyStore;
 
 /// Start of the name of a finding about a record or about staged octets. The id of a body follows, or the path of
 /// the copy of a domain's keys.
 pub(crate) const IN_METADATA: &str = "metadata/";
 
+/// A record of a domain's keys that opens.
+pub struct SoundKeys {
+    domain: DomainId,
+    keys: WrappedKeys,
+}
+
+#[boxed]
 impl BodyStore {
+    /// Reads the records of all domains' keys. Records the damaged ones as findings, and returns their domains.
+    pub async fn damaged_key_records(&self) -> Result<Vec<DomainId>> {
+        let mut damaged = Vec::new();
+        for domain in self.inner.domains.unopenable().await? {
+            if self.check_key_record(domain).await? {
+                damaged.push(domain);
+            }
+        }
+        Ok(damaged)
+    }
+
+    /// Reads a domain's keys from another copy of the metadata. Returns `None` if they were erased there. Fails with
+    /// `Corrupt` if they are damaged, and with `NotFound` if they are missing.
+    pub async fn keys_in(&self, metadata: &Database, domain: DomainId) -> Result<Option<SoundKeys>> {
+        let value = metadata.begin().get_snapshot(&DOMAIN_KEYS.key(domain)).await?;
+        let value = value.ok_or_else(|| no_key(domain))?;
+        if value == WrappedKeys::erased() {
+            return Ok(None);
+        }
+        Ok(Some(SoundKeys { domain, keys: self.inner.domains.decode_sound(domain, &value)? }))
+    }
+
+    /// Replaces a damaged record, and the copy if that is damaged too. Returns `false` if the record is still
+    /// damaged, because these keys are from before the last rotation.
+    pub async fn restore_keys(&self, sound: &SoundKeys) -> Result<bool> {
+        self.inner.domains.restore(sound.domain, &sound.keys).await?;
+        self.check_keys(sound.domain).await?;
+        Ok(!self.check_key_record(sound.domain).await?)
+    }
+
     /// Opens the record of a domain's keys, and records or resolves its finding. Returns whether it is damaged.
     pub(crate) async fn check_key_record(&self, domain: DomainId) -> Result<bool> {
         let name = format!("{IN_METADATA}{}", ObjectName::DomainKey(domain).path());

@@ -8,12 +8,13 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 use sterna_storage_kv::key_arrival::wait_for_rotation;
 use sterna_storage_kv::key_ring::{KeyRing, KeyRings, PlainKey, RingFormat};
-use sterna_storage_kv::{Database, KeyRange};
+use sterna_storage_kv::{Database, KeyRange, PageOptions, Pager};
 use sterna_storage_types::{BodyId, ClusterKey, DomainId, Error, Result, Timestamp};
 
 use super::encryption::keys::{BodyKey, DomainKey, WrappedKey, open_with_any};
 use super::records::object_name::ObjectName;
 use super::records::wrapped_keys::{WrappedKeys, no_key};
+use crate::config::BODIES_BATCH;
 use crate::objects::ObjectClient;
 use crate::records::pending_object::PendingObject;
 use crate::records::tables::{DOMAIN_KEYS, KEY_CHECK_VALUE, PENDING_OBJECTS};
@@ -89,6 +90,27 @@ impl DomainKeys {
     /// Reads and unwraps the stored keys, even if they are cached. Fails with `Corrupt` if they are damaged.
     pub(crate) async fn reload(&self, domain: DomainId) -> Result<()> {
         self.rings.load(&self.db, domain).await.map(drop)
+    }
+
+    /// Returns the domains whose record does not open with the cluster keys that this node has now.
+    pub(crate) async fn unopenable(&self) -> Result<Vec<DomainId>> {
+        let mut domains = Vec::new();
+        let mut pager = Pager::new(DOMAIN_KEYS.all(), PageOptions::pairs(BODIES_BATCH));
+        while let Some(page) = pager.next(&self.db).await? {
+            for (key, value) in page {
+                let Ok(domain) = DOMAIN_KEYS.parse(&key) else { continue };
+                if matches!(self.decode_sound(domain, &value), Err(Error::Corrupt(_))) {
+                    domains.push(domain);
+                }
+            }
+        }
+        Ok(domains)
+    }
+
+    /// Decodes a record. Fails with `Corrupt` unless it opens, and with `NotFound` if the keys were erased.
+    pub(crate) fn decode_sound(&self, domain: DomainId, value: &[u8]) -> Result<WrappedKeys> {
+        let keys = WrappedKeys::decode(domain, value)?;
+        keys.open(&self.cluster_key, domain).map(|_| keys)
     }
 
     /// Replaces a damaged record by `copy`, if that opens and has the key of the last rotation.

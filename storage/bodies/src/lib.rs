@@ -54,6 +54,7 @@ pub use all_tables::TABLES;
 pub use authenticate::{ObjectDamage, ObjectHealth};
 pub use config::BODIES_BATCH;
 pub use config::{BodyStoreConfig, DiskCacheConfig};
+pub use damaged_keys::SoundKeys;
 pub use gc_state::GcTotals;
 pub use named_objects::bodies_in;
 pub use named_objects::body_after;

@@ -471,6 +471,10 @@ mod tests {
         let aside = fixture.folder.path().join("aside");
         std::fs::rename(&copy, &aside).unwrap();
         assert_eq!(scrub(&fixture).await, ["metadata/keys/0000000000000001"]);
+        let name = ObjectName::Segment(SEGMENTS.parse(&fixture.pairs(SEGMENTS.all()).await[0].0).unwrap());
+        let bodies = fixture.reopened().await;
+        let health = bodies.authenticate(bodies.objects(), name, &TransferRate::default()).await.unwrap();
+        assert!(health.damage.is_some_and(|damage| damage.is_due_to_keys()));
         std::fs::rename(&aside, &copy).unwrap();
         assert_eq!(scrub(&fixture).await, [""; 0]);
         assert_eq!(

@@ -4,12 +4,13 @@ use std::collections::{HashMap, HashSet};
 
 use futures::{StreamExt, TryStreamExt, stream};
 use object_store::path::Path;
-use sterna_storage_bodies::ObjectName;
+use sterna_storage_bodies::{BodyStore, ObjectName};
 use sterna_storage_kv::Database;
 use sterna_storage_kv::damage_record::Place;
 use sterna_storage_types::{Error, Result, Timestamp};
 
 use super::copied_objects::skip_damage;
+use super::domain_keys::newest_keys;
 use super::findings::Findings;
 use super::keep_rule::KeepRule;
 use super::lacked_objects::IncompleteBackups;
@@ -74,8 +75,37 @@ async fn keep_more_complete(
     Ok(())
 }
 
+/// Removes from `old` the last backup or restore point with the sound keys of each domain whose own are damaged. Reads
+/// their records, because a cache hides such damage from all other readers. The acceptance of all losses ends that.
+async fn keep_sound_keys(
+    target: &BackupTarget,
+    db: &Database,
+    bodies: &BodyStore,
+    moments: &[Moment],
+    old: &mut Vec<Moment>,
+) -> Result<()> {
+    if old.is_empty() {
+        return Ok(());
+    }
+    let damaged = bodies.damaged_key_records().await?;
+    if damaged.is_empty() || Findings::new(db, Place::Bodies).has_only_accepted().await? {
+        return Ok(());
+    }
+    for domain in damaged {
+        if let Some((kept, _)) = newest_keys(target, bodies, moments, domain).await? {
+            old.retain(|moment| *moment != kept);
+        }
+    }
+    Ok(())
+}
+
 /// Deletes the manifests that have expired, after a successful backup. `db` has the record of damage.
-pub(super) async fn expire(target: &BackupTarget, db: &Database, keep: KeepRule) -> Result<()> {
+pub(super) async fn expire(
+    target: &BackupTarget,
+    db: &Database,
+    bodies: &BodyStore,
+    keep: KeepRule,
+) -> Result<()> {
     let moments = target.moments().await?;
     if moments.iter().all(|moment| moment.is_point) {
         return Ok(());
@@ -84,6 +114,7 @@ pub(super) async fn expire(target: &BackupTarget, db: &Database, keep: KeepRule)
     let is_orphan = |spare: Moment| moments.binary_search(&spare).is_err();
     let mut old = expired(&moments, keep);
     keep_more_complete(target, db, &moments, &mut old).await?;
+    keep_sound_keys(target, db, bodies, &moments, &mut old).await?;
     delete_manifests(target, &old, &is_orphan).await
 }
 
@@ -93,6 +124,7 @@ pub(super) async fn expire(target: &BackupTarget, db: &Database, keep: KeepRule)
 pub(super) async fn expire_ahead(
     target: &BackupTarget,
     db: &Database,
+    bodies: &BodyStore,
     keep: KeepRule,
     last_success: Option<Timestamp>,
 ) -> Result<bool> {
@@ -102,6 +134,7 @@ pub(super) async fn expire_ahead(
     }
     let mut old = expired(&moments, keep);
     keep_more_complete(target, db, &moments, &mut old).await?;
+    keep_sound_keys(target, db, bodies, &moments, &mut old).await?;
     let newest = moments.iter().copied().rfind(|moment| !moment.is_point);
     let Some(newest) = newest.filter(|_| !old.is_empty()) else { return Ok(false) };
     check_intact(target, newest).await?;

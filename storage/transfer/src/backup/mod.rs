@@ -8,7 +8,7 @@
 //! Reading order: `sealing` (encryption and names), `table` (pieces of sorted pairs), `records`, `moment`, `target`
 //! (layout of the bucket or folder), `layers` and `patch` (changes of tables), `metadata_reader` and `inventory`
 //! (the source), `run` (one backup) with `snapshot`, `metadata_copier`, `copy_window`, `recorded_copier`,
-//! `copied_objects`, `keep_rule`, `lacked_objects` and `expiry`;
+//! `copied_objects`, `keep_rule`, `lacked_objects`, `domain_keys` and `expiry`;
 //! `findings`, `plan`, `verify`, `scrub` and `affected` (find damage);
 //! `engine`, `contents` and `newest_state` (open a backup like a database),
 //! `foreign_message`, `missing`, `copied_tables`, `preferences`, `damaged_bodies` and `restore` (accounts),
@@ -22,6 +22,7 @@ mod copied_tables;
 mod copy_window;
 mod damage;
 mod damaged_bodies;
+mod domain_keys;
 mod engine;
 mod expiry;
 mod findings;

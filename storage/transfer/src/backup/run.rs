@@ -13,6 +13,7 @@ use sterna_storage_kv::{DataFormat, Database};
 use sterna_storage_types::{Error, Result, Timestamp, boxed};
 
 use super::copied_objects::{CopiedObjects, skip_damage};
+use super::domain_keys::repair_keys;
 use super::expiry::{delete_unneeded, expire, expire_ahead};
 use super::findings::Findings;
 use super::keep_rule::KeepRule;
@@ -69,7 +70,13 @@ impl BackupRun<'_> {
         let state = BackupState::load(&self.source.databases.mail).await?;
         self.claim(&state).await?;
         let db = &self.source.databases.mail;
-        match expire_ahead(self.target, db, self.keep, state.last.map(|last| last.at)).await {
+        let bodies = &self.source.bodies;
+        if let Err(error) = Box::pin(repair_keys(self.target, bodies)).await {
+            // Meaning: if the keys of a domain are damaged, they stay so until the next backup.
+            // Remedy: see `error`.
+            tracing::warn!(%error, "cannot check or repair the keys of the domains");
+        }
+        match expire_ahead(self.target, db, bodies, self.keep, state.last.map(|last| last.at)).await {
             Ok(true) => {
                 // An error ends the run: a deletion that is still under way could remove a reused object.
                 skip_damage(delete_unneeded(self.target).await)?;
@@ -105,7 +112,7 @@ impl BackupRun<'_> {
         let last = skip_damage(last_snapshot(&copier).await)?.flatten();
         let summary = self.complete(&mut copier, last).await?.ok_or(Error::Closed)?;
         BackupState::succeeded(db, summary, began_in_store, target.name()).await?;
-        let mut needed = expire(target, db, self.keep).await.map(|()| None);
+        let mut needed = expire(target, db, &self.source.bodies, self.keep).await.map(|()| None);
         if needed.is_ok() && copier.has_listed {
             needed = delete_unneeded(target).await.map(Some);
         }

@@ -818,18 +818,22 @@ async fn early_expiry_keeps_last_good_backup() {
     let second = home.back_up().await.at;
     let keep = KeepRule { last: 1, ..KEEP_ALL };
     // As if the second run had failed after it wrote its manifest.
-    assert!(!super::expiry::expire_ahead(&home.target, &home.db, keep, Some(first)).await.expect("reads"));
+    assert!(
+        !super::expiry::expire_ahead(&home.target, &home.db, &home.bodies, keep, Some(first))
+            .await
+            .expect("reads")
+    );
     let body = walk(&home.folder.path().join("backup/bodies")).remove(0);
     flip_bit(std::path::Path::new(&body), 1000);
     assert_eq!(home.problems(false).await.len(), 1);
-    let refused = super::expiry::expire_ahead(&home.target, &home.db, keep, Some(second)).await;
+    let refused = super::expiry::expire_ahead(&home.target, &home.db, &home.bodies, keep, Some(second)).await;
     assert!(matches!(refused, Err(Error::Corrupt(_))));
     // A failed run has removed the marker of a truncated object.
     std::fs::write(&body, b"short").expect("written");
     for path in home.target.damaged().await.expect("lists") {
         home.target.unmark_damaged(&path).await.expect("deleted");
     }
-    let refused = super::expiry::expire_ahead(&home.target, &home.db, keep, Some(second)).await;
+    let refused = super::expiry::expire_ahead(&home.target, &home.db, &home.bodies, keep, Some(second)).await;
     assert!(matches!(refused, Err(Error::Corrupt(_))));
     assert_eq!(home.target.backups().await.expect("lists").len(), 2);
 }

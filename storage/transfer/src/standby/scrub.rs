@@ -122,7 +122,7 @@ impl BodyCopy {
             self.target.ensure_available().await?;
         }
         let what = match health {
-            Ok(health) => health.damage.map(|damage| damage.what),
+            Ok(health) => health.damage.filter(|damage| !damage.is_due_to_keys()).map(|damage| damage.what),
             Err(Error::NotFound(_)) => Some("it is missing".to_owned()),
             Err(error) if *failures + 1 < READ_ATTEMPTS => {
                 *failures += 1;

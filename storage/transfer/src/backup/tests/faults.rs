@@ -2,7 +2,10 @@
 
 use std::path::{Path, PathBuf};
 
+use sterna_storage_bodies::{ObjectName, naming_key};
+
 use super::*;
+use crate::backup::expiry::{expire, expire_ahead};
 
 /// Replaces a file by a link to itself. Each read then fails, like that of a bad sector. Returns the content.
 fn make_unreadable(file: &Path) -> Vec<u8> {
@@ -52,6 +55,76 @@ async fn backup_outlasts_later_one_with_another_loss() {
         let last = back_up().await;
         assert_eq!(times().await, [first, last]);
     }
+}
+
+impl Installation {
+    /// Changes the record of a domain's keys, and deletes their copy.
+    async fn damage_keys(&self, domain: DomainId, change: fn(&mut Vec<u8>)) {
+        let key = naming_key(ObjectName::DomainKey(domain));
+        let mut tx = self.db.begin();
+        let mut record = tx.get(&key).await.expect("reads").expect("a record").to_vec();
+        change(&mut record);
+        tx.set(key, record);
+        tx.commit().await.expect("commits");
+        for file in walk(&self.folder.path().join("bodies/keys")) {
+            std::fs::remove_file(file).expect("removed");
+        }
+    }
+}
+
+#[tokio::test]
+async fn damaged_domain_keys_come_back_from_backup() {
+    let home = Installation::new().await;
+    let ann = home.account("ann@a.example").await;
+    home.append_long(ann).await;
+    let keep = KeepRule { last: 1, ..KEEP_ALL };
+    home.run_with(keep, &|_| {}).await.expect("a backup");
+    let copy = home.only_file("bodies/keys");
+    let before = mail_of(&home.mail, ann.0).await;
+    home.damage_keys(ann.1, |record| record[10] ^= 1).await;
+    let summary = home.run_with(keep, &|_| {}).await.expect("a backup");
+    assert_eq!(home.bodies.damaged_key_records().await.expect("reads"), []);
+    assert_eq!(home.findings(Place::Bodies).await, [""; 0]);
+    assert!(copy.exists());
+    let backup = home.target.open(Some(summary.at)).await.expect("opens");
+    assert!(mail_of(&backup.mail, ann.0).await == before);
+}
+
+#[tokio::test]
+async fn last_backup_with_sound_keys_never_expires() {
+    let home = Installation::new().await;
+    let ann = home.account("ann@a.example").await;
+    home.append_long(ann).await;
+    home.back_up().await;
+    let sound = home.back_up().await.at;
+    home.damage_keys(ann.1, |record| record[10] ^= 1).await;
+    // As after a rotation, this run finds no keys that can replace the record.
+    let hidden =
+        ["backup/backups", "backup/spare/backups"].map(|folder| walk(&home.folder.path().join(folder)));
+    let hidden = hidden.concat().into_iter().map(|file| (std::fs::read(&file).expect("reads"), file));
+    let hidden: Vec<_> = hidden.collect();
+    hidden.iter().for_each(|(_, file)| std::fs::write(file, "damaged").expect("written"));
+    let damaged = home.back_up().await.at;
+    hidden.iter().for_each(|(content, file)| std::fs::write(file, content).expect("written"));
+    let keep = KeepRule { last: 1, ..KEEP_ALL };
+    let times = async || Vec::from_iter(home.target.backups().await.expect("lists").iter().map(|it| it.at));
+    expire_ahead(&home.target, &home.db, &home.bodies, keep, Some(damaged)).await.expect("expires");
+    assert_eq!(times().await, [sound, damaged]);
+    expire(&home.target, &home.db, &home.bodies, keep).await.expect("expires");
+    assert_eq!(times().await, [sound, damaged]);
+}
+
+#[tokio::test]
+async fn erased_domain_keys_never_come_back() {
+    let home = Installation::new().await;
+    let ann = home.account("ann@a.example").await;
+    home.append_long(ann).await;
+    home.back_up().await;
+    home.bodies.erase_domain_key(ann.1).await.expect("erased");
+    home.back_up().await;
+    home.damage_keys(ann.1, |record| record[0] = 9).await;
+    home.back_up().await;
+    assert_eq!(home.bodies.damaged_key_records().await.expect("reads"), [ann.1]);
 }
 
 #[tokio::test]
