@@ -3,6 +3,7 @@
 pub mod cli;
 pub mod demo;
 mod run;
+pub mod runtime;
 pub mod witness;
 
 pub use run::run;

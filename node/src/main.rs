@@ -2,15 +2,11 @@
 
 use std::os::unix::process::CommandExt;
 use std::process::ExitCode;
-use std::time::Duration;
 
 use sterna_node::cli::{self, Cli, Command, GlobalOptions, SalvagedWithLosses};
 use sterna_node_cluster::Restart;
 use sterna_node_server::node::Node;
 use sterna_node_server::telemetry::{self, SpanExport};
-
-/// How long remaining tasks may run after the server has stopped.
-const RUNTIME_SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(2);
 
 #[global_allocator]
 static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
@@ -32,8 +28,7 @@ fn main() -> ExitCode {
     let result = match runtime {
         Ok(runtime) => {
             let result = runtime.block_on(run(options, command));
-            // A blocking DNS lookup cannot be cancelled, so the runtime is shut down with a timeout.
-            runtime.shutdown_timeout(RUNTIME_SHUTDOWN_TIMEOUT);
+            sterna_node::runtime::shut_down(runtime);
             #[cfg(feature = "foundationdb")]
             sterna_storage_kv::foundationdb::stop_client();
             result
