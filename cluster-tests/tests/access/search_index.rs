@@ -101,13 +101,18 @@ fn index_changes_no_search_result() {
 
 /// Starts a server with two messages that contain "hare", and damages the body of the first.
 fn server_with_damaged_body() -> TestServer {
+    server_with_damaged_body_below("")
+}
+
+/// Likewise, with further header fields in the first message.
+fn server_with_damaged_body_below(fields: &str) -> TestServer {
     let settings = "[bodies]\nstaging_octets = 4096\n".to_owned();
     let mut server = TestServer::start_with(&["ann"], &Options { settings, ..Options::default() });
     // A message of this length gets an object of its own at once.
     let mut random = StdRng::seed_from_u64(1);
     let lines: Vec<_> = (0..60_000).map(|_| format!("{:x}\r\n", random.random::<u128>())).collect();
-    for (subject, text) in [("broken", lines.concat()), ("intact", String::new())] {
-        let message = format!("Subject: {subject}\r\n\r\nhare\r\n{text}");
+    for (subject, fields, text) in [("broken", fields, lines.concat()), ("intact", "", String::new())] {
+        let message = format!("{fields}Subject: {subject}\r\n\r\nhare\r\n{text}");
         let append = format!("APPEND INBOX {{{}+}}\r\n{message}", message.len());
         mail::command(&mut mail::log_in(&server, "ann"), &append);
     }
@@ -170,6 +175,35 @@ fn jmap_answers_despite_damaged_body() {
     assert!(text["isEncodingProblem"] == true && text["isTruncated"] == true, "{text}");
     assert!(text["value"].as_str().is_some_and(|value| value.contains("damaged")), "{text}");
     assert_eq!(get(&ids[..1]), Err("serverFail".to_owned()));
+}
+
+#[test]
+fn damaged_body_without_summary_fails_no_list() {
+    // The summary is too large to be stored.
+    let recipients: Vec<_> = (0..900).map(|number| format!("{number:060}@{number:030}.example")).collect();
+    let server = server_with_damaged_body_below(&format!("To: {}\r\n", recipients.join(",\r\n ")));
+    let mut imap = mail::log_in(&server, "ann");
+    mail::command(&mut imap, "SELECT INBOX");
+    for (command, expected) in [
+        ("SORT (REVERSE SUBJECT) UTF-8 ALL", "* SORT 2 1"),
+        ("THREAD REFERENCES UTF-8 ALL", "* THREAD (1)(2)"),
+    ] {
+        let answer = mail::command(&mut imap, command);
+        assert!(answer.iter().any(|line| line == expected), "{answer:?}");
+    }
+
+    let client = jmap_objects::client(&server, "ann");
+    let arguments = json!({"properties": ["subject", "preview", "bodyValues"], "fetchAllBodyValues": true});
+    let emails = client.call("Email/get", arguments).expect("both Emails")["list"].take();
+    let with = |subject: Value| {
+        let found = emails.as_array().expect("a list").iter().find(|email| email["subject"] == subject);
+        found.unwrap_or_else(|| panic!("{emails}"))
+    };
+    assert_eq!(with("intact".into())["bodyValues"]["0"]["value"], "hare\n");
+    let damaged = with(Value::Null);
+    for text in [&damaged["preview"], &damaged["bodyValues"]["0"]["value"]] {
+        assert!(text.as_str().is_some_and(|text| text.contains("damaged")), "{damaged}");
+    }
 }
 
 /// Returns a message with these documents, as a literal.

@@ -6,11 +6,11 @@ use std::sync::Arc;
 
 use sterna_gateway_net::budget::Reservation;
 use sterna_storage_mail::mailstore::Snapshot;
-use sterna_storage_types::{MailboxKey, Uid, UidSet};
+use sterna_storage_types::{Error, MailboxKey, Uid, UidSet};
 
 use crate::columns::cache::COLUMN_OCTETS;
 use crate::columns::{Column, ColumnKey, ColumnKind, ValueSource};
-use crate::error::MailboxResult;
+use crate::error::{MailboxError, MailboxResult};
 use crate::memory::grow;
 use crate::message_loader::{
     LoadedSummary, MessageLoader, MessageRecords, RequiredData, batches, read_references,
@@ -128,18 +128,24 @@ impl ColumnLoader<'_> {
         summaries: bool,
     ) -> MailboxResult<()> {
         let Some(record) = &message.record else { return Ok(()) };
-        let loaded = if summaries { self.loader.summary(message).await? } else { None };
-        if summaries && loaded.is_none() {
-            return Ok(());
+        let mut loaded = None;
+        if summaries {
+            match self.unless_damaged(columns, record.uid, self.loader.summary(message).await)? {
+                Some(None) => return Ok(()),
+                read => loaded = read.flatten(),
+            }
         }
-        let summary = loaded.as_ref().map(LoadedSummary::get).transpose()?;
+        let decoded = loaded.as_ref().map(LoadedSummary::get).transpose();
+        let summary =
+            self.unless_damaged(columns, record.uid, decoded.map_err(MailboxError::from))?.flatten();
         let summary = summary.as_ref();
         let mut from_header = None;
         if let Some(summary) = summary
             && columns.iter().any(|column| column.key.kind == ColumnKind::Thread)
         {
             let context = self.loader.context;
-            from_header = read_references(context.store, Some(context.budget), record, summary).await?;
+            let read = read_references(context.store, Some(context.budget), record, summary).await;
+            from_header = self.unless_damaged(columns, record.uid, read)?.flatten();
         }
         let references = from_header.as_deref().or_else(|| summary?.references.as_deref());
         let hashes = &self.loader.context.columns.hashes;
@@ -148,6 +154,27 @@ impl ColumnLoader<'_> {
             column.added.push(record.uid, |out| column.key.kind.write(from, out));
         }
         Ok(())
+    }
+
+    /// Returns `None` if a read for whole columns has met damage. The message then counts as lacking those fields,
+    /// and the columns are not cached, so that a repair takes effect.
+    fn unless_damaged<T>(
+        &self,
+        columns: &mut [Extension],
+        uid: Uid,
+        read: MailboxResult<T>,
+    ) -> MailboxResult<Option<T>> {
+        match read {
+            Err(MailboxError::Storage(error @ Error::Corrupt(_))) if self.coverage == Coverage::Whole => {
+                let MessageLoader { account, mailbox, .. } = self.loader;
+                // Meaning: SORT or THREAD has placed the message as if it lacked header fields.
+                // Remedy: run `sterna bodies verify --read`.
+                tracing::error!(%account, %mailbox, %uid, %error, "damaged message sorted without its header");
+                columns.iter_mut().for_each(|column| column.is_cached = false);
+                Ok(None)
+            }
+            read => read.map(Some),
+        }
     }
 
     /// Merges the new messages into the column, drops expunged ones, and caches the result.

@@ -126,8 +126,15 @@ async fn object(
     let mut out = Map::new();
     out.insert("id".to_owned(), email.id.to_string().into());
     if properties.needs_summary() {
-        let loaded = load_summary(request, email).await?;
-        let summary = loaded.get()?;
+        // A summary that is too large to be stored is computed from the body.
+        let loaded;
+        let summary = match load_summary(request, email).await {
+            Ok(summary) => {
+                loaded = summary;
+                loaded.get().or_else(|error| properties.summary_after(error.into()))?
+            }
+            Err(error) => properties.summary_after(error)?,
+        };
         let reader: Option<MessageReader> = match properties.needs_octets(&summary) {
             true => Some(context.store.read(&email.record).await?),
             false => None,

@@ -135,6 +135,14 @@ impl EmailProperties {
         }
     }
 
+    /// Returns the summary that stands in for one that could not be read, if the message is known to be damaged.
+    pub(crate) fn summary_after(&self, error: MethodError) -> MethodResult<Summary<'static>> {
+        match self.is_damaged && error.is_damage() {
+            true => Ok(Summary { preview: DAMAGE_NOTICE.into(), ..Summary::from_message(b"\r\n") }),
+            false => Err(error),
+        }
+    }
+
     /// Returns whether the summary is needed, which is the case if the client requests a content property or a
     /// header field.
     pub(crate) fn needs_summary(&self) -> bool {
