@@ -1,8 +1,9 @@
-//! Creates and syncs folders so that they survive a power loss, and locks folders. Code that creates a file
-//! must itself sync the folder that contains the file.
+//! Creates folders and replaces files so that they survive a power loss, and locks folders. Other code that creates
+//! a file must itself sync the folder that contains the file.
 
 use std::fs::{self, File};
-use std::io;
+use std::io::{self, Write};
+use std::os::unix::fs::OpenOptionsExt;
 use std::path::Path;
 
 use rustix::fs::{FallocateFlags, StatVfs};
@@ -29,6 +30,27 @@ pub fn create_folder(path: &Path) -> io::Result<()> {
 /// Syncs a folder, so that the names in it are durable.
 pub fn sync_folder(path: &Path) -> io::Result<()> {
     File::open(path)?.sync_all()
+}
+
+/// Replaces a file atomically and durably: writes and syncs `unfinished`, and renames it. `adopt` gets the open file
+/// once that has its name, even if the sync of the folder then fails.
+pub fn replace_file(
+    path: &Path,
+    unfinished: &Path,
+    content: &[u8],
+    mode: u32,
+    adopt: impl FnOnce(File),
+) -> io::Result<()> {
+    match fs::remove_file(unfinished) {
+        Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
+        _ => {}
+    }
+    let mut file = File::options().read(true).write(true).create_new(true).mode(mode).open(unfinished)?;
+    file.write_all(content)?;
+    file.sync_all()?;
+    fs::rename(unfinished, path)?;
+    adopt(file);
+    sync_folder(parent(path))
 }
 
 /// Returns the parent folder of a path; `.` if it has none.

@@ -18,7 +18,8 @@
 //! 11. [`commit_journal`] lists written keys, [`bookmark`] says since when a backup needs them, and [`moving`]
 //!     changes the engine of a running node.
 //! 12. [`table`] declares what is stored. [`Pager`], [`mark`] and [`reseal`] work on any table.
-//! 13. [`damage_record`] lists the damaged files and objects of the whole installation.
+//! 13. [`damage_record`] lists the damaged files and objects of the whole installation. [`small_files`] and
+//!     [`spare_copy`] repair the small files of a data folder.
 //! 14. [`consistency`] compares derived data with its sources.
 
 mod all_tables;
@@ -84,6 +85,8 @@ pub mod damaged_file;
 mod disk_reader;
 pub mod durable_fs;
 pub mod simulation;
+pub mod small_files;
+pub mod spare_copy;
 pub mod store_health;
 pub mod wal;
 

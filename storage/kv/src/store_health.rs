@@ -15,6 +15,7 @@ use parking_lot::Mutex;
 use sterna_storage_types::{Error, Result};
 
 use crate::damage;
+use crate::small_files::Checked;
 
 /// A file of a store. A scrub reads the files in this order.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, serde::Serialize, serde::Deserialize)]
@@ -46,6 +47,9 @@ pub trait StoreFiles: Send + Sync {
 
     /// Like [`Self::list`], with only the damaged files.
     fn list_damaged(&self) -> Vec<StoreFile>;
+
+    /// Checks the files beside the tables and the log, and repairs them. This call blocks.
+    fn scrub_small_files(&self) -> Checked;
 }
 
 /// Reads one file from the disk, past all caches, and compares its checksums.

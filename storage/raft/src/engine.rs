@@ -269,7 +269,11 @@ impl Engine for Group {
 
     fn files(&self) -> Option<Arc<dyn StoreFiles>> {
         let state = Arc::downgrade(&self.state);
-        Some(TreeFiles::of(&self.state.store(), move || Some(state.upgrade()?.store())))
+        Some(TreeFiles::of(
+            &self.state.store(),
+            move || Some(state.upgrade()?.store()),
+            self.log.small_file_scrub(),
+        ))
     }
 
     async fn close(&self) {

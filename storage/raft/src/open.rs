@@ -29,6 +29,7 @@ use super::storage::log_store::LogStore;
 use super::storage::open_folder::OpenFolder;
 use super::storage::state_machine::{ReplicaState, StateMachine};
 use super::storage::trees::TreeOpener;
+use crate::storage::small_file;
 use crate::storage::snapshot::transfers::SnapshotTransfers;
 use crate::storage::snapshot_receiver::SnapshotReceiver;
 use crate::storage::trees::allow_compression;
@@ -168,6 +169,7 @@ impl OpenedGroup {
     pub(super) fn open(config: &GroupConfig, log: wal::Config) -> Result<Self> {
         durable_fs::create_folder(&config.path)?;
         let lock = durable_fs::lock_folder(&config.path)?;
+        small_file::restore(&config.path);
         // No earlier release has used a new folder, so the node will not go back to one.
         if ReplicaIdentity::load(&config.path)?.is_none() {
             allow_compression(&config.path)?;

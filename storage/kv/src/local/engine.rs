@@ -21,6 +21,7 @@ use crate::lsm::store::{LsmStore, TreeConfig};
 use crate::lsm::stored_tree::StoredTree;
 use crate::lsm::workers::{TreeWorkers, WorkerConfig, join, spawn};
 use crate::range::KeyRange;
+use crate::spare_copy::SparedFile;
 use crate::store_health::StoreFiles;
 use crate::test_limits::lowered;
 use crate::wal::log::LOG_SEGMENT_OCTETS;
@@ -122,6 +123,7 @@ impl LocalEngine {
             return Err(Error::Invalid(format!("{}: {text}", config.path.display()).into()));
         }
         let path = config.path.join(release::FORMAT_FILE);
+        SparedFile::CHECKED.restore(&path);
         let format = release::check_format_file(&config.path)?;
         let log = config.path.join("log");
         if format.is_some() && !log.try_exists()? {
@@ -129,10 +131,8 @@ impl LocalEngine {
         }
         let engine = Self::open_blocking(config, false)?;
         if format < Some(DataFormat::CURRENT) {
-            checked_file::write(
-                &path,
-                &[&[DataFormat::CURRENT.octet()][..], release::VERSION.as_bytes()].concat(),
-            )?;
+            let content = [&[DataFormat::CURRENT.octet()][..], release::VERSION.as_bytes()].concat();
+            SparedFile::CHECKED.write(&path, &checked_file::encode(&content))?;
         }
         Ok(engine)
     }
@@ -271,7 +271,9 @@ impl Engine for LocalEngine {
     fn files(&self) -> Option<Arc<dyn StoreFiles>> {
         let store = &self.parts.workers.store;
         let current = Arc::downgrade(store);
-        Some(TreeFiles::of(store, move || current.upgrade()))
+        let format = store.log.health().folder().join(release::FORMAT_FILE);
+        let scrub_format = move || [SparedFile::scrub_checked(format.clone())].into();
+        Some(TreeFiles::of(store, move || current.upgrade(), scrub_format))
     }
 
     async fn close(&self) {

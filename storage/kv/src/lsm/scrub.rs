@@ -15,6 +15,7 @@ use sterna_storage_types::{Error, Result};
 use super::manifest;
 use super::store::LsmStore;
 use crate::disk_reader::{DiskReader, READ_OCTETS, finding_of};
+use crate::small_files::Checked;
 use crate::store_health::{Fault, FileCheck, StoreFile, StoreFiles, StoreHealth};
 use crate::wal::SegmentCheck;
 
@@ -23,15 +24,22 @@ use crate::wal::SegmentCheck;
 pub struct TreeFiles {
     health: Arc<StoreHealth>,
     current: Arc<dyn Fn() -> Option<Arc<LsmStore>> + Send + Sync>,
+    scrub_own_files: Arc<dyn Fn() -> Checked + Send + Sync>,
 }
 
 impl TreeFiles {
     /// Creates the handle. `current` returns the store, whose tree a snapshot can replace, as long as it exists.
+    /// `scrub_own_files` scrubs the small files that the engine adds.
     pub fn of(
         store: &LsmStore,
         current: impl Fn() -> Option<Arc<LsmStore>> + Send + Sync + 'static,
+        scrub_own_files: impl Fn() -> Checked + Send + Sync + 'static,
     ) -> Arc<dyn StoreFiles> {
-        Arc::new(Self { health: store.log.health().clone(), current: Arc::new(current) })
+        Arc::new(Self {
+            health: store.log.health().clone(),
+            current: Arc::new(current),
+            scrub_own_files: Arc::new(scrub_own_files),
+        })
     }
 
     fn store(&self) -> Option<Arc<LsmStore>> {
@@ -84,6 +92,13 @@ impl StoreFiles for TreeFiles {
         let damaged = self.damaged();
         let all = self.store().map(|store| paths(&store)).unwrap_or_default();
         all.into_iter().filter(|(_, path)| damaged.contains_key(path)).map(|(file, _)| file).collect()
+    }
+
+    fn scrub_small_files(&self) -> Checked {
+        let Some(store) = self.store() else { return Checked::new() };
+        let mut checked = (self.scrub_own_files)();
+        checked.extend(store.log.scrub_end_file());
+        checked
     }
 
     fn damaged(&self) -> BTreeMap<PathBuf, String> {

@@ -185,6 +185,11 @@ impl Log {
         self.writer.lock().as_mut().ok_or(Error::Closed)?.append_now(entries)
     }
 
+    /// Scrubs the file `log.end`, unless the log is closed. This call blocks.
+    pub(crate) fn scrub_end_file(&self) -> Option<(PathBuf, Option<String>)> {
+        Some(self.writer.lock().as_mut()?.end_file.scrub())
+    }
+
     /// Removes all entries after `index`, durably. The removed entries must not have been committed.
     pub fn truncate_after(&self, index: u64, done: impl FnOnce(Result<()>) + Send + 'static) -> Result<()> {
         self.queue.push(Job::Truncate(index, Box::new(done)))

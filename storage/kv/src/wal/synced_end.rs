@@ -21,7 +21,7 @@ use super::file_system::{self, File, FileSystem};
 use super::record::HEADER_OCTETS;
 use super::segment::{self, LOST_END, SEGMENT_HEADER_OCTETS};
 use super::segment_list::{Segment, SegmentList};
-use crate::durable_fs;
+use crate::{durable_fs, small_files};
 
 /// The last octet is the version of the format.
 const MAGIC: &[u8; 8] = b"STERNEN1";
@@ -165,6 +165,15 @@ impl EndFile {
             lowered => lowered?,
         }
         file_system::zero_tail(file, end, length)
+    }
+
+    /// Writes the file again if the disk has something else. Returns its path, and what is still wrong.
+    pub(super) fn scrub(&mut self) -> (PathBuf, Option<String>) {
+        // After a failed write the file is only outdated.
+        let fault = self.file.as_mut().filter(|_| !self.is_failing).and_then(|file| {
+            small_files::ensure(&self.path, &self.end.encode(), |new| *file = Arc::new(new))
+        });
+        (self.path.clone(), fault)
     }
 
     fn write(&mut self) -> io::Result<Arc<dyn File>> {

@@ -9,9 +9,9 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use bytes::Bytes;
-use sterna_storage_kv::damage;
 use sterna_storage_kv::wal::OnFatal;
 use sterna_storage_kv::wal::file_system::{File, FileSystem};
+use sterna_storage_kv::{damage, small_files};
 use sterna_storage_types::{Error, Result};
 
 use super::last_vote::LastVote;
@@ -115,6 +115,29 @@ impl HardStateFile {
         }
         self.held = held;
         Ok(())
+    }
+
+    /// Writes this file and `voted` again if the disk has something else. Returns what is still wrong with this one.
+    /// This call blocks.
+    pub(super) fn scrub(&mut self, folder: &Path) -> Option<String> {
+        if self.has_failed {
+            return None;
+        }
+        let mut replaced = None;
+        let fault =
+            small_files::ensure(&path(folder), &encode(&self.held).repeat(2), |new| replaced = Some(new));
+        if let Some(new) = replaced {
+            self.file = Arc::new(new);
+            if let Some(fault) = &fault {
+                // A power loss could bring back the former file, which gets no further votes.
+                self.has_failed = true;
+                (self.on_fatal)(&std::io::Error::other(fault.clone()));
+            }
+        }
+        if let Some(last_vote) = self.last_vote.as_ref().filter(|_| self.held.vote.is_some()) {
+            last_vote.scrub(self.held.change);
+        }
+        fault
     }
 
     fn write(&mut self, held: &HardState) -> Result<()> {

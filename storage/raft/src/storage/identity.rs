@@ -10,7 +10,7 @@ use std::path::Path;
 use sterna_storage_kv::damage;
 use sterna_storage_types::{Error, Result};
 
-use super::small_file;
+use super::small_file::{self, IDENTITY};
 use crate::codec::wire::wire_fields;
 use crate::transport::NodeId;
 
@@ -24,7 +24,6 @@ pub(crate) struct ReplicaIdentity {
 
 wire_fields!(ReplicaIdentity { group, node, incarnation });
 
-const NAME: &str = "identity";
 /// Maximum increase of the incarnation when an old copy is replaced. The actual increase is random, because
 /// two machines may hold the same old copy and both replace it. The two new folders must then get different
 /// incarnations.
@@ -42,12 +41,12 @@ impl ReplicaIdentity {
 
     /// Writes the identity to a new folder.
     pub(crate) fn save(&self, path: &Path) -> Result<()> {
-        small_file::write(path, NAME, self)
+        small_file::write(path, IDENTITY, self)
     }
 
     /// Reads a folder's identity. Returns `None` if the folder has none or does not exist.
     pub(crate) fn load(path: &Path) -> Result<Option<Self>> {
-        small_file::read(path, NAME)
+        small_file::read(path, IDENTITY)
     }
 }
 
@@ -80,7 +79,7 @@ pub(crate) fn open(path: &Path, group: &str, node: NodeId) -> Result<ReplicaIden
 
 fn make(path: &Path, group: &str, node: NodeId) -> Result<ReplicaIdentity> {
     if path.join("log").exists() || path.join("anchor").exists() {
-        return Err(damage::refusal(&path.join(NAME), "the file is missing, but the folder has data"));
+        return Err(damage::refusal(&path.join(IDENTITY), "the file is missing, but the folder has data"));
     }
     // Avoid incarnation 0, which means that there is no folder.
     let incarnation = rand::random::<u64>().max(1);
@@ -105,9 +104,9 @@ mod tests {
         let other = tempfile::tempdir().expect("a folder");
         assert_ne!(open(other.path(), "mail", NodeId(3)).expect("opens").incarnation, first.incarnation);
         fs::create_dir(other.path().join("log")).expect("makes");
-        fs::remove_file(other.path().join(NAME)).expect("removes");
+        fs::remove_file(other.path().join(IDENTITY)).expect("removes");
         assert!(matches!(open(other.path(), "mail", NodeId(3)), Err(Error::Corrupt(_))));
-        fs::write(folder.path().join(NAME), b"12345").expect("writes");
+        fs::write(folder.path().join(IDENTITY), b"12345").expect("writes");
         assert!(matches!(open(folder.path(), "mail", NodeId(3)), Err(Error::Corrupt(_))));
     }
 

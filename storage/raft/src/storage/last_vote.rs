@@ -8,6 +8,7 @@ use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use sterna_storage_kv::small_files::{self, Content};
 use sterna_storage_kv::wal::file_system::FileSystem;
 
 const NAME: &str = "voted";
@@ -31,9 +32,7 @@ impl LastVote {
         };
         let mut octets = [0_u8; 12];
         file.read_at(&mut octets, 0)?;
-        let [number @ .., _, _, _, _] = octets;
-        let change = u64::from_le_bytes(number);
-        Ok(if encode(change) == octets { change } else { 0 })
+        Ok(decode(&octets).unwrap_or(0))
     }
 
     /// Records a change that is durable in the hard state. A failure only leaves a weaker bound.
@@ -42,6 +41,17 @@ impl LastVote {
             // Meaning: the disk is full or reports errors. The next start might not notice an outdated `anchor`.
             // Remedy: free space, check the disk.
             tracing::warn!(%error, folder = %self.folder.display(), "cannot write the file `voted`");
+        }
+    }
+
+    /// Records a change that is durable in the hard state, if the file is damaged or missing.
+    pub(super) fn scrub(&self, change: u64) {
+        let path = self.folder.join(NAME);
+        match small_files::read(&path) {
+            Ok(Content::Read(found)) if decode(found.expose()).is_some() => {}
+            // That is no damage after an upgrade.
+            Ok(Content::Missing) => self.raise(change),
+            _ => drop(small_files::ensure(&path, &encode(change), drop)),
         }
     }
 
@@ -63,4 +73,8 @@ impl LastVote {
 fn encode(change: u64) -> Vec<u8> {
     let number = change.to_le_bytes();
     [&number[..], &crc32c::crc32c(&number).to_le_bytes()[..]].concat()
+}
+
+fn decode(octets: &[u8]) -> Option<u64> {
+    Some(u64::from_le_bytes(*octets.first_chunk()?)).filter(|change| encode(*change) == octets)
 }

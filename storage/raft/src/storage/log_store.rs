@@ -7,13 +7,15 @@ use std::sync::Arc;
 
 use openraft::storage::IOFlushed;
 use parking_lot::Mutex;
+use sterna_storage_kv::small_files::Checked;
 use sterna_storage_kv::wal::{self, Entry, Log, OnFatal, Position};
 use sterna_storage_types::{Error, Result, spawn_blocking};
 use tokio::sync::{oneshot, watch};
 
 use super::entry_cache::{EntryCache, octets_of};
 use super::gate::{Gate, GateGuard};
-use super::hard_state::{HardState, HardStateFile};
+use super::hard_state::{self, HardState, HardStateFile};
+use super::{small_file, trees};
 use crate::config::RAFT_REQUEST_ENTRIES;
 use crate::type_config::{LogEntry, LogId, Types, decode_payload, encode_payload, log_id, wal_index};
 
@@ -147,6 +149,20 @@ impl LogStore {
             changed
         });
         changed.await.unwrap_or(Err(Error::Closed))
+    }
+
+    /// Returns the scrub of the small files in the group's folder. It blocks, and does not keep the log open.
+    pub(crate) fn small_file_scrub(&self) -> impl Fn() -> Checked + Send + Sync + use<> {
+        let shared = Arc::downgrade(&self.0);
+        move || {
+            let Some(shared) = shared.upgrade() else { return Checked::new() };
+            let Ok(_pass) = shared.gate.enter() else { return Checked::new() };
+            let folder = shared.log.health().folder();
+            trees::scrub_compression(folder);
+            let mut checked = small_file::scrub(folder);
+            checked.insert(hard_state::path(folder), shared.anchor.lock().scrub(folder));
+            checked
+        }
     }
 
     /// Waits until the entry is durable here, and returns the position of its payload in the log's files.

@@ -15,7 +15,7 @@ pub(crate) mod open_folder;
 pub(crate) mod openraft_log;
 mod partial_snapshot;
 pub(crate) mod replica_folder;
-mod small_file;
+pub(crate) mod small_file;
 pub(super) mod snapshot;
 pub(super) mod snapshot_receiver;
 pub(crate) mod state_machine;

@@ -21,13 +21,10 @@ use sterna_storage_kv::{durable_fs, wal};
 use sterna_storage_types::{Error, Result};
 
 use super::identity::ReplicaIdentity;
-use super::small_file;
+use super::small_file::{self, IDENTITY, LOSSES, VOTERS};
 use crate::config::GroupConfig;
 
 const GENERATION: &str = "generation";
-const LOSSES: &str = "losses";
-/// The file with the number of voters if the replica is one of them, and 0 otherwise.
-const VOTERS: &str = "voters";
 
 /// A group's folder. Only [`ReplicaFolder::set_generation`], [`ReplicaFolder::versions_at_losses`] and
 /// [`ReplicaFolder::delete_old_copy`] may be
@@ -46,20 +43,21 @@ impl ReplicaFolder {
         Self(config.path.clone())
     }
 
-    /// Completes an operation that was interrupted between two renames. Must be called before any other
-    /// method.
+    /// Completes an operation that was interrupted between two renames, and restores damaged files from their
+    /// spares. Must be called before any other method.
     pub fn resume(&self) -> Result<()> {
         remove(&self.beside("deleted"))?;
         let next = [self.beside("unfinished"), self.old_copy()].into_iter().find(|next| next.exists());
-        match next {
-            Some(next) if !self.0.exists() => self.rename(&next, &self.0),
-            _ => Ok(()),
+        if let Some(next) = next.filter(|_| !self.0.exists()) {
+            self.rename(&next, &self.0)?;
         }
+        small_file::restore(&self.0);
+        Ok(())
     }
 
     /// Returns whether there is a replica.
     pub fn exists(&self) -> bool {
-        self.0.join("identity").exists()
+        self.0.join(IDENTITY).exists()
     }
 
     /// Returns the generation of the data, or `None` if no generation has been written yet.

@@ -36,6 +36,15 @@ pub(crate) fn allow_compression(folder: &std::path::Path) -> Result<()> {
     if folder.join(COMPRESSED).exists() { Ok(()) } else { small_file::write(folder, COMPRESSED, &()) }
 }
 
+/// Writes that file again if it is damaged. Only its existence counts, so a failure does no harm.
+pub(super) fn scrub_compression(folder: &std::path::Path) {
+    if small_file::read::<()>(folder, COMPRESSED)
+        .is_err_and(|error| sterna_storage_kv::damage::is_damaged_content(&error))
+    {
+        let _ = small_file::write(folder, COMPRESSED, &());
+    }
+}
+
 impl TreeOpener {
     pub(crate) fn config(&self) -> TreeConfig {
         TreeConfig { cache_octets: self.cache_octets, compresses: self.folder.join(COMPRESSED).exists() }

@@ -82,6 +82,44 @@ async fn anchor_without_last_vote_is_refused() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn scrub_rewrites_small_files_of_open_replica() {
+    let cluster = Cluster::of(1, 1).await;
+    let node = cluster.leader().await;
+    let group = &cluster.groups[&node];
+    let folder = &group.config.path;
+    let files = cluster.database(node).files().expect("a store on the disk");
+    wait_until(|| folder.join("voters.new").exists() && folder.join("voters").exists()).await;
+    let read = |name: &str| std::fs::read(folder.join(name)).expect(name);
+    for name in ["anchor", "log.end", "voted", "identity", "identity.spare", "voters", "compressed"] {
+        let length = read(name).len();
+        std::fs::write(folder.join(name), b"wrong").expect("writes");
+        assert!(files.scrub_small_files().values().all(Option::is_none), "{name}");
+        assert_eq!(read(name).len(), length, "{name}");
+    }
+    let names = ["anchor", "log.end"];
+    names.iter().for_each(|name| std::fs::remove_file(folder.join(name)).expect("removes"));
+    files.scrub_small_files();
+    let before = names.map(read);
+    group.log.change(|_| {}).await.expect("changes");
+    count_surely(&cluster.database(node), 1).await;
+    assert!(read(names[0]) != before[0] && read(names[1]) != before[1], "writes go to a deleted file");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn replica_opens_with_spare_of_identity() {
+    let cluster = Cluster::new(1, TRANSACTION_LIFETIME);
+    let config = cluster.config(NodeId(1));
+    let path = config.path.join("identity");
+    content(&config).await.expect("opens");
+    let sound = std::fs::read(&path).expect("reads");
+    std::fs::write(&path, &sound[1..]).expect("writes");
+    content(&config).await.expect("opens");
+    std::fs::remove_file(&path).expect("removes");
+    ReplicaFolder::of(&config).resume().expect("restores");
+    assert_eq!(std::fs::read(&path).expect("reads"), sound);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn only_one_of_three_voters_can_withdraw() {
     let cluster = Cluster::of(3, 1).await;
     let leader = cluster.leader().await;
