@@ -31,13 +31,15 @@ fn copy(from: &Path, to: &Path) {
     run(Command::new("cp").arg("-rT").arg(from).arg(to)).succeeded();
 }
 
-/// Damages the first key in a stopped node's `cluster.key`, and removes its check. Whatever still depends on that
-/// key then fails.
+/// Damages the first key in a stopped node's `cluster.key`, and removes its check and its spare. Whatever still
+/// depends on that key then fails.
 fn damage_first_key(node: &TestServer) {
     let mut keys = STANDARD.decode(key(node).as_bytes()).expect("base64");
     keys[0] ^= 1;
     fs::write(node.data().join("cluster.key"), STANDARD.encode(&keys)).expect("written");
-    fs::remove_file(node.data().join("cluster-key.check")).expect("removed");
+    for name in ["cluster-key.check", "cluster.key.spare"] {
+        fs::remove_file(node.data().join(name)).expect("removed");
+    }
 }
 
 #[test]

@@ -185,6 +185,7 @@ fn missing_cluster_key_is_not_replaced() {
     let key = server.data().join("cluster.key");
     let copy = key.with_extension("copy");
     fs::rename(&key, &copy).expect("moves");
+    fs::remove_file(key.with_extension("key.spare")).expect("removes");
     assert!(!starts(&mut server, "cluster.key is missing"));
     assert!(!key.exists(), "a new key was written");
     fs::rename(copy, key).expect("moves");
@@ -202,6 +203,7 @@ fn changed_older_cluster_key_is_refused() {
     let mut changed = sound.clone();
     changed[0] = if sound[0] == b'A' { b'B' } else { b'A' };
     fs::write(&path, changed).expect("writes");
+    fs::remove_file(path.with_extension("key.spare")).expect("removes");
     assert!(!starts(&mut server, "cluster.key"), "the server runs with a damaged key");
     fs::write(&path, sound).expect("writes");
     server.run();

@@ -12,3 +12,4 @@ pub(crate) mod power_loss;
 mod replica_comparison;
 mod salvage;
 mod scrub;
+mod small_files;

@@ -149,6 +149,30 @@ fn cut_off(network: &Network, backup: &TestServer) {
     wait_for("the outage", || backup.log().contains("directory database unavailable").then_some(()));
 }
 
+#[test]
+fn scrub_reports_damaged_held_mail() {
+    let bodies = tempfile::tempdir().expect("a temporary folder");
+    let mut primary = node(&in_region("south", &bodies));
+    found(&mut primary);
+    let usual = in_region("north", &bodies);
+    let settings = format!("{}[scrub]\ninterval_seconds = 1\n", usual.settings);
+    let mut backup = node(&Options { settings, ..usual });
+    backup.shorten_intervals("body_scrub=1");
+    join(&mut backup, &primary);
+    primary.stop();
+    let text = crate::disk::full::incompressible(600_000);
+    send_text(backup.port(Service::Mx), &address("ann"), "long", &text).expect("held");
+    let mut objects = std::fs::read_dir(backup.data().join("holding/bodies/bodies")).expect("a folder");
+    let object = objects.next().expect("an object").expect("an entry").path();
+    let mut octets = std::fs::read(&object).expect("reads");
+    octets[100_000] ^= 4;
+    std::fs::write(&object, octets).expect("writes");
+    wait_for("the scrub", || backup.log().contains("held mail is damaged").then_some(()));
+    primary.run();
+    let findings = || primary.cli(&["damage", "list", "--json"]).stdout;
+    wait_for("the finding", || findings().contains("holding/bodies").then_some(()));
+}
+
 /// Sends `ann` a message with a forged sender at `bank.test`.
 fn send_forged(node: &TestServer) {
     let mut wire = mail::greet(node);

@@ -29,6 +29,14 @@ pub(crate) fn decode<T: DeserializeOwned>(text: &[u8]) -> Result<T> {
     serde_json::from_slice(text)
 }
 
+/// Returns whether a text is damage to `spare`, and no correction by an operator.
+pub(crate) fn is_damaged<T: DeserializeOwned>(found: &[u8], spare: &[u8]) -> bool {
+    let has_checksum =
+        |text| serde_json::from_slice::<Value>(text).is_ok_and(|it| it.get(CHECKSUM).is_some());
+    // Removing the field makes the text shorter, unlike damage to its name.
+    decode::<T>(found).is_err() || (found.len() == spare.len() && has_checksum(spare) && !has_checksum(found))
+}
+
 fn checksum(mut value: Value) -> Value {
     // Operators edit the addresses of nodes. A wrong one does no harm, because nodes prove their identity.
     if let Some(addresses) = value.get_mut("addresses").and_then(Value::as_object_mut) {

@@ -1,5 +1,6 @@
 //! The folder `cluster` in the data folder. It holds what the node needs in order to start: its certificate
-//! and key, the CA certificate, and the last known list of nodes. All files are written atomically.
+//! and key, the CA certificate, and the last known list of nodes. All files are written atomically, and the lasting
+//! ones have a spare copy.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -11,7 +12,9 @@ use rcgen::KeyPair;
 use rustls_pki_types::pem::PemObject;
 use rustls_pki_types::{CertificateDer, PrivateKeyDer};
 use serde::{Deserialize, Serialize};
-use sterna_node_config::data_folder;
+use sterna_node_config::data_folder::{self, SPARED};
+use sterna_storage_kv::small_files::Checked;
+use sterna_storage_kv::spare_copy::SparedFile;
 use sterna_storage_kv::{DataFormat, durable_fs, release};
 use sterna_storage_raft::NodeId;
 use sterna_storage_raft::cluster::{ClusterId, Fingerprint, NodeAddress, RegionName};
@@ -25,6 +28,16 @@ use super::pki::credentials::NodeCertificate;
 /// Maximum size of a file in the folder `cluster`, in octets. If a file is larger, the server fails to start,
 /// with an error that names the file.
 const CLUSTER_FILE_OCTETS: usize = 1 << 20;
+
+pub(super) const REGIONS: &str = "regions.json";
+pub(super) const PROMOTION: &str = "promotion.json";
+pub(super) const PAUSED_COPIES: &str = "paused-copies.json";
+
+/// One of these three files.
+pub(super) const JSON_FILE: SparedFile =
+    SparedFile { is_damaged: checked_json::is_damaged::<serde_json::Value>, ..SPARED };
+/// Its checksum leaves out the addresses, so these are parsed.
+const PEERS_FILE: SparedFile = SparedFile { is_damaged: checked_json::is_damaged::<StoredNodes>, ..SPARED };
 
 /// Path of the folder `cluster`. Nothing is cached: each method reads from the disk.
 #[derive(Debug, Clone)]
@@ -108,6 +121,37 @@ impl ClusterFolder {
         self.0.join("peers.json")
     }
 
+    /// Returns the files that have a spare copy. No release deletes one of them.
+    fn spared(&self) -> impl Iterator<Item = (PathBuf, SparedFile)> {
+        let certificates = [self.authority(), self.node(), self.previous()].map(|path| (path, SPARED));
+        let regions = [REGIONS, PROMOTION, PAUSED_COPIES].map(|name| (self.file(name), JSON_FILE));
+        certificates.into_iter().chain(regions).chain([(self.peers(), PEERS_FILE)])
+    }
+
+    /// Restores damaged or missing files from their spare copies.
+    pub(crate) fn restore(&self) {
+        self.spared().for_each(|(path, file)| file.restore(&path));
+    }
+
+    /// Scrubs the files and their spare copies.
+    pub(crate) fn scrub(&self) -> Checked {
+        let is_sound = |path: &Path, file: &SparedFile, found: &[u8]| match path.extension() {
+            Some(extension) if extension == "json" => !(file.is_damaged)(found, &[]),
+            _ if path == self.authority() => self.credentials().is_ok(),
+            _ => self.load_certificate(path).is_ok(),
+        };
+        let scrub = |(path, file): (PathBuf, SparedFile)| {
+            let fault = file.scrub(&path, &|found| is_sound(&path, &file, found));
+            (path, fault)
+        };
+        self.spared().map(scrub).collect()
+    }
+
+    /// Returns whether the folder has a node's certificate.
+    pub(crate) fn has_node(&self) -> bool {
+        self.node().exists()
+    }
+
     /// Loads the node certificate. Returns `None` if the node belongs to no cluster yet.
     pub fn credentials(&self) -> anyhow::Result<Option<NodeCertificate>> {
         self.load_certificate(&self.node())
@@ -142,13 +186,13 @@ impl ClusterFolder {
 
     /// Saves the node certificate with its key, replacing the current one.
     pub fn save_certificate(&self, credentials: &NodeCertificate) -> io::Result<()> {
-        data_folder::create(&self.authority(), pem("CERTIFICATE", &credentials.authority).as_bytes())?;
-        data_folder::create(&self.node(), both(credentials).as_bytes())
+        SPARED.write(&self.authority(), pem("CERTIFICATE", &credentials.authority).as_bytes())?;
+        SPARED.write(&self.node(), both(credentials).as_bytes())
     }
 
     /// Saves the certificate for times at which the latest one is not valid yet.
     pub fn save_previous(&self, credentials: &NodeCertificate) -> io::Result<()> {
-        data_folder::create(&self.previous(), both(credentials).as_bytes())
+        SPARED.write(&self.previous(), both(credentials).as_bytes())
     }
 
     /// Saves the CA key. It stays on disk until [`ClusterFolder::delete_authority_key`] is called.
@@ -252,7 +296,7 @@ impl ClusterFolder {
         let (data_format, release) = (members.data_format, Some(release::VERSION.to_owned()));
         let stored = StoredNodes { addresses, keys, removed, primary_region, data_format, release };
         let text = checked_json::encode(&stored)?;
-        data_folder::create(&self.peers(), &text)
+        PEERS_FILE.write(&self.peers(), &text)
     }
 
     /// Loads the saved nodes. The list may be outdated, so it counts as incomplete. Fails if the cluster has a data

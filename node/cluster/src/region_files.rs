@@ -13,11 +13,8 @@ use sterna_storage_raft::membership::promotion::{GroupPromotion, LogEnd};
 use sterna_storage_types::Timestamp;
 
 use super::checked_json;
-use super::files::{ClusterFolder, read};
+use super::files::{ClusterFolder, JSON_FILE, PAUSED_COPIES, PROMOTION, REGIONS, read};
 
-const REGIONS: &str = "regions.json";
-const PROMOTION: &str = "promotion.json";
-const PAUSED_COPIES: &str = "paused-copies.json";
 const RETURNING: &str = "returning.json";
 
 /// This node's part in the latest promotion of its region.
@@ -133,7 +130,7 @@ impl ClusterFolder {
     }
 
     pub(crate) fn save_returning(&self, reporter: NodeAddress) -> io::Result<()> {
-        self.save(RETURNING, &Returning { reporter })
+        data_folder::create(&self.file(RETURNING), &checked_json::encode(&Returning { reporter })?)
     }
 
     pub(crate) fn delete_returning(&self) -> io::Result<()> {
@@ -147,6 +144,6 @@ impl ClusterFolder {
     }
 
     fn save(&self, name: &str, value: &impl Serialize) -> io::Result<()> {
-        data_folder::create(&self.file(name), &checked_json::encode(value)?)
+        JSON_FILE.write(&self.file(name), &checked_json::encode(value)?)
     }
 }

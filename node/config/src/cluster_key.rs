@@ -6,6 +6,7 @@ use std::{fs, io};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use sterna_storage_kv::durable_fs;
+use sterna_storage_kv::spare_copy::{SparedFile, resembles};
 use sterna_storage_types::{ClusterKey, Secret};
 use zeroize::Zeroizing;
 
@@ -14,6 +15,11 @@ use crate::data_folder;
 /// The file beside a rotated key that has its older keys, encrypted with the newest. The stores check only the
 /// newest key, and the key's own file must keep the form that all releases read.
 const CHECK_FILE: &str = "cluster-key.check";
+
+/// The names of the key's spare copy and its marker, and then that of the key.
+pub const FILES: [&str; 3] = ["cluster.key.spare", "cluster.partial", "cluster.key"];
+
+const KEY_FILE: SparedFile = SparedFile { is_damaged, ..data_folder::SPARED };
 
 /// Encodes the key in the format of its file.
 pub fn encode(key: &ClusterKey) -> Zeroizing<String> {
@@ -28,7 +34,7 @@ pub fn save(path: &Path, key: &ClusterKey) -> io::Result<()> {
         return Ok(());
     }
     if known.is_none_or(|known| key.continues(&known)) {
-        return data_folder::create(path, encode(key).as_bytes());
+        return KEY_FILE.write(path, encode(key).as_bytes());
     }
     let other = format!("{} contains another cluster's key", path.display());
     Err(io::Error::new(io::ErrorKind::AlreadyExists, other))
@@ -55,10 +61,10 @@ pub fn load(path: &Path) -> io::Result<ClusterKey> {
     // file.
     durable_fs::sync_folder(durable_fs::parent(path))?;
     let reason = "not a cluster key: expected base64 of 32 octets, or of a multiple of 32";
-    let invalid = || io::Error::new(io::ErrorKind::InvalidData, reason);
-    let octets = Zeroizing::new(STANDARD.decode(text.trim()).map_err(|_| invalid())?);
-    let key = ClusterKey::from_octets(&octets).ok_or_else(invalid)?;
-    if recorded_older_keys(path, &key).is_some_and(|older| !octets.starts_with(older.expose())) {
+    let key =
+        decode(text.trim().as_bytes()).ok_or_else(|| io::Error::new(io::ErrorKind::InvalidData, reason))?;
+    let octets = key.to_octets();
+    if recorded_older_keys(path, &key).is_some_and(|older| !octets.expose().starts_with(older.expose())) {
         let reason = format!(
             "an older key in it differs from {CHECK_FILE}: put your newest copy back, and see \
              docs/operate/damaged-files.md"
@@ -66,6 +72,33 @@ pub fn load(path: &Path) -> io::Result<ClusterKey> {
         return Err(io::Error::new(io::ErrorKind::InvalidData, reason));
     }
     Ok(key)
+}
+
+fn decode(text: &[u8]) -> Option<ClusterKey> {
+    ClusterKey::from_octets(&Zeroizing::new(STANDARD.decode(text.trim_ascii()).ok()?))
+}
+
+/// Restores a damaged or missing key from its spare copy.
+pub fn restore(path: &Path) {
+    KEY_FILE.restore(path);
+}
+
+/// Scrubs the file, its spare copy and its check. `key` is the one in use. Returns what is still wrong.
+pub fn scrub(path: &Path, key: &ClusterKey) -> Option<String> {
+    record_older_keys(path, key);
+    KEY_FILE.scrub(path, &|found| {
+        decode(found).is_some_and(|found| found.continues(key) || key.continues(&found))
+    })
+}
+
+/// Returns whether a text is a damaged form of the spare, and no key that an operator has put there. The file has no
+/// checksum, but two keys are either equal or unrelated.
+fn is_damaged(found: &[u8], spare: &[u8]) -> bool {
+    let Some(key) = decode(found) else { return true };
+    let [found, spare] = [found.trim_ascii(), spare.trim_ascii()];
+    // A cut can leave the form of an earlier key.
+    let is_earlier = decode(spare).is_some_and(|later| later.continues(&key));
+    if is_earlier { found != spare && spare.starts_with(found) } else { resembles(found, spare) }
 }
 
 /// Lets [`load`] notice damage to the older keys in the file at `path`, which contains `key`.
@@ -113,6 +146,34 @@ mod tests {
             fs::write(&path, encode(&sound).as_bytes()).expect("written");
             load(&path).expect("read");
         }
+    }
+
+    #[test]
+    fn damaged_key_is_restored_and_replaced_key_stays() {
+        let folder = tempfile::tempdir().expect("a folder");
+        let path = folder.path().join("cluster.key");
+        let first = ClusterKey::random();
+        let key = (0..3).fold(first.snapshot(), |key, _| key.rotated().expect("rotates"));
+        let sound = encode(&key).as_bytes().to_vec();
+        save(&path, &key).expect("saved");
+        assert!(FILES.iter().all(|name| folder.path().join(name).exists()));
+        for at in 0..sound.len() {
+            let mut flipped = sound.clone();
+            flipped[at] ^= 1 << (at % 8);
+            for damaged in [&flipped[..], &sound[..at]] {
+                fs::write(&path, damaged).expect("written");
+                restore(&path);
+                assert_eq!(fs::read(&path).expect("there"), sound, "offset {at}");
+            }
+        }
+        for other in [first, key.rotated().expect("rotates"), ClusterKey::random()] {
+            fs::write(&path, &sound).expect("written");
+            assert_eq!(scrub(&path, &key), None);
+            fs::write(&path, format!("{}\n", *encode(&other))).expect("written");
+            restore(&path);
+            assert_eq!(encode(&load(&path).expect("read")), encode(&other));
+        }
+        assert!(scrub(&path, &key).is_some(), "the file has another key than the one in use");
     }
 
     #[test]

@@ -1,12 +1,19 @@
 //! Creates the data folder and the files in it. Files are written atomically, and most are readable only by
 //! the server's user.
 
-use std::fs::{self, OpenOptions};
-use std::io::{self, Write};
-use std::os::unix::fs::{DirBuilderExt, MetadataExt, OpenOptionsExt, PermissionsExt};
+use std::os::unix::fs::{DirBuilderExt, MetadataExt, PermissionsExt};
 use std::path::Path;
+use std::{fs, io};
 
 use sterna_storage_kv::durable_fs;
+use sterna_storage_kv::spare_copy::SparedFile;
+
+/// Extension under which the next version of a file is prepared.
+const UNFINISHED: &str = "partial";
+
+/// A secret file with a spare copy, which only the server changes.
+pub const SPARED: SparedFile =
+    SparedFile { unfinished: UNFINISHED, mode: 0o600, is_required: true, is_damaged: |_, _| true };
 
 /// Writes a secret file (mode 0600) atomically: the file gets its final name only after its content is
 /// synced.
@@ -25,16 +32,7 @@ pub fn create_program(path: &Path, content: &[u8]) -> io::Result<()> {
 }
 
 fn write_whole(path: &Path, content: &[u8], mode: u32) -> io::Result<()> {
-    let partial = path.with_extension("partial");
-    match fs::remove_file(&partial) {
-        Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
-        _ => {}
-    }
-    let mut file = OpenOptions::new().write(true).create_new(true).mode(mode).open(&partial)?;
-    file.write_all(content)?;
-    file.sync_all()?;
-    fs::rename(&partial, path)?;
-    durable_fs::sync_folder(durable_fs::parent(path))
+    durable_fs::replace_file(path, &path.with_extension(UNFINISHED), content, mode, drop)
 }
 
 /// Creates the data folder with mode 0700, or restricts the permissions of an existing folder. This is needed

@@ -18,6 +18,7 @@ use sterna_gateway_delivery::reports::Observer;
 use sterna_gateway_net::ConnectionLimits;
 use sterna_node_admin::http::{EarlyApi, RegionState};
 use sterna_node_admin::metrics;
+use sterna_node_cluster::damage::held_mail_workers;
 use sterna_node_cluster::readiness::{Readiness, STORES_CHECK_INTERVAL};
 use sterna_node_cluster::stores::{FOLDER_UPLOAD_PART_OCTETS, Stores};
 use sterna_node_cluster::{Answering, ClusterNode, GROUP_RETRY_INTERVAL};
@@ -52,6 +53,8 @@ const REPLICA_PERSIST_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Folder of the holding store in the data folder.
 pub(super) const FOLDER: &str = "holding";
+/// Folder of its bodies within that.
+const BODIES: &str = "bodies";
 
 /// A running backup MX.
 pub(super) struct BackupRegion {
@@ -129,7 +132,7 @@ impl BackupRegion {
             stop,
             api: None,
         };
-        region.spawn_workers(cluster, sessions);
+        region.spawn_workers(config, cluster, sessions);
         listeners::serve(ports, &drain);
         drain.spawn(region.mx.clone().run(drain.clone()));
         sessions.readiness.serving();
@@ -169,7 +172,7 @@ impl BackupRegion {
         Ok(None)
     }
 
-    fn spawn_workers(&self, cluster: &Arc<ClusterNode>, sessions: &SessionResources) {
+    fn spawn_workers(&self, config: &Config, cluster: &Arc<ClusterNode>, sessions: &SessionResources) {
         let store = self.mx.store();
         let database = store.database().clone();
         let stop = &self.stop;
@@ -185,6 +188,8 @@ impl BackupRegion {
         ];
         workers.extend(trace.worker());
         workers.extend(store.bodies().workers(&sharing));
+        let folder = config.server.data.join(FOLDER).join(BODIES);
+        workers.extend(held_mail_workers(config, cluster.local_stores(), &database, store.bodies(), folder));
         sharing.spawn(workers, &self.tasks, stop);
         let watching = sessions.readiness.clone().watch(database);
         self.tasks.spawn(stop.clone().run_until_cancelled_owned(watching));
@@ -226,7 +231,7 @@ pub(super) async fn open_store(
     let settings = LocalConfig { path: folder.join("metadata"), ..LocalConfig::default() };
     let database = Database::new(LocalEngine::open(settings).await?);
     cluster.local_stores().add(&database);
-    let objects = BodyStore::local_folder(folder.join("bodies")).await?;
+    let objects = BodyStore::local_folder(folder.join(BODIES)).await?;
     let key = cluster.registrar().cluster_key().clone();
     let settings = BodyStoreConfig {
         single_node: true,

@@ -7,7 +7,7 @@ use sterna_node_operations::acme::CERTIFICATES_INTERVAL;
 use sterna_storage_kv::shards::{Outcome, Worker};
 
 /// Loads the configured certificates. The default certificate is `tls.certificate`. If that is not set, a
-/// self-signed certificate is created at the first start and used instead. An invalid default certificate is
+/// self-signed certificate is created at the first start, or if its files are unusable. An invalid default certificate is
 /// an error. An invalid certificate of a domain is only logged.
 pub(super) fn load_or_create(config: &Config) -> anyhow::Result<ServerTls> {
     let data = &config.server.data;
@@ -16,7 +16,13 @@ pub(super) fn load_or_create(config: &Config) -> anyhow::Result<ServerTls> {
         (None, None) => {
             let files =
                 CertificateFiles { chain: data.join("self-signed.pem"), key: data.join("self-signed.key") };
-            if !files.chain.exists() {
+            let is_first = !files.chain.exists();
+            if is_first || ServerTls::from_files(files.clone(), Vec::new()).is_err() {
+                if !is_first {
+                    // Meaning: `self-signed.pem` or `self-signed.key` is damaged or missing, and has no spare copy.
+                    // Remedy: check the disk. Clients must accept the new certificate.
+                    tracing::warn!("self-signed certificate unusable, creating a new one");
+                }
                 let names = vec![config.host_name().to_string(), "localhost".to_owned()];
                 let made = rcgen::generate_simple_self_signed(names)
                     .context("creating a self-signed certificate")?;

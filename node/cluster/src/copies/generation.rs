@@ -9,7 +9,7 @@
 
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use anyhow::Context;
@@ -50,6 +50,8 @@ pub(crate) struct Generation {
     /// of that earlier folder, and does not let the node vote with the new one.
     created: Vec<PathBuf>,
     stated: StatedData,
+    /// The generation that this process last wrote to the folders; 0 before that.
+    written: AtomicU64,
     /// Whether the folders' generations have been compared with the bucket's generation since the node
     /// started.
     is_compared: AtomicBool,
@@ -79,7 +81,16 @@ impl Generation {
         let is_compared = AtomicBool::new(false);
         let is_outdated = watch::Sender::new(false);
         let created = folders.iter().filter(|folder| !folder.exists()).map(ReplicaFolder::old_copy).collect();
-        Self { identity, bucket, folders, created, stated, is_compared, is_outdated }
+        Self {
+            identity,
+            bucket,
+            folders,
+            created,
+            stated,
+            written: AtomicU64::new(0),
+            is_compared,
+            is_outdated,
+        }
     }
 
     /// Replaces folders that are old copies by empty ones, and raises the generation. Must be called before
@@ -121,7 +132,7 @@ impl Generation {
     async fn compare(&self, witnessed: u64) -> Result<u64> {
         let folders = self.folders.clone();
         let next = blocking(move || replace_or_raise(&folders, witnessed)).await?;
-        self.stated.set_generation(next);
+        self.note_written(next);
         Ok(next)
     }
 
@@ -165,7 +176,8 @@ impl Generation {
     async fn raise(&self) -> Result<()> {
         let witnessed = self.witnessed().await?;
         let folders = self.folders.clone();
-        let known = blocking(move || generations(&folders)).await?;
+        let written = Some(self.written.load(Ordering::Acquire)).filter(|written| *written > 0);
+        let known = blocking(move || generations(&folders, written)).await?;
         let is_created = |folder: &ReplicaFolder| self.created.contains(&folder.old_copy());
         let is_old_copy = |(folder, generation): &(ReplicaFolder, Option<u64>)| {
             is_old(*generation, witnessed) && !(generation.is_none() && is_created(folder))
@@ -179,10 +191,15 @@ impl Generation {
         }
         let next = next_generation(&known, witnessed);
         blocking(move || known.iter().try_for_each(|(folder, _)| folder.set_generation(next))).await?;
-        self.stated.set_generation(next);
+        self.note_written(next);
         self.witness(next).await?;
         self.is_compared.store(true, Ordering::Release);
         Ok(())
+    }
+
+    fn note_written(&self, generation: u64) {
+        self.written.store(generation, Ordering::Release);
+        self.stated.set_generation(generation);
     }
 
     async fn witnessed(&self) -> Result<Option<u64>> {
@@ -214,12 +231,15 @@ async fn ensure_owned(bucket: &Bucket) -> Result<()> {
 }
 
 /// Returns the existing folders with their generations. Both get the same one, so that of the other folder stands in for
-/// a damaged file.
-fn generations(folders: &[ReplicaFolder]) -> Result<Vec<(ReplicaFolder, Option<u64>)>> {
+/// a damaged file, or else the one that this process has `written`. Without either, a replica that the other voters can
+/// rebuild has none, like an old copy.
+fn generations(folders: &[ReplicaFolder], written: Option<u64>) -> Result<Vec<(ReplicaFolder, Option<u64>)>> {
     let sound = folders.iter().filter_map(|folder| folder.generation().ok().flatten());
-    let other = sound.min().filter(|generation| *generation != ReplicaFolder::CURRENT);
+    let other = sound.min().filter(|generation| *generation != ReplicaFolder::CURRENT).or(written);
     let generation = |folder: &ReplicaFolder| match folder.generation() {
-        Err(error) if other.is_some() && damage::is_damaged_content(&error) => Ok(other),
+        Err(error) if damage::is_damaged_content(&error) && (other.is_some() || folder.is_rebuildable()) => {
+            Ok(other)
+        }
         read => read,
     };
     let existing = folders.iter().filter(|folder| folder.exists());
@@ -239,7 +259,7 @@ fn next_generation(known: &[(ReplicaFolder, Option<u64>)], witnessed: Option<u64
 /// Replaces old copies by empty folders, and writes the next generation to the other folders. Returns that
 /// generation.
 fn replace_or_raise(folders: &[ReplicaFolder], witnessed: u64) -> Result<u64> {
-    let known = generations(folders)?;
+    let known = generations(folders, None)?;
     let next = next_generation(&known, Some(witnessed));
     for (folder, generation) in known {
         if !is_old(generation, Some(witnessed)) {
@@ -346,6 +366,30 @@ mod tests {
         data.groups.iter().for_each(damage);
         data.start().begin(ready(())).await.expect_err("both are damaged");
         assert_eq!(data.old_copies(), [false, false]);
+    }
+
+    #[tokio::test]
+    async fn voter_survives_damage_to_both_generations() {
+        let data = Data::new().await;
+        let write_both = |name: &str, content: &[u8]| {
+            data.groups
+                .iter()
+                .for_each(|group| std::fs::write(group.path.join(name), content).expect("writes"));
+        };
+        let running = data.start();
+        running.raise().await.expect("raises");
+        write_both("generation", b"x");
+        running.raise().await.expect("remembers the generation");
+        data.start().begin(ready(())).await.expect("begins");
+        assert_eq!(data.old_copies(), [false, false]);
+        // The file `voters` has the same form as `generation`.
+        for (folder, group) in data.folders().iter().zip(&data.groups) {
+            folder.set_generation(3).expect("writes");
+            std::fs::copy(group.path.join("generation"), group.path.join("voters")).expect("copies");
+        }
+        write_both("generation", b"x");
+        data.start().begin(ready(())).await.expect("begins");
+        assert_eq!(data.old_copies(), [true, true]);
     }
 
     #[tokio::test]

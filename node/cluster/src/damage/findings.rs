@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use sterna_storage_kv::damage_record::{DamageRecord, Finding, OVERFLOW_NAME, Place};
+use sterna_storage_kv::small_files::Checked;
 use sterna_storage_kv::store_health::StoreFiles;
 use sterna_storage_raft::NodeId;
 use sterna_storage_types::{Result, Timestamp};
@@ -54,12 +55,13 @@ impl Findings {
         Ok(())
     }
 
-    /// Reports each path of `present` with its text. Resolves the other findings once a check of their store has
-    /// confirmed that, but not while the store is in `rebuilding`.
+    /// Reports each path of `present` with its text. Resolves the other findings once `others` or a check of their
+    /// store has confirmed that, but not while the store is in `rebuilding`.
     pub(super) async fn update(
         &mut self,
         present: &BTreeMap<PathBuf, String>,
         stores: &[Arc<dyn StoreFiles>],
+        others: &Checked,
         rebuilding: &[PathBuf],
     ) -> Result<()> {
         let Some(recorded) = &mut self.recorded else { return Ok(()) };
@@ -78,7 +80,7 @@ impl Findings {
         for name in names {
             let path = self.data.join(&name);
             let is_waiting = rebuilding.iter().any(|folder| path.starts_with(folder));
-            if !is_waiting && is_sound(&path, present, stores) {
+            if !is_waiting && (others.get(&path) == Some(&None) || is_sound(&path, present, stores)) {
                 self.record.resolve(self.place, &name).await?;
                 recorded.remove(&name);
                 tracing::info!(path = %path.display(), "damage in the data folder resolved");

@@ -7,15 +7,16 @@ use std::time::Duration;
 
 use sterna_node_config::Config;
 use sterna_storage_bodies::objects::TransferRate;
-use sterna_storage_kv::Database;
 use sterna_storage_kv::damage_record::ScrubKind;
 use sterna_storage_kv::shards::{Outcome, Shards, Work};
 use sterna_storage_kv::store_health::{FileCheck, StoreFile, StoreFiles};
-use sterna_storage_types::{Error, Result, boxed, spawn_blocking};
+use sterna_storage_types::{ClusterKey, Error, Result, boxed, spawn_blocking};
 use tokio::time::Instant;
 
+use super::node_files;
 use super::schedule::{ROUND_TIME, Schedule};
 use crate::local_stores::LocalStores;
+use crate::stores::Stores;
 
 /// How long a device must refuse to read a file before the replica is rebuilt. A shorter fault counts as an outage.
 pub(super) const DEVICE_OUTAGE: Duration = Duration::from_secs(60);
@@ -92,14 +93,41 @@ pub(super) struct Scrub {
     regular: Option<Pass>,
     next_unexplained: Instant,
     last_recheck: Instant,
+    data: PathBuf,
+    cluster_key: ClusterKey,
+    /// When the small files are read outside a regular scrub: at the start, and while one is damaged.
+    next_small_files: Option<Instant>,
 }
 
 impl Scrub {
-    /// Creates the scrub. `database` has the record of damage, and `node` is 0 for a single server.
-    pub(super) fn new(config: &Config, stores: LocalStores, database: Database, node: u64) -> Self {
+    /// Creates the scrub. `node` is 0 for a single server.
+    pub(super) fn new(config: &Config, local: LocalStores, stores: &Stores, node: u64) -> Self {
         let now = Instant::now();
-        let schedule = Schedule::new(config, database, ScrubKind::Metadata(node), POSITION_FILE);
-        Self { stores, schedule, regular: None, next_unexplained: now, last_recheck: now }
+        Self {
+            stores: local,
+            schedule: Schedule::new(config, stores.mail_db.clone(), ScrubKind::Metadata(node), POSITION_FILE),
+            regular: None,
+            next_unexplained: now,
+            last_recheck: now,
+            data: config.server.data.clone(),
+            cluster_key: stores.cluster_key.clone(),
+            next_small_files: Some(now),
+        }
+    }
+
+    async fn scrub_small_files(&mut self) {
+        let stores = self.stores.open();
+        let data = self.data.clone();
+        let key = self.cluster_key.clone();
+        let checked = spawn_blocking(move || {
+            let mut checked = node_files::scrub(&data, &key);
+            checked.extend(stores.iter().flat_map(|store| store.scrub_small_files()));
+            checked
+        });
+        let checked = checked.await.unwrap_or_default();
+        let is_damaged = checked.values().any(Option::is_some);
+        self.next_small_files = is_damaged.then(|| Instant::now() + OUTAGE_RECHECK_INTERVAL);
+        self.stores.note(checked);
     }
 
     async fn recheck_damaged(&mut self) {
@@ -153,12 +181,18 @@ impl Scrub {
 #[boxed]
 impl Work for Scrub {
     async fn round(&mut self, _: &Shards) -> Result<Outcome> {
+        if self.next_small_files.is_some_and(|due| due <= Instant::now()) {
+            self.scrub_small_files().await;
+        }
         self.run_urgent_checks().await;
         self.recheck_damaged().await;
         if self.regular.is_none() {
             let stores = self.stores.open();
             let position = self.schedule.due::<Option<Position>>(&stores).await?;
             self.regular = position.map(|position| Pass::new(&stores, position));
+            if self.regular.is_some() {
+                self.scrub_small_files().await;
+            }
         }
         let Some(mut pass) = self.regular.take() else { return Ok(Outcome::CAUGHT_UP) };
         let is_complete = self.advance(&mut pass).await;
@@ -171,7 +205,7 @@ impl Work for Scrub {
 
 #[cfg(test)]
 mod tests {
-    use sterna_storage_kv::{LocalConfig, LocalEngine};
+    use sterna_storage_kv::{Database, LocalConfig, LocalEngine};
 
     use super::*;
 

@@ -36,7 +36,7 @@ pub fn workers(config: &Config, stores: &Stores, cluster: Option<&Arc<ClusterNod
     local.add(&stores.mail_db);
     local.add(&stores.directory_db);
     let node = cluster.map_or(0, |cluster| cluster.identity().node.0);
-    let scrub = Scrub::new(config, local.clone(), stores.mail_db.clone(), node);
+    let scrub = Scrub::new(config, local.clone(), stores, node);
     let findings = Findings::new(DamageRecord::new(stores.mail_db.clone()), node, config.server.data.clone());
     let rebuild = cluster.cloned().map(Rebuild::new);
     let repair = Repair { stores: local, findings, rebuild, obstacles: BTreeMap::new() };
@@ -117,6 +117,9 @@ impl Work for Repair {
         let stores = self.stores.open();
         let mut present: BTreeMap<_, _> = stores.iter().flat_map(|store| store.damaged()).collect();
         let ready = self.prepare(&mut present).await;
+        // These are no reason for a rebuild.
+        let others = self.stores.others();
+        present.extend(others.iter().filter_map(|(path, fault)| Some((path.clone(), fault.clone()?))));
         let mut removed = BTreeSet::new();
         let mut rebuilding = Vec::new();
         if let Some(node) = node {
@@ -126,7 +129,7 @@ impl Work for Repair {
         }
         let mut recorded = self.findings.load(&removed).await;
         if recorded.is_ok() {
-            recorded = self.findings.update(&present, &stores, &rebuilding).await;
+            recorded = self.findings.update(&present, &stores, &others, &rebuilding).await;
         }
         // The record may itself be in the damaged part, so a rebuild does not depend on it.
         if let Some((rebuild, group)) = self.rebuild.as_mut().zip(ready) {

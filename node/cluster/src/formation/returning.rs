@@ -4,7 +4,7 @@
 use std::path::{Path, PathBuf};
 
 use anyhow::Context;
-use sterna_node_config::Config;
+use sterna_node_config::{Config, cluster_key};
 use sterna_storage_raft::cluster::NodeAddress;
 
 use super::client;
@@ -73,5 +73,5 @@ pub(crate) fn set_aside(data: &Path) -> anyhow::Result<()> {
     // The region's bucket may have been lost or replaced meanwhile.
     standby::delete_records(data);
     // The two regions may have rotated the key in different ways. The merge needs this one.
-    leave_behind_with(data, &["cluster.key"])
+    leave_behind_with(data, &cluster_key::FILES)
 }

@@ -79,7 +79,7 @@ pub fn begin_trial(config: &Config) -> anyhow::Result<Config> {
         for entry in fs::read_dir(data).with_context(|| format!("reading {}", data.display()))? {
             let entry = entry?;
             let is_used = match entry.file_name().to_str() {
-                Some("cluster.key" | "lost+found") => false,
+                Some(name) if name == "lost+found" || cluster_key::FILES.contains(&name) => false,
                 Some("metadata" | "groups" | "cluster") => true,
                 Some("bodies") => has_files(&entry.path())?,
                 _ => is_external,
