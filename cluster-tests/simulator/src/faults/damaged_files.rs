@@ -13,6 +13,22 @@ use crate::plan::Kind;
 
 const KINDS: [FileKind; 10] =
     [Table, Table, Log, Log, Manifest, Manifest, LogEnd, Anchor, StoreFact, NodeFact];
+/// The further small files that a running node repairs. It writes `generation` once a minute anyway.
+const SCRUBBED: [&str; 9] = [
+    "identity",
+    "voters",
+    "voted",
+    "losses",
+    "cluster.key",
+    "node.pem",
+    "authority.pem",
+    "regions.json",
+    "promotion.json",
+];
+/// The files of a node that exist only until it has joined. They have no spare copy.
+const TEMPORARY: [&str; 4] = ["authority.key", "joining.key", "new-cluster", "returning.json"];
+/// How the names of files end that no server reads: notes of commands, and remains of interrupted writes.
+const UNREAD: [&str; 5] = ["restored", ".txt", ".copy.new", "-position.new", "-rebuilt.new"];
 /// A running node gets this long to find the damage by itself, before it is restarted.
 const SCRUB_TIME: Duration = Duration::from_secs(40);
 /// How long a repair may take under further faults.
@@ -82,8 +98,10 @@ impl Strike {
         let mut damages: Vec<FileDamage> = Vec::new();
         for _ in 0..self.among(1..=3) {
             let random = &mut self.random.borrow_mut();
-            let is_sound =
-                |path: &Path| damages.iter().all(|damage| group_of(&damage.path) != group_of(path));
+            let is_sound = |path: &Path| {
+                !UNREAD.iter().any(|end| path.to_string_lossy().ends_with(end))
+                    && damages.iter().all(|damage| group_of(&damage.path) != group_of(path))
+            };
             let Some(path) = choose_file(&data, &KINDS, is_sound, random) else { break };
             let damage =
                 FileDamage::inflict(&data, &path, Mode::draw(random), random).expect("a machine's own file");
@@ -96,7 +114,7 @@ impl Strike {
         damages
     }
 
-    /// Waits until a running node has replaced the damaged files. Only a start reads the small ones.
+    /// Waits until a running node has replaced the damaged files.
     async fn await_scrub(&self, node: &Node, damages: &[FileDamage]) {
         let it = &self.it;
         let began = it.world.now();
@@ -108,10 +126,7 @@ impl Strike {
         for FileDamage { path, mode, .. } in damages.iter().filter(|damage| damage.persists()) {
             let kind = FileKind::of(path);
             it.world.count(format!("damage left until the next start: {}", kind.name()));
-            // A missing file may be one that the store was about to delete.
-            let is_scrubbed =
-                (matches!(kind, Table | Log) || path.ends_with("current")) && *mode != Mode::Delete;
-            if is_scrubbed && is_unnoticed && was_calm {
+            if is_scrubbed(path, *mode) && is_unnoticed && was_calm {
                 it.world.fail(
                     "I14: no scrub finds a damaged file",
                     "",
@@ -173,12 +188,36 @@ impl Strike {
     }
 }
 
+/// Returns whether the scrub of a running node finds a damage.
+fn is_scrubbed(path: &Path, mode: Mode) -> bool {
+    let is_named = |names: &[&str]| names.iter().any(|name| path.ends_with(name));
+    match FileKind::of(path) {
+        _ if is_set_aside(path) => false,
+        // A missing file may be one that the store was about to delete.
+        Table | Log => mode != Mode::Delete,
+        Manifest => mode != Mode::Delete && is_named(&["current"]),
+        Anchor | LogEnd => true,
+        // A flipped bit in an address looks like an operator's edit.
+        _ if is_named(&["peers.json"]) => mode != Mode::Flip,
+        // Deleting these is an operator's right, or loses nothing.
+        _ if is_named(&["self-signed.pem", "self-signed.key", "compressed"]) => mode != Mode::Delete,
+        _ => is_named(&SCRUBBED) || path.extension().is_some_and(|extension| extension == "spare"),
+    }
+}
+
+/// Returns whether a file belongs to the state that a node had before its removal.
+fn is_set_aside(path: &Path) -> bool {
+    path.to_string_lossy().starts_with("removed-")
+}
+
 /// Returns the kind of a file for which the manual demands a command, although a sound quorum exists.
 fn needs_operator(node: &Node, path: &Path) -> Option<&'static str> {
     match FileKind::of(path) {
-        NodeFact => Some(NodeFact.name()),
-        _ if path.ends_with("identity") => Some("identity"),
+        _ if is_set_aside(path) => Some("state of a removed node"),
+        NodeFact => TEMPORARY.iter().any(|name| path.ends_with(name)).then_some("file of an unfinished join"),
         _ if !path.starts_with("groups") => Some("store of a backup region"),
+        // Both `generation` files together need a rebuild.
+        StoreFact if !path.ends_with("generation") => None,
         _ => (!node.is_primary.get()).then_some("replica in a backup region"),
     }
 }
