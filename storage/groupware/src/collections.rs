@@ -2,7 +2,7 @@
 
 use sterna_storage_kv::record::Record;
 use sterna_storage_mail::mailstore::{CollectionId, Quota};
-use sterna_storage_types::{CompactSort, Error, Result, boxed};
+use sterna_storage_types::{CompactSort, Error, Result, Timestamp, boxed};
 
 use crate::home::{Home, HomeEdit};
 use crate::model::{
@@ -28,6 +28,27 @@ pub(crate) fn check_properties(properties: &Properties, most_octets: usize) -> R
 }
 
 impl CollectionRecord {
+    /// Returns the record of a collection without name and objects, which the change `created` has made at `time`.
+    pub(crate) fn empty(kind: CollectionKind, components: Components, created: u64, time: Timestamp) -> Self {
+        Self {
+            kind,
+            components,
+            is_default: false,
+            name: [0; 16],
+            created,
+            configured: 0,
+            configured_at: time,
+            sequence: 0,
+            modified: time,
+            horizon: 0,
+            objects: 0,
+            octets: 0,
+            tombstones: 0,
+            deleted: None,
+            is_purging: false,
+        }
+    }
+
     /// Returns whether only one of the two can be the default.
     pub(crate) fn competes_with(&self, kind: CollectionKind, components: Components) -> bool {
         self.kind == kind
@@ -126,23 +147,7 @@ impl HomeEdit<'_> {
         settings: &CollectionSettings,
     ) -> Result<()> {
         self.check_room()?;
-        let record = CollectionRecord {
-            kind,
-            components: settings.components,
-            is_default: false,
-            name: [0; 16],
-            created: self.record.sequence + 1,
-            configured: 0,
-            configured_at: self.time,
-            sequence: 0,
-            modified: self.time,
-            horizon: 0,
-            objects: 0,
-            octets: 0,
-            tombstones: 0,
-            deleted: None,
-            is_purging: false,
-        };
+        let record = CollectionRecord::empty(kind, settings.components, self.record.sequence + 1, self.time);
         self.configure(id, record, settings)
     }
 

@@ -146,21 +146,5 @@ fn record_for(object: &Object) -> CollectionRecord {
             (CollectionKind::Calendar, Components::EVENT.union(Components::TODO).union(Components::JOURNAL))
         }
     };
-    CollectionRecord {
-        kind,
-        components,
-        is_default: false,
-        name: [0; 16],
-        created: object.created,
-        configured: 0,
-        configured_at: object.modified,
-        sequence: 0,
-        modified: object.modified,
-        horizon: 0,
-        objects: 0,
-        octets: 0,
-        tombstones: 0,
-        deleted: None,
-        is_purging: false,
-    }
+    CollectionRecord::empty(kind, components, object.created, object.modified)
 }
