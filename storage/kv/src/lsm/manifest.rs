@@ -16,7 +16,7 @@ use crate::disk_reader::DiskReader;
 /// Name of the file that points to the manifest.
 pub const CURRENT: &str = "current";
 /// Length of that file: number of the manifest, checksum, kind of checksum.
-const CURRENT_OCTETS: usize = 25;
+pub(super) const CURRENT_OCTETS: usize = 25;
 
 /// A table as the manifest lists it.
 pub(super) struct ListedTable {

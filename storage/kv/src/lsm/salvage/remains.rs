@@ -89,7 +89,7 @@ impl Remains {
             is_end_unverified: false,
         };
         let log = DamagedLog::open(&folder.join("log"))?;
-        let damaged = tables.damaged().collect();
+        let damaged = tables.damaged()?;
         let mut remains = Self { scratch, log, surveyed: Vec::new(), replayed: 0, gaps, damaged };
         remains.survey_log(tables.applied_index).map(|()| remains)
     }

@@ -2,10 +2,12 @@
 
 use std::cmp::Reverse;
 use std::collections::{BTreeSet, BinaryHeap};
+use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use bytes::{Buf, Bytes};
+use lsm_tree::checksum::ChecksummedWriter;
 use lsm_tree::{Cache, Checksum, DescriptorTable, InternalValue, Slice, Table};
 use sterna_storage_types::{Error, Result};
 
@@ -13,7 +15,7 @@ use super::blocks::{CORRECTED_OCTETS, TableScan};
 use super::gaps::{TableGap, all_keys, newest_in};
 use super::scratch::Item;
 use crate::damaged_file::{self, correct_bit};
-use crate::lsm::manifest::{self, CURRENT, ListedTable};
+use crate::lsm::manifest::{self, CURRENT, CURRENT_OCTETS, ListedTable};
 use crate::lsm::resources;
 use crate::lsm::store::{decode_applied, version_of};
 use crate::lsm::values;
@@ -23,6 +25,8 @@ use crate::range::{KeyRange, key_after};
 const CACHE_OCTETS: u64 = 8 << 20;
 /// A manifest or a table ends with a trailer of this length. Its last 16 octets locate the list of sections.
 const TRAILER_OCTETS: usize = 38;
+/// Octets of a file that are read at a time for its checksum.
+const CHECKED_OCTETS: usize = 1 << 20;
 /// No table has more sections.
 const SECTIONS: u32 = 64;
 
@@ -56,7 +60,7 @@ impl TableMerge {
         let listed = match manifest::read(tree) {
             Ok(listed) => Some(listed),
             Err(_) => {
-                damaged.insert(tree.join(CURRENT));
+                damaged.insert(damaged_manifest_file(tree)?);
                 recover_manifest(tree, &present)?
             }
         };
@@ -113,10 +117,16 @@ impl TableMerge {
         self.sources.iter().map(|source| source.version).max().unwrap_or_default()
     }
 
-    /// Returns the files in which damage was seen.
-    pub(super) fn damaged(&self) -> impl Iterator<Item = PathBuf> {
-        let tables = self.sources.iter().filter(|source| source.scan.is_damaged);
-        self.damaged.iter().chain(tables.map(|source| &source.scan.path)).cloned()
+    /// Returns the damaged files. All items must have been read.
+    pub(super) fn damaged(&self) -> Result<BTreeSet<PathBuf>> {
+        let mut damaged = self.damaged.clone();
+        for Source { listed, scan, .. } in &self.sources {
+            // The scan ends before the table's index and filter.
+            if scan.is_damaged || (self.is_listed && file_checksum(&scan.path)? != listed.checksum) {
+                damaged.insert(scan.path.clone());
+            }
+        }
+        Ok(damaged)
     }
 
     /// Returns what the tables have lost. All items must have been read.
@@ -188,12 +198,42 @@ impl TableMerge {
     }
 }
 
+/// Returns the checksum of a whole table, as the manifest has it.
+fn file_checksum(path: &Path) -> Result<u128> {
+    let mut hasher = ChecksummedWriter::new(io::sink());
+    for offset in (0..damaged_file::length(path)?).step_by(CHECKED_OCTETS) {
+        hasher.write_all(&damaged_file::read(path, offset, CHECKED_OCTETS)?)?;
+    }
+    Ok(hasher.checksum().into_u128())
+}
+
+fn manifest_numbers(tree: &Path) -> Result<Vec<u64>> {
+    damaged_file::numbers_in(tree, |name| name.strip_prefix('v')?.parse().ok())
+}
+
+/// Returns which of `current` and its manifest is damaged, given that they do not match.
+fn damaged_manifest_file(tree: &Path) -> Result<PathBuf> {
+    let current = tree.join(CURRENT);
+    let pointer = damaged_file::read(&current, 0, CURRENT_OCTETS + 1)?;
+    if pointer.len() != CURRENT_OCTETS {
+        return Ok(current);
+    }
+    let mut rest = &pointer[..];
+    let named = rest.get_u64_le();
+    let expected = rest.get_u128_le();
+    for number in manifest_numbers(tree)? {
+        if (file_checksum(&tree.join(format!("v{number}")))? ^ expected).count_ones() <= 1 {
+            return Ok(current);
+        }
+    }
+    Ok(if expected == 0 { current } else { tree.join(format!("v{named}")) })
+}
+
 /// Returns the tables of the manifest that `current` has meant, if that can still be known.
 fn recover_manifest(tree: &Path, present: &[u64]) -> Result<Option<Vec<ListedTable>>> {
     let pointer = damaged_file::read(&tree.join(CURRENT), 0, 24)?;
     let expected = pointer.get(8..).and_then(|mut rest| rest.try_get_u128_le().ok());
-    let numbers = damaged_file::numbers_in(tree, |name| name.strip_prefix('v')?.parse().ok())?;
-    for number in numbers.into_iter().rev() {
+    for number in manifest_numbers(tree)?.into_iter().rev() {
         let mut octets = damaged_file::read(&tree.join(format!("v{number}")), 0, u32::MAX as usize)?;
         let is_meant = |octets: &[u8]| {
             expected.is_some_and(|expected| (manifest::checksum(octets) ^ expected).count_ones() <= 1)

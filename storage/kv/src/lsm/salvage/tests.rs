@@ -245,6 +245,33 @@ async fn tables_and_log_replace_lost_manifest() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn just_the_damaged_file_is_named() {
+    let store = Store::new().await;
+    let named = || {
+        let scratch = tempfile::tempdir().expect("a folder");
+        let remains = Remains::read(store.folder.path(), scratch.path()).expect("reads");
+        remains.damaged_files().iter().cloned().collect::<Vec<_>>()
+    };
+    assert!(named().is_empty(), "{:?}", named());
+    let current = store.folder.path().join("tree/current");
+    let number = u64::from_le_bytes(*store.files[&current].first_chunk().expect("a number"));
+    let manifest = current.with_file_name(format!("v{number}"));
+    for path in [store.main_table(), manifest, current] {
+        let sound = &store.files[&path];
+        let mut flipped = sound.clone();
+        flipped[sound.len() - 10] ^= 1;
+        for octets in [Some(flipped), Some(vec![0; sound.len()]), None] {
+            match octets {
+                Some(octets) => fs::write(&path, octets).expect("writes"),
+                None => fs::remove_file(&path).expect("removes"),
+            }
+            assert_eq!(named(), std::slice::from_ref(&path));
+        }
+        fs::write(&path, sound).expect("writes");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn backup_of_restored_store_is_unrelated() {
     let store = Store::new().await;
     let (backup, version) = &store.backup;
