@@ -130,8 +130,8 @@ impl Original {
         (path.clone(), blocks.collect())
     }
 
-    /// Salvages the original with some damage, and starts the result. Returns the losses.
-    fn salvage(&mut self, damage: impl FnOnce(&mut Files), flags: &[&str]) -> Vec<Value> {
+    /// Puts the original with some damage in the place of the data folder. Returns its files.
+    fn damage(&self, damage: impl FnOnce(&mut Files)) -> Files {
         let data = self.server.data();
         let mut files = self.files.clone();
         damage(&mut files);
@@ -140,6 +140,13 @@ impl Original {
             fs::create_dir_all(data.join(path).parent().expect("a folder")).expect("creates");
             fs::write(data.join(path), octets).expect("writes");
         }
+        files
+    }
+
+    /// Salvages the original with some damage, and starts the result. Returns the losses.
+    fn salvage(&mut self, damage: impl FnOnce(&mut Files), flags: &[&str]) -> Vec<Value> {
+        let files = self.damage(damage);
+        let data = self.server.data();
         let new = data.with_extension("new");
         let run = salvage(&self.server, &new, flags);
         let list: Value = serde_json::from_str(&run.stdout).expect("JSON");
@@ -296,8 +303,26 @@ fn salvage_returns_no_revoked_password() {
     let mut original = Original::stop(server, backups, |_| {});
     let cut = |files: &mut Files| file(files, Path::new(LOG)).truncate(end);
 
-    let losses = original.salvage(cut, &[]);
-    assert!(has(&losses, "commits") && has(&losses, "access_removed"));
+    original.damage(cut);
+    let new = original.server.data().with_extension("new");
+    let Run { status, stderr, .. } = salvage(&original.server, &new, &[]);
+    assert_eq!(status.code(), Some(1));
+    assert!(stderr.contains("changes after 20") && stderr.contains("--lock-accounts"), "{stderr}");
+    assert_eq!(fs::read_dir(&new).expect("a folder").count(), 0);
+
+    let losses = original.salvage(cut, &["--lock-accounts"]);
+    assert!(has(&losses, "commits") && has(&losses, "account_locked"));
+    let shown = original.server.cli(&["account", "show", &address("ann"), "--json"]).stdout;
+    let shown: Value = serde_json::from_str(&shown).expect("JSON");
+    assert!(shown["enabled"] == false && shown["has_password"] == false, "{shown}");
+    assert!(!has_app_password(&original.server));
+    deliver(&original.server, 50..51);
+    original.assert_promise(&losses);
+    assert!(inbox(&original.server).values().any(|text| text.contains("number 50")));
+    original.server.stop();
+
+    let losses = original.salvage(cut, &["--keep-passwords"]);
+    assert!(has(&losses, "access_removed") && !has(&losses, "account_locked"));
     assert!(!has_app_password(&original.server));
     assert_eq!(mail::count(&original.server, "ann"), 2);
     original.assert_promise(&losses);
@@ -305,6 +330,24 @@ fn salvage_returns_no_revoked_password() {
 
     assert!(!has(&original.salvage(cut, &["--keep-access"]), "access_removed"));
     assert!(has_app_password(&original.server));
+}
+
+#[test]
+fn salvage_skips_uids_of_lost_restores() {
+    let backups = tempfile::tempdir().expect("a folder");
+    let mut server = start(&backups);
+    deliver(&server, 0..2);
+    server.stop();
+    let end = record_bounds(&fs::read(server.data().join(LOG)).expect("a log")).pop().expect("an end");
+    for _ in 0..2 {
+        server.cli(&["restored"]);
+    }
+    server.run();
+    deliver(&server, 2..3);
+    let mut original = Original::stop(server, backups, |_| {});
+    let cut = |files: &mut Files| file(files, Path::new(LOG)).truncate(end);
+    let losses = original.salvage(cut, &["--no-backup", "--keep-access"]);
+    original.assert_promise(&losses);
 }
 
 #[test]
@@ -347,6 +390,7 @@ fn salvage_refuses_and_leaves_nothing_to_serve() {
     refusal(&cluster::node(&Options { settings, ..Options::default() }), &new, "is for a single server");
     server.stop();
     refusal(&server, &data.join("new"), "outside the data folder");
+    refusal(&server, &backups.path().join("new"), "outside the folder of the backups");
     refusal(&server, data.parent().expect("a folder"), "is not empty");
     assert!(!new.exists());
 

@@ -14,6 +14,7 @@ pub(crate) mod listeners;
 mod mail_delivery;
 mod monitoring;
 pub mod node;
+mod noted_losses;
 pub(crate) mod open_files;
 pub mod recovery;
 pub mod salvage;

@@ -345,6 +345,7 @@ impl NodeStart<'_> {
             prepared.context("recording the state after data loss")?;
         }
         recovery::protect_unmerged(self.config, &stores).await.context("recovering after a promotion")?;
+        recovery::note_losses(self.config, &stores).await?;
         recovery::skip_lost_ids(&stores).await.context("recovering after data loss")?;
         let backup = match self.backup_parts().filter(|_| may_be_backup) {
             Some(parts) => BackupRegion::start_first(&parts).await?,

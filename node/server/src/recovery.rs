@@ -3,7 +3,7 @@
 //! accounts that have lost their mailboxes get new ones (invariant I2 in docs/develop/architecture.md,
 //! `docs/develop/decisions/0015`).
 
-use anyhow::bail;
+use anyhow::{Context, bail};
 use sterna_gateway_delivery::backup_mx::hold_overdue;
 use sterna_node_cluster::merge::region_merge::CLEANUP_BATCH;
 use sterna_node_cluster::stores::Stores;
@@ -15,8 +15,8 @@ use sterna_storage_kv::data_loss::record_data_losses;
 use sterna_storage_mail::mailstore::AccountAfterLoss;
 use sterna_storage_types::{Error, Result, boxed};
 
-use crate::backup_region;
 use crate::migrate::Installation;
+use crate::{backup_region, noted_losses};
 
 /// Marks the metadata as restored from a backup. No server may be running. Returns whether it has also accepted
 /// a shortened log.
@@ -48,6 +48,23 @@ async fn forgotten_losses(config: &Config, database: &Database) -> anyhow::Resul
     }
     let key = cluster_key::load(&config.server.data.join("cluster.key"))?;
     Ok(open_target(&config.backup, key).await?.losses_since(database).await?)
+}
+
+/// Notes a single server's number of data losses in its data folder. Must precede [`skip_lost_ids`].
+pub(crate) async fn note_losses(config: &Config, stores: &Stores) -> anyhow::Result<()> {
+    if config.metadata.engine != MetadataEngine::Local {
+        return Ok(());
+    }
+    let Err(error) = noted_losses::write(&config.server.data, stores.directory.data_losses().await?) else {
+        return Ok(());
+    };
+    if stores.mail.has_lost_ids().await? {
+        return Err(error).with_context(|| format!("writing {}/losses", config.server.data.display()));
+    }
+    // Meaning: a salvage before the next start might use UIDs again.
+    // Remedy: free space, check the disk.
+    tracing::warn!(%error, "cannot note the number of data losses in the data folder");
+    Ok(())
 }
 
 /// Skips the ids that lost commits may have used, and repairs accounts. Does nothing if no loss was recorded.

@@ -7,7 +7,9 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, anyhow, bail, ensure};
 use rustix::io::Errno;
-use sterna_node_config::{BackupSection, Config, MetadataEngine, body_storage, cluster_key, data_folder};
+use sterna_node_config::{
+    BackupLocation, BackupSection, Config, MetadataEngine, body_storage, cluster_key, data_folder,
+};
 use sterna_node_operations::backups::open_target;
 use sterna_storage_bodies::Bucket;
 use sterna_storage_bodies::objects::existing_folder;
@@ -15,22 +17,31 @@ use sterna_storage_kv::local::UNFINISHED_SALVAGE;
 use sterna_storage_kv::lsm::salvage::Remains;
 use sterna_storage_kv::{Database, LocalConfig, LocalEngine, damaged_file, durable_fs};
 use sterna_storage_transfer::backup::BackupTarget;
-use sterna_storage_transfer::salvage::{Loss, LossKind, Salvage, Salvaged};
+use sterna_storage_transfer::salvage::{AccessChoice, Loss, LossKind, Reading, Salvage, Salvaged};
 use sterna_storage_types::{ClusterKey, Error, boxed};
+
+use crate::noted_losses;
 
 /// Name of the list of losses in the new folder.
 pub const LOSSES_FILE: &str = "salvage.json";
 const STORE: &str = "metadata";
+/// The folder for temporary files in the new folder.
+const SCRATCH: &str = "salvage.tmp";
 /// What the new folder does not get from the old one.
-const NOT_COPIED: [&str; 4] = [STORE, LOSSES_FILE, "cache", "lost+found"];
+const NOT_COPIED: [&str; 5] = [STORE, LOSSES_FILE, SCRATCH, "cache", "lost+found"];
+const CHOICES: &str = "A lost change may have withdrawn a password or other access, so nothing was written. \
+                       Repeat the command with one of these (docs/operate/salvage.md):\n\
+                       --lock-accounts   suspends all accounts, and removes their passwords. They still receive mail\n\
+                       --keep-passwords  keeps passwords and suspensions as found, but no doubtful app password, token, role or share\n\
+                       --keep-access     keeps everything as found";
 
 /// The options of the command.
 #[derive(Debug, Clone, Copy)]
 pub struct SalvageOptions {
     /// Whether the configured backups fill gaps.
     pub uses_backup: bool,
-    /// Whether doubtful credentials, rights and accounts stay as they are.
-    pub keeps_access: bool,
+    /// Without a choice, the command fails if it would have to lock all accounts.
+    pub access: Option<AccessChoice>,
 }
 
 /// A new folder that has all data, but that no server opens yet.
@@ -73,18 +84,34 @@ pub fn check(config: &Config, to: &Path) -> anyhow::Result<Option<File>> {
         Error::Unavailable(_) => anyhow!("{error}: stop the server first"),
         error => error.into(),
     })?;
-    let existing = match to.exists() {
-        true => to.canonicalize(),
-        false => durable_fs::parent(to).canonicalize(),
+    let target = resolve(to).with_context(|| format!("opening the folder above {}", to.display()))?;
+    let backups = match config.backup.location() {
+        Some(BackupLocation::Folder(folder)) => Some(folder),
+        _ => None,
     };
-    let existing = existing.with_context(|| format!("opening the folder above {}", to.display()))?;
-    ensure!(!existing.starts_with(data.canonicalize()?), "{} must be outside the data folder", to.display());
+    for (folder, name) in [
+        (Some(data), "the data folder"),
+        (backups.as_ref(), "the folder of the backups"),
+        (config.bodies.folder.as_ref(), "the folder of the bodies"),
+    ] {
+        let is_inside =
+            folder.is_some_and(|folder| resolve(folder).is_ok_and(|folder| target.starts_with(folder)));
+        ensure!(!is_inside, "{} must be outside {name}", to.display());
+    }
     if to.exists() {
         let mut entries = fs::read_dir(to).with_context(|| format!("reading {}", to.display()))?;
         let is_empty = entries.all(|entry| entry.is_ok_and(|entry| entry.file_name() == "lost+found"));
         ensure!(is_empty, "{} is not empty: name a new folder", to.display());
     }
     Ok(lock)
+}
+
+/// Returns the canonical path of a folder, of which only the parent must exist.
+fn resolve(folder: &Path) -> io::Result<PathBuf> {
+    match folder.file_name().filter(|_| !folder.exists()) {
+        Some(name) => Ok(durable_fs::parent(folder).canonicalize()?.join(name)),
+        None => folder.canonicalize(),
+    }
 }
 
 /// Writes the new data folder `to`. `progress` gets the number of files and keys that are written.
@@ -102,32 +129,46 @@ pub async fn salvage(
         key.with_context(|| format!("reading {}/cluster.key: put your copy of it back", data.display()))?;
     let backups = if options.uses_backup { open_backups(config, &key).await? } else { None };
 
+    let noted_losses =
+        noted_losses::read(data).with_context(|| format!("reading {}/losses", data.display()))?;
+
     let store = to.join(STORE);
-    data_folder::make_folder(to).with_context(|| format!("creating {}", to.display()))?;
-    durable_fs::create_folder(&store)?;
-    File::create(store.join(UNFINISHED_SALVAGE))?;
-    durable_fs::sync_folder(&store)?;
+    let scratch = to.join(SCRATCH);
+    let begin = || {
+        data_folder::make_folder(to)?;
+        durable_fs::create_folder(&store)?;
+        File::create(store.join(UNFINISHED_SALVAGE))?;
+        durable_fs::sync_folder(&store)
+    };
+    begin().with_context(|| format!("creating {}", to.display()))?;
+    let unfinished = || format!("{} is unfinished", to.display());
+    let reading =
+        Reading::new(&data.join(STORE), &scratch, backups.as_ref()).await.with_context(unfinished)?;
+    if options.access.is_none() && !reading.access_doubts.is_empty() {
+        let doubts = reading.access_doubts.join("\n");
+        drop(reading);
+        [&scratch, &store].into_iter().try_for_each(fs::remove_dir_all).with_context(unfinished)?;
+        bail!("{doubts}\n{CHOICES}");
+    }
     let mut copy = FolderCopy { files: 0, losses: Vec::new(), progress };
-    copy.folder(data, to, &NOT_COPIED)?;
+    copy.folder(data, to, &NOT_COPIED).with_context(unfinished)?;
     let FolderCopy { files, losses, .. } = copy;
 
     let bucket = open_bodies(config, to).await?;
     let database =
         Database::new(LocalEngine::open(LocalConfig { path: store, ..LocalConfig::default() }).await?);
-    let scratch = to.join(STORE).join("scratch");
     let run = Salvage {
-        store: &data.join(STORE),
-        scratch: &scratch,
         to: &database,
         cluster_key: &key,
         bucket,
         backups: backups.as_ref(),
-        keeps_access: options.keeps_access,
+        access: options.access.unwrap_or(AccessChoice::LockAccounts),
+        noted_losses,
         progress: &|keys| progress(files + keys),
     };
-    let salvaged = run.run().await;
+    let salvaged = run.run(reading).await;
     database.close().await;
-    let mut salvaged = salvaged.with_context(|| format!("{} is unfinished", to.display()))?;
+    let mut salvaged = salvaged.with_context(unfinished)?;
     fs::remove_dir_all(&scratch)?;
     salvaged.losses.extend(losses);
     salvaged.losses.sort_by_key(|loss| loss.kind);

@@ -13,7 +13,13 @@ pub struct SalvageArgs {
     /// Do not fill gaps from the configured backups
     #[arg(long)]
     pub no_backup: bool,
-    /// Keep passwords, tokens, roles and shares even if their revocation may be lost
-    #[arg(long)]
+    /// If a withdrawal of access may be lost, suspend all accounts and remove their passwords
+    #[arg(long, group = "access")]
+    pub lock_accounts: bool,
+    /// Keep passwords and suspensions as found, even if unknown changes are lost
+    #[arg(long, group = "access")]
+    pub keep_passwords: bool,
+    /// Also keep app passwords, tokens, roles and shares whose revocation may be lost, and lock no account
+    #[arg(long, group = "access")]
     pub keep_access: bool,
 }

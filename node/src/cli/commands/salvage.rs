@@ -6,7 +6,7 @@ use parking_lot::Mutex;
 use serde_json::json;
 use sterna_node_config::Config;
 use sterna_node_server::salvage::{LOSSES_FILE, SalvageOptions, salvage};
-use sterna_storage_transfer::salvage::{BackupUse, Salvaged};
+use sterna_storage_transfer::salvage::{AccessChoice, BackupUse, Salvaged};
 
 use crate::cli::args::SalvageArgs;
 use crate::cli::output::{Output, is_closed_pipe};
@@ -39,7 +39,13 @@ pub(in crate::cli) async fn run(
 ) -> anyhow::Result<()> {
     let bar = Mutex::new(Bar::new());
     let progress = |done| drop(bar.lock().draw("written", None, &format!("{done} files and keys")));
-    let options = SalvageOptions { uses_backup: !arguments.no_backup, keeps_access: arguments.keep_access };
+    let access = match arguments {
+        SalvageArgs { lock_accounts: true, .. } => Some(AccessChoice::LockAccounts),
+        SalvageArgs { keep_passwords: true, .. } => Some(AccessChoice::KeepPasswords),
+        SalvageArgs { keep_access: true, .. } => Some(AccessChoice::KeepAccess),
+        _ => None,
+    };
+    let options = SalvageOptions { uses_backup: !arguments.no_backup, access };
     let folder = salvage(config, &arguments.to, options, &progress).await?;
     bar.lock().finish()?;
     let Salvaged { losses, damaged_files, backup } = &folder.salvaged;

@@ -1,11 +1,13 @@
 //! Copies the pairs that have survived into the new database, except doubtful ones that grant something.
 
+use std::collections::BTreeSet;
+
 use bytes::Bytes;
 use sterna_storage_kv::key::subspace;
 use sterna_storage_kv::lsm::salvage::{Doubt, Found, Remains};
 use sterna_storage_kv::moving::DatabaseRole;
 use sterna_storage_kv::{Database, KeyRange, Transaction};
-use sterna_storage_types::{AccountId, BodyId, Error, Result, Timestamp};
+use sterna_storage_types::{AccountId, Error, Result};
 
 use super::tables::{KnownTables, mailbox_of, uid_of};
 use super::tally::{LossKind, Tally, Whose};
@@ -32,10 +34,8 @@ pub(super) struct Copier<'a> {
     pub(super) tables: &'a KnownTables,
     pub(super) keeps_access: bool,
     pub(super) tally: &'a mut Tally,
-    /// The accounts whose records may be outdated.
-    pub(super) outdated: Vec<AccountId>,
-    /// The arrival of the last message that is known to precede all lost commits.
-    pub(super) last_arrival: Option<Timestamp>,
+    /// The accounts whose records or second factors may be outdated.
+    pub(super) outdated: BTreeSet<AccountId>,
     /// Whether a large value was taken from the backup.
     pub(super) has_used_backup: bool,
 }
@@ -71,7 +71,7 @@ impl Copier<'_> {
         let Found { key, doubt, .. } = found;
         let tables = self.tables;
         let grant = tables.grants.into_iter().find(|table| !self.keeps_access && table.has(key));
-        if let Some(table) = grant.filter(|_| doubt.is_some()) {
+        if let Some(table) = grant.filter(|_| doubt.is_some() || self.remains.gaps().is_unverified()) {
             self.tally.add(
                 LossKind::AccessRemoved,
                 Whose::owner(table, table.owner_of(key)),
@@ -79,14 +79,12 @@ impl Copier<'_> {
             );
             return Ok(None);
         }
-        if *doubt == Some(Doubt::LostBlock) && !self.keeps_access && tables.accounts.has(key) {
-            self.outdated.extend(tables.accounts.owner_of(key).map(AccountId));
+        if *doubt == Some(Doubt::LostBlock) && !self.keeps_access {
+            let table = [tables.accounts, tables.second_factors].into_iter().find(|table| table.has(key));
+            self.outdated.extend(table.and_then(|table| table.owner_of(key)).map(AccountId));
         }
         if let Some(mailbox) = mailbox_of(tables.messages, key).filter(|_| *doubt == Some(Doubt::LostBlock)) {
             self.tally.add_uids(LossKind::MessagesDoubtful, mailbox, (uid_of(key), uid_of(key)));
-        }
-        if tables.bodies.has(key) && Some(found.version) < self.remains.gaps().first_lost_commit() {
-            self.last_arrival = self.last_arrival.max(key.last_chunk().map(|id| BodyId(*id).time()));
         }
         let value = match &found.value {
             None => self.backed_up_value(found, role).await?,

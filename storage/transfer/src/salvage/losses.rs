@@ -41,6 +41,7 @@ impl Loss {
             LossKind::AccountLocked => {
                 "the settings may be old, so the account is suspended and has no password"
             }
+            LossKind::PasswordRemoved => "the account was suspended already, and now has no password",
             LossKind::AccessRemoved => "removed, because they may have been revoked",
             LossKind::FolderRebuilt => "the folder is there again, perhaps under another name",
             LossKind::MessagesLost => "lost, unless they had been deleted",

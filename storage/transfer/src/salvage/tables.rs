@@ -20,6 +20,19 @@ const GRANTS: [&str; 10] = [
     "STORED_WEBHOOKS",
 ];
 
+/// The tables whose old records can allow a login, or send mail to a former recipient. Their records cannot be removed,
+/// since mail would then be refused, so the operator decides about a doubtful one.
+const RULES: [&str; 8] = [
+    "ACTIVE_ACCOUNT_SCRIPTS",
+    "ACTIVE_DOMAIN_SCRIPTS",
+    "ADDRESSES",
+    "DOMAINS",
+    "GROUPS",
+    "GROUP_MEMBERSHIPS",
+    "SCRIPTS_OF_ACCOUNTS",
+    "SCRIPTS_OF_DOMAINS",
+];
+
 /// Tables that the fates do not show as derived, but that no user would miss, or whose losses are listed by message.
 const UNLISTED: [&str; 9] = [
     "ACCOUNT_REVISIONS",
@@ -36,6 +49,8 @@ const UNLISTED: [&str; 9] = [
 /// Tables of other crates, which keep their types to themselves.
 pub(super) struct KnownTables {
     pub(super) accounts: &'static Schema,
+    pub(super) second_factors: &'static Schema,
+    pub(super) skip_progress: &'static Schema,
     pub(super) domains: &'static Schema,
     pub(super) next_id: &'static Schema,
     pub(super) acls: &'static Schema,
@@ -49,6 +64,7 @@ pub(super) struct KnownTables {
     /// Each has one record for a mailbox, on which the flags of all its messages depend.
     pub(super) of_flags: [&'static Schema; 2],
     pub(super) grants: [&'static Schema; GRANTS.len()],
+    pub(super) rules: [&'static Schema; RULES.len()],
     /// The tables that have what users or administrators have given, and that no other table can replace.
     pub(super) given: Vec<&'static Schema>,
 }
@@ -69,6 +85,8 @@ impl KnownTables {
         };
         Self {
             accounts: named("ACCOUNTS"),
+            second_factors: named("SECOND_FACTORS"),
+            skip_progress: named("SKIP_PROGRESS"),
             domains: named("DOMAINS"),
             next_id: named("NEXT_ID"),
             acls: named("ACLS"),
@@ -81,6 +99,7 @@ impl KnownTables {
             expunged: named("EXPUNGED_MESSAGES"),
             of_flags: ["KEYWORD_TABLES", "FLAG_RANGES"].map(named),
             grants: GRANTS.map(named),
+            rules: RULES.map(named),
             given: all.iter().copied().filter(is_given).collect(),
         }
     }

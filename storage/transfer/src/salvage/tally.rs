@@ -25,8 +25,10 @@ pub enum LossKind {
     DomainRebuilt,
     /// The record of an account was lost.
     AccountRebuilt,
-    /// The record of an account may be outdated.
+    /// An account's suspension or change of password may be lost.
     AccountLocked,
+    /// The same, for an account that was found suspended.
+    PasswordRemoved,
     /// Records that grant something were doubtful.
     AccessRemoved,
     /// The record of a folder was lost.

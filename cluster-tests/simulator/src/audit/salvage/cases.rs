@@ -2,12 +2,12 @@
 
 use std::collections::BTreeSet;
 use std::fs;
-use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 
+use super::causes::{may_cost_commits, read_files};
 use super::census::{Census, read_addresses, read_folders, readers};
 use super::comparison::{Breach, Differences, NEW_MAIL, compare};
 use super::list::{Cover, List};
@@ -18,7 +18,6 @@ use crate::faults::{Harm, damage_store, halt_server};
 use crate::installation::{DATA, PASSWORD};
 use crate::load::{ACCOUNTS, Company};
 use crate::plan::{Fault, Plan};
-use crate::world::files_below;
 
 /// Below the machine's folder: the data folder before any damage, and the result of a salvage.
 const SOUND: &str = "sound";
@@ -111,9 +110,18 @@ async fn damage_and_salvage(company: &Company, fault: &Fault) -> Result<(Harm, O
     let copy = Command::new("cp").arg("-a").arg(it.path(node, SOUND)).arg(&data).status();
     ensure!(copy?.success(), "cannot copy the data folder");
     let harm = damage_store(it, fault)?;
-    let damaged = contents(&data)?;
-    let (status, line) = it.world.wait_for(it.start(node, &format!("sterna salvage --to /{SALVAGED}"))).await;
-    ensure!(contents(&data)? == damaged, "the original has changed");
+    let damaged = read_files(&data)?;
+    let salvage = async |flags: &str| {
+        it.world.wait_for(it.start(node, &format!("sterna salvage --to /{SALVAGED}{flags}"))).await
+    };
+    let (mut status, mut line) = salvage("").await;
+    let has_asked = status == STATUS_FAILED && line.contains("--keep-access");
+    if has_asked {
+        ensure!(harm.has_hit_records || harm.has_hit_bounds, "it asks about access without a cause");
+        it.world.count("salvage: asks about access");
+        (status, line) = salvage(" --lock-accounts").await;
+    }
+    ensure!(read_files(&data)? == damaged, "the original has changed");
     if status == STATUS_FAILED
         && harm.has_hit_records
         && harm.has_more_than_flips
@@ -125,13 +133,13 @@ async fn damage_and_salvage(company: &Company, fault: &Fault) -> Result<(Harm, O
     ensure!(status == 0 || status == STATUS_LOSSES, "status {status}: {line}");
     let list: List = serde_json::from_slice(&fs::read(it.path(node, SALVAGED).join("salvage.json"))?)?;
     ensure!((status == 0) == list.losses.is_empty(), "status {status} with {} losses", list.losses.len());
+    let has = |kind: &str| list.losses.iter().any(|loss| loss.kind == kind);
+    let has_cause = harm.has_hit_records && may_cost_commits(&read_files(&it.path(node, SOUND))?, &damaged);
+    ensure!(has_cause || !has("commits"), "it lists `commits` without a cause");
+    ensure!(harm.has_hit_bounds || !has("unverified"), "it lists `unverified` without a cause");
     fs::remove_dir_all(&data)?;
     fs::rename(it.path(node, SALVAGED), &data)?;
     Ok((harm, Some(list)))
-}
-
-fn contents(folder: &Path) -> std::io::Result<Vec<(Vec<u8>, PathBuf)>> {
-    files_below(folder)?.into_iter().map(|path| Ok((fs::read(&path)?, path))).collect()
 }
 
 /// Follows the list, sends new mail, and reads the server. New mail comes first, since it must overwrite nothing.
@@ -154,7 +162,7 @@ async fn resume(company: &Company, list: &mut List, original: &Original) -> Resu
     Ok(census)
 }
 
-/// Checks that the list covers each difference, and that the damage justifies the list. Counts how exact the list is.
+/// Checks that the list covers each difference, and that the damage explains them. Counts how exact the list is.
 fn judge(company: &Company, harm: &Harm, list: &List, differences: &Differences) -> Result<(), Breach> {
     let world = &company.it.world;
     let mut needed = None;
@@ -181,12 +189,6 @@ fn judge(company: &Company, harm: &Harm, list: &List, differences: &Differences)
         return Err(("I14: a salvage loses what is not damaged", description.clone()));
     }
     let kinds: BTreeSet<_> = list.losses.iter().map(|loss| loss.kind.as_str()).collect();
-    // Without the newest table, nothing shows whether a missing file of the log was purged.
-    for (kind, has_cause) in [("commits", harm.has_hit_records), ("unverified", harm.has_hit_bounds)] {
-        if kinds.contains(kind) && !has_cause {
-            return Err(("I14: a salvage doubts everything without a cause", format!("it lists `{kind}`")));
-        }
-    }
     let broadest = list.losses.iter().map(|loss| loss.breadth()).max();
     kinds.into_iter().for_each(|kind| world.count(format!("salvage with an entry: {kind}")));
     let breadth = match broadest {

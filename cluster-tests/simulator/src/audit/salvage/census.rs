@@ -1,18 +1,18 @@
 //! Reads what users and the operator can see of a server.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::{Context, Result};
 use futures::future::try_join_all;
 use serde_json::Value;
 
-use super::list::{APP_PASSWORD_REVOCATION, Subject};
+use super::list::Subject;
 use crate::audit::mailboxes::{Held, Mail};
 use crate::clients::imap::{Imap, Response, word_after};
 use crate::installation::PASSWORD;
-use crate::load::{ACCOUNTS, Company, FEATURES, Leaver, number_in};
+use crate::load::{ACCOUNTS, Company, FEATURES, number_in};
 
-const ACCOUNT_COVERS: &[&str] = &["account_rebuilt", "account_locked", "ACCOUNTS"];
+const ACCOUNT_COVERS: &[&str] = &["account_rebuilt", "account_locked", "password_removed", "ACCOUNTS"];
 const DOMAIN_COVERS: &[&str] = &["domain_rebuilt", "DOMAINS"];
 /// A scheduled message ends with the suspension of its sender.
 const QUEUE_COVERS: &[&str] =
@@ -59,6 +59,8 @@ pub(super) struct Census {
     pub(super) folders: BTreeMap<String, Vec<Folder>>,
     /// All but mail in folders: the value of each thing, by its description.
     pub(super) facts: BTreeMap<String, (Subject, String)>,
+    /// The descriptions of the revocations that hold. No entry of the list excuses the loss of one.
+    pub(super) revocations: BTreeSet<String>,
 }
 
 impl Letter {
@@ -80,10 +82,6 @@ pub(super) async fn read_addresses(company: &Company) -> Result<BTreeMap<u64, St
 
 pub(super) fn text(row: &Value, field: &str) -> String {
     row[field].as_str().unwrap_or_default().into()
-}
-
-pub(super) fn loses_app_password(leaver: &Leaver) -> bool {
-    matches!(leaver.revocation, Some((_, "removed app password", _)))
 }
 
 fn unless_absent<T>(result: Result<T>) -> Result<Option<T>> {
@@ -215,9 +213,7 @@ impl Census {
             let Some((secret, how, _)) = &leaver.revocation else { continue };
             let login = company.it.imap(&company.it.nodes[0], &leaver.address, secret).await;
             if login.is_err_and(|error| error.to_string().starts_with("NO [")) {
-                let class = if loses_app_password(leaver) { APP_PASSWORD_REVOCATION } else { "revocation" };
-                let name = format!("of {} by {how}", leaver.address);
-                self.add(subject(class, &[], &leaver.address), &name, "holds".into());
+                self.revocations.insert(format!("the {how} of {}", leaver.address));
             }
         }
     }

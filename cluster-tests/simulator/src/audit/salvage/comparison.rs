@@ -19,6 +19,9 @@ pub(super) type Breach = (&'static str, String);
 pub(super) type Differences = Vec<(Subject, String)>;
 
 pub(super) fn compare(before: &Census, after: &Census, ledger: &Ledger) -> Result<Differences, Breach> {
+    if let Some(revocation) = before.revocations.difference(&after.revocations).next() {
+        return Err(("I13: a salvage undoes a revocation", revocation.clone()));
+    }
     let mut differences = Differences::new();
     let added = after.facts.iter().filter(|(name, _)| !before.facts.contains_key(*name));
     for (name, (subject, _)) in before.facts.iter().chain(added) {

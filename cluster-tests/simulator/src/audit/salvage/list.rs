@@ -2,9 +2,6 @@
 
 use serde::Deserialize;
 
-/// The class that `commits` does not cover, since the salvage then removes doubtful app passwords.
-pub(super) const APP_PASSWORD_REVOCATION: &str = "revocation of an app password";
-
 #[derive(Debug, Deserialize)]
 pub(super) struct List {
     pub(super) losses: Vec<Loss>,
@@ -58,7 +55,7 @@ impl Loss {
 
     fn covers(&self, subject: &Subject) -> bool {
         if self.breadth() == Cover::Everything {
-            return self.kind == "unverified" || subject.class != APP_PASSWORD_REVOCATION;
+            return true;
         }
         let domain = subject.owner.rsplit('@').next().unwrap_or_default();
         let is_in_range = |uid| self.uids.iter().any(|(first, last)| (*first..=*last).contains(&uid));

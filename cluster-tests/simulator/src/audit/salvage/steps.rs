@@ -5,7 +5,7 @@ use std::time::Duration;
 use anyhow::{Context, Result, ensure};
 use serde_json::{Value, json};
 
-use super::census::{Census, loses_app_password, read_addresses, text};
+use super::census::{Census, read_addresses, text};
 use super::list::List;
 use crate::audit::damage::is_leak;
 use crate::installation::PASSWORD;
@@ -20,8 +20,8 @@ async fn call(company: &Company, request: &str, body: Value) -> Result<Value> {
     company.it.call(&company.it.nodes[0], request, body).await.context(request.to_owned())
 }
 
-/// Enables the listed domains, and gives the listed `readers` their addresses and passwords back. The list then has the
-/// former names.
+/// Enables the listed domains and accounts, and gives them their addresses back, and the `readers` their passwords. The
+/// list then has the former names.
 pub(super) async fn follow_list(
     company: &Company,
     list: &mut List,
@@ -46,11 +46,12 @@ pub(super) async fn follow_list(
         let is_listed = |kind: &str| {
             list.losses.iter().any(|it| it.kind == kind && it.account.as_ref() == Some(&address))
         };
-        // A suspension would hide an app password that has returned.
-        let is_needed = readers.contains(former)
-            || company.ledger().leavers.iter().any(|it| it.address == *former && loses_app_password(it));
-        if is_needed && (is_listed("account_rebuilt") || is_listed("account_locked")) {
-            let change = json!({"password": PASSWORD, "enabled": true});
+        if is_listed("account_rebuilt") || is_listed("account_locked") {
+            // Leavers are enabled too, since a suspension would hide a password or an app password that has returned.
+            let change = match readers.contains(former) {
+                true => json!({"password": PASSWORD, "enabled": true}),
+                false => json!({"enabled": true}),
+            };
             call(company, &format!("PATCH /accounts/{address}"), change).await?;
         }
         if address != *former {

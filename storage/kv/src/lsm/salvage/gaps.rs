@@ -88,6 +88,11 @@ impl Gaps {
         self.is_end_unverified
     }
 
+    /// Returns whether any key may have had a later write that has left no trace.
+    pub fn is_unverified(&self) -> bool {
+        self.may_lack_tables() || self.may_lack_end()
+    }
+
     /// Returns the parts of `keys` in which tables have lost writes. They may overlap.
     pub fn ranges_within(&self, keys: &KeyRange) -> Vec<KeyRange> {
         self.open_gaps(u64::MAX).flat_map(|gap| gap.within(keys)).collect()
