@@ -18,4 +18,4 @@ mod users;
 pub(crate) use agenda::{Change, Item, Sort};
 pub(crate) use company::{ACCOUNTS, Company};
 pub(crate) use features::FEATURES;
-pub(crate) use ledger::{Edit, Leaver, Ledger, Message, Route, number_in};
+pub(crate) use ledger::{Edit, Ledger, Message, Route, number_in};

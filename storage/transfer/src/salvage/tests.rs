@@ -2,10 +2,12 @@
 
 use std::fs;
 use std::path::PathBuf;
+use std::time::Duration;
 
 use sterna_storage_bodies::{BodyStore, BodyStoreConfig, Bucket};
 use sterna_storage_directory::{AppPassword, Directory, NewAccount, NewDomain, Restrictions};
 use sterna_storage_kv::data_loss::{IdAllocator, PendingSkip};
+use sterna_storage_kv::lsm::salvage::Remains;
 use sterna_storage_kv::testing::damaged_files::{files_below, record_bounds};
 use sterna_storage_kv::{Database, LocalConfig, LocalEngine, MemoryEngine, Transaction, record_data_loss};
 use sterna_storage_mail::mailstore::{MailStore, MailStoreConfig};
@@ -85,8 +87,21 @@ impl Store {
         let database = Database::new(LocalEngine::open_single_server(self.config()).await.unwrap());
         let directory = Directory::open(database.clone()).await.unwrap().with_cluster_key(self.key.clone());
         let result = change(&database, &directory).await;
-        database.close().await;
+        drop(directory);
+        self.close(database).await;
         result
+    }
+
+    /// Waits until no background task has the store open any more.
+    async fn close(&self, database: Database) {
+        database.close().await;
+        drop(database);
+        let unlocked = async {
+            while Remains::lock(&self.config().path).is_err() {
+                tokio::time::sleep(Duration::from_millis(5)).await;
+            }
+        };
+        tokio::time::timeout(Duration::from_secs(30), unlocked).await.unwrap();
     }
 
     /// Makes a change, and then removes it from the log.
@@ -109,7 +124,7 @@ impl Store {
         };
         self.change(fill).await;
         let config = LocalConfig { memtable_octets: MEMTABLE_OCTETS, ..self.config() };
-        Database::new(LocalEngine::open(config).await.unwrap()).close().await;
+        self.close(Database::new(LocalEngine::open(config).await.unwrap())).await;
         files_below(&self.path("tree/tables")).into_iter().max().unwrap()
     }
 
