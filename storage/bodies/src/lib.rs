@@ -59,8 +59,6 @@ pub use damaged_keys::SoundKeys;
 pub use gc_state::GcTotals;
 pub use named_objects::bodies_in;
 pub use named_objects::body_after;
-pub use named_objects::dropping_ranges;
-pub use named_objects::garbage_named_by;
 pub use named_objects::has_body;
 pub use named_objects::is_known;
 pub use named_objects::is_queued;
@@ -76,6 +74,7 @@ pub use named_objects::recorded_body;
 pub use named_objects::reference_at;
 pub use named_objects::reference_range;
 pub use named_objects::segment_body;
+pub use named_objects::unreferenced_range;
 pub use objects::copier::MIGRATION_PART_OCTETS;
 pub use objects::{
     Bucket, BucketConfig, BucketKind, BucketReport, ConditionalPut, Credentials, RequestKind, RequestMetrics,

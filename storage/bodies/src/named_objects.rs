@@ -6,7 +6,6 @@ use sterna_storage_types::{BodyId, Result, boxed};
 
 use super::records::body::{BodyLocation, BodyRecord, Owner, SegmentId, SegmentRecord};
 use super::records::object_name::ObjectName;
-use super::records::pending_object::PendingObject;
 use super::records::tables::{
     BODIES, DOMAIN_KEYS, PENDING_OBJECTS, REFERENCES, SEGMENT_BODIES, SEGMENTS, UNREFERENCED_OBJECTS,
 };
@@ -56,15 +55,9 @@ pub fn object_dropped_with(key: &[u8]) -> Option<ObjectName> {
     PENDING_OBJECTS.parse(key).or_else(|_| UNREFERENCED_OBJECTS.parse(key)).ok()
 }
 
-/// Returns the key ranges that contain every record of an object that waits for its deletion.
-pub fn dropping_ranges() -> [KeyRange; 2] {
-    [PENDING_OBJECTS.all(), UNREFERENCED_OBJECTS.all()]
-}
-
-/// Returns the segment or long body that a pair in [`dropping_ranges`] names, unless it is still being uploaded.
-pub fn garbage_named_by(key: &[u8], value: &Bytes) -> Option<ObjectName> {
-    let is_uploading = matches!(PendingObject::decode(value), Ok(PendingObject::Uploading(_)));
-    object_dropped_with(key).filter(|name| !is_uploading && !matches!(name, ObjectName::DomainKey(_)))
+/// Returns the key range of the objects that were in use, and wait for their deletion. [`object_dropped_with`] names them.
+pub fn unreferenced_range() -> KeyRange {
+    UNREFERENCED_OBJECTS.all()
 }
 
 /// Returns the key of the record that refers to an object in use.

@@ -654,7 +654,7 @@ impl BodyCopy {
         let mut compared = 0;
         let replica = self.replica()?;
         self.doubt_reported(&replica).await?;
-        self.record_garbage().await?;
+        self.record_garbage(&replica).await?;
         for range in naming_ranges() {
             let mut pager = Pager::new(range, STANDBY_PAGE);
             while let Some(page) = pager.next(&replica).await? {
@@ -710,7 +710,9 @@ impl BodyCopy {
         if matches!(name, ObjectName::DomainKey(_)) {
             return self.mend_key_copies().await;
         }
-        if is_known(&mut self.replica()?.begin(), name).await?
+        let is_recorded = self.records.begin().get_snapshot(&STANDBY_OBJECTS.key(name)).await?.is_some();
+        if !is_recorded
+            || is_known(&mut self.replica()?.begin(), name).await?
             || is_known(&mut self.metadata.begin(), name).await?
         {
             return Ok(());

@@ -1,8 +1,8 @@
 //! Looks after what a standby has not copied into its bucket itself: the objects of an earlier standby, or of the time
 //! when its region was the primary one. Without this, deleted mail and erased keys would stay there for good.
 
-use sterna_storage_bodies::{dropping_ranges, garbage_named_by};
-use sterna_storage_kv::Pager;
+use sterna_storage_bodies::{object_dropped_with, unreferenced_range};
+use sterna_storage_kv::{Database, Pager};
 use sterna_storage_types::Result;
 
 use super::body_copy::{BodyCopy, STANDBY_PAGE};
@@ -12,22 +12,20 @@ use crate::backup::state::{FORMER_IDS, STANDBY_OBJECTS};
 
 impl BodyCopy {
     /// Records the objects that wait for their deletion as unfinished copies, so that they go with their originals.
-    pub(super) async fn record_garbage(&self) -> Result<()> {
-        let replica = self.replica()?;
-        for range in dropping_ranges() {
-            let mut pager = Pager::new(range, STANDBY_PAGE);
-            while let Some(page) = pager.next(&replica).await? {
-                let record = self.records.run_idempotent(async |tx| {
-                    for (key, value) in &page {
-                        let Some(name) = garbage_named_by(key, value) else { continue };
-                        if !STANDBY_OBJECTS.at(name).exists(tx).await? {
-                            STANDBY_OBJECTS.at(name).set(tx, &CopiedObject { octets: 0, hash: BEGUN });
-                        }
+    /// An upload that counts as abandoned is left alone: a former primary region may have finished it, and its mail
+    /// may still wait for a merge.
+    pub(super) async fn record_garbage(&self, replica: &Database) -> Result<()> {
+        let mut pager = Pager::new(unreferenced_range(), STANDBY_PAGE);
+        while let Some(page) = pager.next(replica).await? {
+            let record = self.records.run_idempotent(async |tx| {
+                for name in page.iter().filter_map(|(key, _)| object_dropped_with(key)) {
+                    if !STANDBY_OBJECTS.at(name).exists(tx).await? {
+                        STANDBY_OBJECTS.at(name).set(tx, &CopiedObject { octets: 0, hash: BEGUN });
                     }
-                    Ok(())
-                });
-                record.await?;
-            }
+                }
+                Ok(())
+            });
+            record.await?;
         }
         Ok(())
     }
