@@ -5,6 +5,7 @@
 
 use std::path::Path;
 
+use sterna_storage_kv::{damage, small_files};
 use sterna_storage_types::Result;
 
 use super::small_file;
@@ -19,4 +20,11 @@ pub(crate) fn load(folder: &Path) -> u64 {
 /// Writes the note. This call blocks.
 pub(crate) fn save(folder: &Path, tree: u64) -> Result<()> {
     small_file::write(folder, FILE, &tree)
+}
+
+/// Deletes the note if it is damaged. A failure does no harm, since such a note confirms nothing. This call blocks.
+pub(super) fn scrub(folder: &Path) {
+    if small_file::read::<u64>(folder, FILE).is_err_and(|error| damage::is_damaged_content(&error)) {
+        let _ = small_files::remove(&folder.join(FILE));
+    }
 }
