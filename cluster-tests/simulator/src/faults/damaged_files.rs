@@ -100,6 +100,7 @@ impl Strike {
             let random = &mut self.random.borrow_mut();
             let is_sound = |path: &Path| {
                 !UNREAD.iter().any(|end| path.to_string_lossy().ends_with(end))
+                    && !awaits_spare(&data.join(path))
                     && damages.iter().all(|damage| group_of(&damage.path) != group_of(path))
             };
             let Some(path) = choose_file(&data, &KINDS, is_sound, random) else { break };
@@ -203,6 +204,14 @@ fn is_scrubbed(path: &Path, mode: Mode) -> bool {
         _ if is_named(&["self-signed.pem", "self-signed.key", "compressed"]) => mode != Mode::Delete,
         _ => is_named(&SCRUBBED) || path.extension().is_some_and(|extension| extension == "spare"),
     }
+}
+
+/// Returns whether a file was just written, and its spare copy not yet. The manual leaves damage in it to the operator.
+fn awaits_spare(file: &Path) -> bool {
+    let has_marker = |extension| {
+        std::fs::read(file.with_extension(extension)).is_ok_and(|marker| marker.starts_with(b"While"))
+    };
+    file.with_added_extension("spare").exists() && !has_marker("partial") && !has_marker("new")
 }
 
 /// Returns whether a file belongs to the state that a node had before its removal.
