@@ -157,6 +157,22 @@ async fn late_arrival_outlasts_its_queue_id() {
 }
 
 #[tokio::test]
+async fn arrival_outlasts_clock_that_is_behind() {
+    let db = Database::new(MemoryEngine::new());
+    db.advance_clock(DAY * 365).await.expect("advanced");
+    let fixture = Fixture::over(db.clone(), MailStoreConfig::default()).await;
+    let store = &fixture.store;
+    let id = QueueId::new(Timestamp::now());
+    let body = fixture.arrive(id, Some(30)).await;
+    store.record_late_arrival(id, body.domain).await.expect("recorded");
+    assert!(store.arrivals(id).await.expect("read")[0].1 <= Timestamp::now());
+    for (days, expected) in [(44, vec![body]), (46, vec![])] {
+        store.delete_expired_arrivals(db.now().await.expect("a time").plus(DAY * days)).await.expect("done");
+        assert_eq!(store.delivered_bodies(id).await.expect("read"), expected, "after {days} days");
+    }
+}
+
+#[tokio::test]
 async fn digest_names_each_message_once() {
     let fixture = Fixture::with_restore_window().await;
     let store = &fixture.store;

@@ -18,7 +18,7 @@ use crate::mailstore::{Delivery, MailStore, NewMessage};
 
 tables! {
     /// A body that copies of a message have in a domain. The value is the time of arrival, or empty if the message
-    /// has not waited. Queue ids begin with their time, so old keys form one range.
+    /// has not waited; see `arrival_value`. Queue ids begin with their time, so old keys form one range.
     pub(in crate::mailstore) ARRIVALS: Bytes {
         key: [b"qb", id: QueueId, domain: DomainId, body: BodyId],
         database: Mail, stripe: Part("id"), owner: Domain,
@@ -43,6 +43,8 @@ pub const RECALL_WINDOW: Duration = Duration::from_secs(30 * 24 * 60 * 60);
 /// How long after their arrival the bodies of a message are known. It covers a recall at the end of its window
 /// followed by the time to restore, and the longest quarantine.
 const ARRIVAL_RETENTION: Duration = Duration::from_secs(45 * 24 * 60 * 60);
+/// How far the wall clock may be behind the store clock without an effect on the records of arrivals.
+const CLOCK_TOLERANCE: Duration = Duration::from_secs(60 * 60);
 /// Delay after which an arrival is late. The trace then has further terms by which a recall finds it.
 pub const PROMPT_ARRIVAL: Duration = Duration::from_secs(60);
 /// Delay of an arrival up to which a recall follows copies that users make in other domains. It covers the
@@ -74,9 +76,20 @@ pub fn arrives_late(id: QueueId) -> bool {
     Timestamp::now().since(id.time()) > PROMPT_ARRIVAL
 }
 
-/// Returns the value of a body's key for a copy that arrives now. Like the queue id, it is by the wall clock.
-fn arrival_value() -> Bytes {
-    Bytes::copy_from_slice(&Timestamp::now().as_millis().to_be_bytes())
+/// Returns the value of a body's key for a copy that arrives now. Like the queue id, it is by the wall clock. If
+/// that is behind the store clock, the time of the latter follows, since the key expires by it.
+fn arrival_value(store_time: Timestamp) -> Bytes {
+    let times = [Some(Timestamp::now()), is_clock_behind(store_time).then_some(store_time)];
+    times.into_iter().flatten().flat_map(|time| time.as_millis().to_be_bytes()).collect()
+}
+
+fn is_clock_behind(store_time: Timestamp) -> bool {
+    store_time.since(Timestamp::now()) > CLOCK_TOLERANCE
+}
+
+/// Reads the time from which the key with this value expires, unless that is the time of its queue id.
+fn retained_since(value: &[u8]) -> Option<Timestamp> {
+    value.last_chunk().map(|octets| Timestamp::from_millis(i64::from_be_bytes(*octets)))
 }
 
 /// Reads the time of a late arrival from the value of a body's key.
@@ -109,7 +122,9 @@ pub(in crate::mailstore) async fn record_arrival(
     delivery: &Delivery,
 ) -> Result<Option<Withholding>> {
     let Some(arrival) = &delivery.arrival else { return Ok(None) };
-    let value = if arrival.is_queued || arrives_late(arrival.id) { arrival_value() } else { Bytes::new() };
+    let now = tx.now().await?;
+    let is_dated = arrival.is_queued || arrives_late(arrival.id) || is_clock_behind(now);
+    let value = if is_dated { arrival_value(now) } else { Bytes::new() };
     tx.set(ARRIVALS.key(arrival.id, domain, delivery.message.body.id()), value);
     // Either this read sees a recall, or the recall finds the reference that this transaction adds.
     let recall = match arrival.is_queued {
@@ -117,7 +132,7 @@ pub(in crate::mailstore) async fn record_arrival(
         false => None,
     };
     if let Some(quarantine) = &arrival.quarantine {
-        let mut record = WithheldMessage::new(tx.now().await?, quarantine.retention, &quarantine.reason);
+        let mut record = WithheldMessage::new(now, quarantine.retention, &quarantine.reason);
         // Only the record of a recall prevents a release, so the quarantine must not outlast it.
         if let Some(recall) = &recall {
             record.expires = record.expires.min(recall.expires);
@@ -199,7 +214,7 @@ impl MailStore {
     pub async fn record_late_arrival(&self, id: QueueId, domain: DomainId) -> Result<()> {
         let mut bodies = self.delivered_bodies(id).await?;
         bodies.retain(|body| body.domain == domain);
-        let value = arrival_value();
+        let value = arrival_value(self.inner.db.now().await?);
         for batch in bodies.chunks(BODIES_BATCH) {
             let record = async |tx: &mut Transaction| {
                 batch.iter().for_each(|one| tx.set(ARRIVALS.key(id, domain, one.body), value.clone()));
@@ -284,7 +299,7 @@ impl MailStore {
                 let Page { pairs, rest } =
                     tx.page(&range, PageOptions::pairs(BODIES_BATCH).conflicting()).await?;
                 for (key, value) in &pairs {
-                    if late_arrival(value).is_none_or(|at| at < oldest) {
+                    if retained_since(value).is_none_or(|at| at < oldest) {
                         tx.clear(key.clone());
                     }
                 }
