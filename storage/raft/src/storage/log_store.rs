@@ -15,7 +15,7 @@ use tokio::sync::{oneshot, watch};
 use super::entry_cache::{EntryCache, octets_of};
 use super::gate::{Gate, GateGuard};
 use super::hard_state::{self, HardState, HardStateFile};
-use super::{confirmed_tree, small_file, trees};
+use super::{confirmed_tree, small_file};
 use crate::config::RAFT_REQUEST_ENTRIES;
 use crate::type_config::{LogEntry, LogId, Types, decode_payload, encode_payload, log_id, wal_index};
 
@@ -158,7 +158,6 @@ impl LogStore {
             let Some(shared) = shared.upgrade() else { return Checked::new() };
             let Ok(_pass) = shared.gate.enter() else { return Checked::new() };
             let folder = shared.log.health().folder();
-            trees::scrub_compression(folder);
             confirmed_tree::scrub(folder);
             let mut checked = small_file::scrub(folder);
             checked.insert(hard_state::path(folder), shared.anchor.lock().scrub(folder));

@@ -14,7 +14,7 @@ use sterna_storage_types::{Error, Result};
 
 use super::event::Event;
 use super::log_store::LogStore;
-use super::small_file;
+use super::small_file::{self, COMPRESSED};
 use crate::type_config::wal_index;
 
 /// Opens the trees of a group.
@@ -28,21 +28,9 @@ pub(crate) struct TreeOpener {
     pub(crate) care: WorkerConfig,
 }
 
-/// Name of the file that allows compressed tables in a group's folder.
-const COMPRESSED: &str = "compressed";
-
 /// Makes the trees of a group's folder compress their tables from their next opening on.
 pub(crate) fn allow_compression(folder: &std::path::Path) -> Result<()> {
     if folder.join(COMPRESSED).exists() { Ok(()) } else { small_file::write(folder, COMPRESSED, &()) }
-}
-
-/// Writes that file again if it is damaged. Only its existence counts, so a failure does no harm.
-pub(super) fn scrub_compression(folder: &std::path::Path) {
-    if small_file::read::<()>(folder, COMPRESSED)
-        .is_err_and(|error| sterna_storage_kv::damage::is_damaged_content(&error))
-    {
-        let _ = small_file::write(folder, COMPRESSED, &());
-    }
 }
 
 impl TreeOpener {
