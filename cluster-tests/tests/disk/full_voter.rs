@@ -30,6 +30,8 @@ fn full_voter_uses_rotated_key_from_memory() {
     let bodies = tempfile::tempdir().expect("a folder");
     let cluster = start(&mount, &bodies);
     let [healthy, _, full] = &cluster.nodes;
+    // The new key would get the block of this marker.
+    std::fs::remove_file(full.data().join("cluster.partial")).expect("the marker of the key's spare");
     mount.fill();
     assert_eq!(rotate(healthy)["pending_nodes"], serde_json::json!([3]), "its file lacks the key");
     deliver_long(healthy, "rotated");

@@ -59,8 +59,6 @@ fn wrong_leader_and_wrong_follower_are_rebuilt() {
     make_leader(&cluster, 1);
     cluster.nodes[0].cli(&["damage", "scrub"]);
     wait_for_rebuild(&cluster.nodes[1], Path::new(NOTE));
-    let confirmed = cluster.nodes[1].data().join("groups/mail/confirmed");
-    wait_for("the confirmation of the copy", || confirmed.exists().then_some(()));
 
     cluster.nodes[2].stop();
     hide_message(&cluster.nodes[2]);
@@ -74,6 +72,32 @@ fn wrong_leader_and_wrong_follower_are_rebuilt() {
         assert_eq!(mail::wait_for_messages(node, "ann", 2).len(), 2);
     }
     assert!(!cluster.nodes[0].log().contains("damage found"), "{}", cluster.nodes[0].log());
+}
+
+#[test]
+fn copy_is_confirmed_without_a_scrub() {
+    let bodies = tempfile::tempdir().expect("a folder");
+    let settings = format!("[scrub]\nmetadata = false\n[bodies]\nfolder = {:?}\n", bodies.path());
+    let limits =
+        "memtable_octets=32768,log_file_octets=65536,log_retention_octets=65536,value_scan_seconds=1";
+    let options =
+        Options { settings, environment: vec![("STERNA_TEST_LIMITS", limits)], ..Options::default() };
+    let mut cluster = TestCluster::start_with(&["ann"], &options);
+    make_leader(&cluster, 0);
+    cluster.nodes[2].stop();
+    let lagging = cluster.nodes[2].data().join("groups/mail");
+    let leader = &cluster.nodes[0];
+    let has_purged = || {
+        let files = fs::read_dir(lagging.join("log")).expect("a log");
+        files.flatten().all(|file| !leader.data().join("groups/mail/log").join(file.file_name()).exists())
+    };
+    wait_for("a short log", || {
+        mail::deliver(leader, "ann", "more");
+        has_purged().then_some(())
+    });
+    cluster.nodes[2].run();
+    wait_for("the confirmation", || lagging.join("confirmed").exists().then_some(()));
+    assert!(!lagging.join("tree-0").exists());
 }
 
 #[test]
