@@ -200,7 +200,8 @@ fn judge(company: &Company, harm: &Harm, list: &List, differences: &Differences)
     if let Some(description) = unlisted {
         return Err(("I14: a salvage does not list a loss", description.clone()));
     }
-    if let Some((_, description)) = differences.first().filter(|_| !harm.has_hit_records) {
+    let lost = differences.iter().find(|(subject, _)| !(harm.has_hit_bounds && list.withdraws(subject)));
+    if let Some((_, description)) = lost.filter(|_| !harm.has_hit_records) {
         return Err(("I14: a salvage loses what is not damaged", description.clone()));
     }
     let kinds: BTreeSet<_> = list.losses.iter().map(|loss| loss.kind.as_str()).collect();

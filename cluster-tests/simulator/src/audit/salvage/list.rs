@@ -78,6 +78,12 @@ impl List {
         self.losses.extend(renamed);
     }
 
+    /// Returns whether the salvage has taken this away because its withdrawal may be lost.
+    pub(super) fn withdraws(&self, subject: &Subject) -> bool {
+        let kinds = ["account_locked", "password_removed", "access_removed"];
+        self.losses.iter().any(|loss| kinds.contains(&loss.kind.as_str()) && loss.covers(subject))
+    }
+
     /// Returns the most exact cover of a difference.
     pub(super) fn cover(&self, subject: &Subject) -> Option<Cover> {
         self.losses.iter().filter(|loss| loss.covers(subject)).map(Loss::breadth).min()
