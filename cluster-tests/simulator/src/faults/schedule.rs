@@ -81,6 +81,18 @@ async fn become_calm(it: &Installation, kind: Kind) -> Result<()> {
     it.check_health().await
 }
 
+/// Returns in the middle of the next request that invites or cancels, with the index of its node.
+async fn await_invitation(strike: &Strike) -> Option<usize> {
+    let it = &strike.it;
+    let (count, _) = it.last_invitation.get();
+    let has_begun = || it.last_invitation.get().0 > count;
+    it.world.within(AIM_TIMEOUT, it.world.until(|| has_begun() || strike.is_cut_short.get())).await;
+    let node = has_begun().then(|| it.last_invitation.get().1)?;
+    it.world.sleep(it.invitation_time.get().mul_f64(strike.among(0.0..1.0))).await;
+    it.world.count("phase: fault during an invitation");
+    Some(node)
+}
+
 async fn run(mut strike: Strike, progress: Rc<Progress>) {
     let it = strike.it.clone();
     let Fault { kind, is_aimed, has_rush, .. } = strike.fault;
@@ -89,6 +101,9 @@ async fn run(mut strike: Strike, progress: Rc<Progress>) {
         let phase = it.world.within(AIM_TIMEOUT, it.world.until(|| it.last_phase.get().0 > phases)).await;
         strike.aim = phase.map(|()| it.last_phase.get().1);
         it.world.sleep(strike.seconds(0.0..1.0).mul_f64(strike.one_of(&[0.02, 1.0]))).await;
+    }
+    if !is_aimed && !has_rush && matches!(kind, Kind::Kill | Kind::PowerLoss) && strike.chance(0.5) {
+        strike.aim = await_invitation(&strike).await;
     }
     if has_rush && !kind.needs_health() {
         let target = strike.aim.unwrap_or_else(|| strike.among(0..it.nodes.len()));

@@ -75,6 +75,10 @@ pub(crate) struct Installation {
     pub(crate) has_damaged_node: Cell<bool>,
     /// The number of phases that nodes have logged, and the node of the last one.
     pub(crate) last_phase: Cell<(u64, usize)>,
+    /// The same for the requests that invite a colleague or cancel a meeting. Each takes several commits.
+    pub(crate) last_invitation: Cell<(usize, usize)>,
+    /// How long the last confirmed one has taken.
+    pub(crate) invitation_time: Cell<Duration>,
     /// Until then, more clients send mail without pauses: to the node with this index, or to any.
     pub(crate) rush: Cell<(Duration, Option<usize>)>,
 }
@@ -147,6 +151,8 @@ impl Installation {
             has_moved: Cell::new(false),
             has_damaged_node: Cell::new(false),
             last_phase: Cell::default(),
+            last_invitation: Cell::default(),
+            invitation_time: Cell::default(),
             rush: Cell::default(),
         })
     }

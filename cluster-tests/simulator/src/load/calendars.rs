@@ -101,17 +101,6 @@ impl Company {
         }
     }
 
-    /// Creates one meeting after the other.
-    pub(super) async fn invite_while(
-        &self,
-        random: &mut StdRng,
-        node: &Node,
-        mut goes_on: impl FnMut() -> bool,
-    ) {
-        let owner = random.random_range(0..COLLEAGUES.len());
-        while goes_on() && self.create(node, owner, Sort::Meeting, 20).await.is_ok() {}
-    }
-
     /// Sends a write, and notes its outcome. Returns `None` if the server has refused it for good.
     async fn write(&self, login: Login<'_>, request: &str, condition: &str, text: &str) -> Option<Attempt> {
         let media_type = if text.starts_with("BEGIN:VCARD") { "vcard" } else { "calendar" };
@@ -127,14 +116,33 @@ impl Company {
         (!is_refused).then_some(Attempt { acknowledged, ..attempt })
     }
 
+    /// Lets faults aim at a write, if it is that of a meeting.
+    async fn expose(
+        &self,
+        node: &Node,
+        sort: Sort,
+        write: impl Future<Output = Option<Attempt>>,
+    ) -> Option<Attempt> {
+        let it = &self.it;
+        let index = it.nodes.iter().position(|other| other.machine == node.machine);
+        let Some(index) = index.filter(|_| sort == Sort::Meeting) else { return write.await };
+        it.last_invitation.update(|(count, _)| (count + 1, index));
+        let attempt = write.await?;
+        if let Some(at) = attempt.acknowledged {
+            it.invitation_time.set(at - attempt.began);
+        }
+        Some(attempt)
+    }
+
     async fn create(&self, node: &Node, owner: usize, sort: Sort, octets: usize) -> Result<()> {
         let number = self.ledger().agenda.items.len();
         let item =
             Item { number, owner, sort, octets, created: self.attempt(), change: None, acceptance: None };
         self.ledger().agenda.items.push(item.clone());
         let request = format!("PUT {}", self.ledger().agenda.path(&item));
-        let created =
-            self.write(Login { node, user: owner }, &request, "If-None-Match: *", &item.text(false)).await;
+        let text = item.text(false);
+        let created = self.write(Login { node, user: owner }, &request, "If-None-Match: *", &text);
+        let created = self.expose(node, sort, created).await;
         self.ledger().agenda.items[number].created = created.context("refused")?;
         Ok(())
     }
@@ -154,7 +162,8 @@ impl Company {
         };
         self.ledger().agenda.items[item.number].change = Some((change, self.attempt()));
         let request = format!("{method} {}", self.ledger().agenda.path(&item));
-        let attempt = self.write(Login { node, user: item.owner }, &request, "If-Match: *", &text).await;
+        let attempt = self.write(Login { node, user: item.owner }, &request, "If-Match: *", &text);
+        let attempt = self.expose(node, item.sort, attempt).await;
         self.ledger().agenda.items[item.number].change = attempt.map(|attempt| (change, attempt));
         Ok(())
     }

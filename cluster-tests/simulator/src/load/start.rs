@@ -16,8 +16,6 @@ const CLOSING_TIME: Duration = Duration::from_secs(8);
 const RUSHING_CLIENTS: usize = 3;
 /// A rushing client sends at most this many messages in a row.
 const RUSH_MESSAGES: usize = 15;
-/// The same for invitations, which cost much more.
-const RUSH_MEETINGS: usize = 3;
 
 impl Company {
     /// Runs one action in a task of its own, which [`Self::close`] waits for.
@@ -82,11 +80,7 @@ impl Company {
                 return;
             }
             let index = it.rush.get().1.unwrap_or_else(|| random.random_range(0..it.nodes.len()));
-            let is_serving = index < it.serving().count();
-            if is_serving && random.random_bool(0.25) {
-                let mut left = 0..RUSH_MEETINGS;
-                self.invite_while(random, &it.nodes[index], || is_rush() && left.next().is_some()).await;
-            } else if is_serving && random.random_bool(0.55) {
+            if index < it.serving().count() && random.random_bool(0.55) {
                 let mut left = 0..RUSH_MESSAGES;
                 drop(
                     self.append_while(random, &it.nodes[index], || is_rush() && left.next().is_some()).await,
