@@ -104,7 +104,22 @@ fn check_objects(it: &Installation, leaks: &[&str]) -> Result<()> {
         |key: &str| leaks.iter().any(|leak| key.split('/').next_back().is_some_and(|it| leak.contains(it)));
     let describe = |damage: &DamagedObject| {
         let state = if damage.damaged.is_some() { "damaged" } else { "missing" };
-        format!("{} is {state} since {:.1?}", it.describe(&damage.replica), damage.at)
+        let now = |copy: &Replica| {
+            let state = match it.read_object(copy) {
+                None => "missing",
+                Some(content) if content == damage.original => "sound",
+                Some(_) => "damaged",
+            };
+            format!("{state} in {:?}", copy.place)
+        };
+        let copies = [vec![damage.replica.clone()], it.other_replicas(&damage.replica)].concat();
+        let copies: Vec<_> = copies.iter().map(now).collect();
+        format!(
+            "{} is {state} since {:.1?} (now {})",
+            it.describe(&damage.replica),
+            damage.at,
+            copies.join(", ")
+        )
     };
     let open = history.damaged.iter().filter(|it| it.ended.is_none() && !has_leaked(&it.replica.key));
     let open: Vec<_> = open.map(describe).collect();

@@ -65,10 +65,12 @@ impl Strike {
         let it = &self.it;
         let verify = async || it.call(self.console(), "POST /bodies/verify", Value::Null).await;
         it.world.sleep(SWITCH_TIME).await;
+        let began = it.world.now();
         let Ok(result) = it.retry(SWITCH_TIME, verify).await else { return };
         let mut problems = result["problems"].as_array().into_iter().flatten().filter_map(Value::as_str);
         let missing = problems.find(|problem| problem.contains("Damaged") || problem.contains("Dangling"));
-        if let Some(problem) = missing.filter(|_| it.history.borrow().losses.is_empty()) {
+        let is_excused = !it.history.borrow().losses.is_empty() || it.had_damaged_original(began);
+        if let Some(problem) = missing.filter(|_| !is_excused) {
             it.world.fail("I5: a needed object is missing", "", format!("after a switch: {problem}"));
         }
     }
