@@ -73,8 +73,10 @@ fn outcome(it: &Installation, damage: &DamagedObject) -> Option<&'static str> {
             let was_asked = |index: usize| it.buckets[index].was_asked_to_delete(&replica.key, *at);
             let is_deleted =
                 damaged.is_some() || matches!(replica.place, Place::Bucket(index) if was_asked(index));
-            (is_deleted && replica.place == it.places()[0] || others.is_empty())
-                .then_some("deleted as garbage")
+            // A backup may still have what the server and its standby have deleted.
+            let original = Replica { place: it.places()[0], key: replica.key.clone() };
+            let is_garbage = replica.place != Place::BACKUP && it.read_object(&original).is_none();
+            (is_deleted && is_garbage || others.is_empty()).then_some("deleted as garbage")
         }
     }
 }
