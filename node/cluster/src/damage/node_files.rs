@@ -95,9 +95,10 @@ mod tests {
 
     #[test]
     fn start_restores_each_damaged_file() {
-        let (data, _) = node();
         let required = [KEY, "cluster/node.pem", "cluster/authority.pem", "cluster/peers.json"];
         for name in required.into_iter().chain(RENEWABLE.map(|(name, _)| name)) {
+            // The self-signed files share a marker, which the deletion of one removes.
+            let (data, _) = node();
             let path = data.path().join(name);
             let sound = fs::read(&path).expect(name);
             let address = String::from_utf8_lossy(&sound).find("one.example").map_or(0..0, |at| at..at + 16);
