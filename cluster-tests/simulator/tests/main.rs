@@ -90,7 +90,10 @@ fn destroyed_region_is_replaced() {
 #[test]
 fn isolated_region_merges_and_replays() {
     require!(simulation());
-    assert_sound("--twice --from 3", &["phase: takeover", "phase: merge done", "audit: meetings"]);
+    assert_sound(
+        "--twice --from 13 --seconds 25",
+        &["phase: takeover", "phase: merge done", "audit: meetings"],
+    );
 }
 
 #[test]
