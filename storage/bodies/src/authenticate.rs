@@ -42,7 +42,7 @@ pub struct ObjectDamage {
 }
 
 impl ObjectDamage {
-    /// Returns whether only bodies have failed whose domain has damaged keys. The object itself may then be sound.
+    /// Returns whether all failed bodies belong to domains with damaged keys. The object itself may then be sound.
     pub fn is_due_to_keys(&self) -> bool {
         self.what == KEYS_FAIL
     }

@@ -92,7 +92,7 @@ impl DomainKeys {
         self.rings.load(&self.db, domain).await.map(drop)
     }
 
-    /// Returns the domains whose record does not open with the cluster keys that this node has now.
+    /// Returns the domains with a record that this node's present cluster keys do not open.
     pub(crate) async fn unopenable(&self) -> Result<Vec<DomainId>> {
         let mut domains = Vec::new();
         let mut pager = Pager::new(DOMAIN_KEYS.all(), PageOptions::pairs(BODIES_BATCH));

@@ -59,7 +59,7 @@ pub(super) fn scrub(data: &Path, key: &ClusterKey) -> Checked {
     checked
 }
 
-/// Deletes the damaged files whose names have this end. Their readers treat them as missing anyway.
+/// Deletes the damaged files with this suffix. Their readers treat them as missing anyway.
 fn delete_damaged_notes(folder: &Path, end: &str) {
     for path in fs::read_dir(folder).into_iter().flatten().flatten().map(|entry| entry.path()) {
         let is_note = path.to_string_lossy().ends_with(end);

@@ -75,7 +75,7 @@ async fn keep_more_complete(
     Ok(())
 }
 
-/// Removes from `old` the last backup or restore point with the sound keys of each domain whose own are damaged. Reads
+/// Removes from `old` the last backup or restore point with a sound copy of each damaged record of keys. Reads
 /// their records, because a cache hides such damage from all other readers. The acceptance of all losses ends that.
 async fn keep_sound_keys(
     target: &BackupTarget,
