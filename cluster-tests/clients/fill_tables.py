@@ -191,11 +191,15 @@ def mailboxes() -> None:
     imap(ann, 'SETMETADATA "" (/private/vendor/sterna/webmail/undoseconds "5")')
     imap(ann, "STORE 2 -FLAGS (\\Seen)", "COPY 1:4 Work", "COPY 5 Old", "DELETE Old")
     imap(ann, "STORE 6 +FLAGS (\\Deleted)", "EXPUNGE")
+    until = " ".join(f"$snooze-{field}" for field in ("year-2999", "month-01", "day-01", "hour-08", "minute-00"))
+    imap(ann, "CREATE Snoozed (USE (\\Snoozed))", append("Snoozed", [message("snoozed")]))
+    imap(ann, "SELECT Snoozed", f"STORE 1 +FLAGS ({until})", "SELECT INBOX")
     with tempfile.NamedTemporaryFile(suffix=".eml") as file:
         file.write(message("imported"))
         file.flush()
         sterna(f"import mbox {ANN} --into Work", file.name)
     sterna(f"spam allow {ANN} partner.test")
+    sterna(f"spam forget {DORA}")
     # The models of a domain need two such accounts.
     imap(User(BOB), append("INBOX", examples(GOOD, 200, "")), append("Junk", examples(JUNK, 51, "")))
     imap(User(BOB), "CREATE Plans", append("Plans", [message("plan")]))
@@ -420,5 +424,6 @@ def delete_all() -> None:
         sterna(f"domain delete {domain} --with-accounts")
 
 
-for step in sys.argv[2:]:
-    globals()[step]()
+if __name__ == "__main__":
+    for step in sys.argv[2:]:
+        globals()[step]()

@@ -27,10 +27,12 @@ nodes = [[int(one) for one in node.split(":")] for node in nodes]
 PRIVATE_KEY, SECRET = ec.derive_private_key(8291, ec.SECP256R1()), b"sixteen octets.."
 PUBLIC_KEY = PRIVATE_KEY.public_key().public_bytes(Encoding.X962, PublicFormat.UncompressedPoint)
 KEYS = {"p256dh": urlsafe_b64encode(PUBLIC_KEY).decode(), "auth": urlsafe_b64encode(SECRET).decode()}
-received = {path: queue.Queue() for path in ("/mail", "/flags", "/unverified", "/moved", "/revoked")}
+received = {path: queue.Queue() for path in ("/mail", "/flags", "/unverified", "/moved", "/revoked", "/webmail")}
 statuses = {"/moved": 307}
 signers: set[str] = set()
 tokens: set[str] = set()
+# The urgency and the topic of each message, by path.
+headers_of: dict[str, list[tuple[str | None, str | None]]] = {path: [] for path in received}
 
 
 class PushService(http.server.BaseHTTPRequestHandler):
@@ -39,6 +41,7 @@ class PushService(http.server.BaseHTTPRequestHandler):
         assert int(self.headers["TTL"]) > 0 and self.headers["Content-Type"] == "application/json"
         signers.add(verified_key(self.headers["Authorization"]))
         tokens.add(self.headers["Authorization"])
+        headers_of[self.path].append((self.headers["Urgency"], self.headers["Topic"]))
         if self.path == "/mail":
             assert self.headers["Content-Encoding"] == "aes128gcm"
             body = http_ece.decrypt(body, private_key=PRIVATE_KEY, auth_secret=SECRET)
@@ -184,10 +187,56 @@ def later():
     assert change("/mail")[1] == {"EmailDelivery": "4"}
 
 
+def subscribe_as_webmail() -> None:
+    browser, headers = urllib.request.build_opener(urllib.request.HTTPCookieProcessor), {"Content-Type": "application/json"}
+
+    def post(path: str, body: object) -> dict:
+        return json.load(browser.open(urllib.request.Request(f"http://127.0.0.1:{nodes[0][0]}{path}", json.dumps(body).encode(), headers)))
+
+    def set_subscription(**arguments: object) -> None:
+        post("/jmap/api", {"using": ["urn:ietf:params:jmap:core"], "methodCalls": [["PushSubscription/set", arguments, "c"]]})
+
+    headers["X-CSRF-Token"] = post("/v1/session", {"login": login, "password": password, "mail_only": True})["csrf_token"]
+    set_subscription(create={"new": {"deviceClientId": "browser", "url": f"https://push.test:{port}/webmail", "types": ["EmailDelivery"]}})
+    message = received["/webmail"].get(timeout=60)
+    set_subscription(update={message["pushSubscriptionId"]: {"verificationCode": message["verificationCode"]}})
+
+
+def webmail() -> None:
+    """The webmail gets a push only for unread mail that arrives in the inbox, or returns there."""
+    subscribe_as_webmail()
+    # This later subscription gets each change after the webmail, so its push shows that the webmail has got none.
+    other, code = subscribe("/flags", types=["Email", "EmailDelivery"])
+    call("PushSubscription/set", {"update": {other: {"verificationCode": code}}})
+    text = b"Subject: own\r\n\r\nHello.\r\n"
+    with imaplib.IMAP4("127.0.0.1", nodes[0][2]) as imap:
+        imap.starttls()
+        imap.login(login, password)
+        for folder, flags in [("Drafts", "\\Draft"), ("Sent", "\\Seen"), ("Junk", ""), ("INBOX", "\\Seen")]:
+            imap.append(folder, f"({flags})", "", text)
+            assert "EmailDelivery" in change("/flags")[1]
+        imap.select("Junk")
+        imap.uid("MOVE", "1", "INBOX")
+        assert list(change("/flags")[1]) == ["Email"]
+        assert len(headers_of["/webmail"]) == 1, headers_of
+        assert [urgency for urgency, _ in headers_of["/flags"]] == [None, "high", "high", "high", "high", None], headers_of
+        assert len({topic for _, topic in headers_of["/flags"][1:]}) == 2, "a push must not replace one with other types"
+        call("PushSubscription/set", {"destroy": [other]})
+
+        deliver(0)
+        assert list(change("/webmail")[1]) == ["EmailDelivery"]
+        assert imap.xatom("CREATE", "Snoozed", "(USE (\\Snoozed))")[0] == "OK"
+        fields = ("year-2020", "month-01", "day-01", "hour-00", "minute-00")
+        imap.append("Snoozed", "(\\Seen " + " ".join(f"$snooze-{field}" for field in fields) + ")", "", text)
+        assert list(change("/webmail")[1]) == ["EmailDelivery"]
+    [(urgency, topic)] = set(headers_of["/webmail"][1:])
+    assert (urgency, len(topic or "")) == ("high", 32), headers_of
+
+
 service = http.server.ThreadingHTTPServer(("127.0.0.1", int(port)), PushService)
 context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
 context.load_cert_chain(certificate, key)
 service.socket = context.wrap_socket(service.socket, server_side=True)
 threading.Thread(target=service.serve_forever, daemon=True).start()
-{"refused": refused, "first": first, "later": later}[step]()
+{"refused": refused, "first": first, "later": later, "webmail": webmail}[step]()
 assert all(messages.empty() for messages in received.values()), {path: list(one.queue) for path, one in received.items()}

@@ -159,6 +159,7 @@ tests:
       - {series: 'sterna_deliveries_total{destination="remote", result="deferred", job="mail"}', values: 0x5 0+5x200}
       - {series: 'sterna_logins_total{result="unavailable", job="mail"}', values: 0x5 0+1x200}
       - {series: 'sterna_logins_total{result="refused", job="mail"}', values: 0+1x5 6+600x200}
+      - {series: 'sterna_missing_users_with_sessions{job="mail"}', values: 0x5 11x200}
       - {series: 'sterna_certificate_expiry_timestamp_seconds{job="mail"}', values: 1211400x205}
       - {series: 'sterna_certificate_lifetime_seconds{job="mail"}', values: 7776000x205}
     promql_expr_test:
@@ -197,5 +198,6 @@ tests:
           - {labels: '{alertname="SternaDnsListOff"}', value: 1}
           - {labels: '{alertname="SternaDeliveryFails"}', value: 1}
           - {labels: '{alertname="SternaLoginsUnavailable"}', value: 1}
+          - {labels: '{alertname="SternaUsersMissing"}', value: 1}
           - {labels: '{alertname="SternaPasswordGuessing"}', value: 1}
           - {labels: '{alertname="SternaCertificateExpires"}', value: 1}

@@ -233,6 +233,13 @@ def submit():
     jmap("EmailSubmission/set", update={created["later"]["id"]: {"undoStatus": "canceled"}})
 
 
+def snooze() -> None:
+    """Snoozes a message until long after any test."""
+    folder = jmap("Mailbox/set", create={"m": {"name": "Snoozed", "role": "snoozed"}})["created"]["m"]["id"]
+    keywords = {f"$snooze-{field}": True for field in ("year-2999", "month-01", "day-01", "hour-08", "minute-00")}
+    jmap("Email/set", create={"e": {"mailboxIds": {folder: True}, "keywords": keywords, "subject": "snoozed"}})
+
+
 def filter_mail(command):
     """Trains the spam filter, recalls a message, and leaves one in quarantine."""
     command("spam", "allow", ANN, "partner.example")
@@ -403,6 +410,24 @@ def stay_on_old_server(command: Callable[..., object]) -> None:
     command("account", "add", "staying@relay.example", "--shared")
 
 
+def choose_language(command: Callable[..., object]) -> None:
+    """Gives a domain a language."""
+    command("domain", "set", "relay.example", "--language", "de")
+
+
+def purge_sharer(command: Callable[..., object]) -> None:
+    """Purges an account with shares, a group and a blocked sender, of which a restore needs the traces."""
+    gone = "sharer@example.net"
+    command("account", "add", gone, "--password-stdin", text=PASSWORD + "\n")
+    command("account", "share", gone, "--with", "help@example.net")
+    command("account", "share", "help@example.net", "--with", gone)
+    command("group", "add", "sharers@example.net", "--owner", "help@example.net", "--member", gone)
+    command("spam", "block", gone, "bore.example")
+    command("spam", "forget", gone)
+    command("account", "delete", gone, "--yes")
+    command("account", "purge", gone, "--yes")
+
+
 def start_move(command: Callable[..., object]) -> None:
     """Leaves a paused move of a domain. The server is its own source, and one account has no password there."""
     moving = "moving@relay.example"
@@ -454,6 +479,7 @@ def make(sterna, target, engine, bodies):
             fill(command)
             sort()
             submit()
+            snooze()
             filter_mail(command)
             administer(command)
             meet(command)
@@ -462,6 +488,8 @@ def make(sterna, target, engine, bodies):
             join_and_leave(command)
             move_in(command)
             stay_on_old_server(command)
+            choose_language(command)
+            purge_sharer(command)
             start_move(command)
             follow_import(command)
             command("backup", "run")

@@ -15,6 +15,8 @@ from programs import kill, launch, run, wait_for
 
 HOST_NAME = "mail.example.test"
 FAR = "far.test"
+# Domains that send mail without SPF. They must exist, because the chart counts it against a sender if they do not.
+OTHER_SENDERS = ("unknown.test", "partner.test", "harb0ur.test", "held.test")
 LDAP_DOMAIN = "ldap.test"
 LDAP_BASE = "dc=ldap,dc=test"
 LDAP_PASSWORD = "known only to the directory"
@@ -40,7 +42,7 @@ def dns_name(name: str) -> bytes:
 
 
 class NameServer(socketserver.UDPServer):
-    """Knows the mail host and the SPF record of far.test. No other name exists."""
+    """Knows the mail host and the SPF record of far.test, and the MX records of OTHER_SENDERS. No other name exists."""
 
     def __init__(self, address: str) -> None:
         super().__init__((address, 0), DnsQuery)
@@ -49,6 +51,7 @@ class NameServer(socketserver.UDPServer):
             dns_name(FAR): {MX: b"\0\1" + dns_name(f"mx.{FAR}"), TXT: bytes([len(spf)]) + spf},
             dns_name(f"mx.{FAR}"): {A: socket.inet_aton(address)},
         }
+        self.records |= {dns_name(domain): {MX: b"\0\1" + dns_name(f"mx.{FAR}")} for domain in OTHER_SENDERS}
 
 
 class DnsQuery(socketserver.DatagramRequestHandler):

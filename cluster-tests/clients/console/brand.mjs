@@ -67,7 +67,7 @@ async function employeeOnPhone(page) {
   assert.deepEqual(await page.locator('.task h2').allInnerTexts(), ['Read mail', 'Set up a phone', 'Take time off']);
   const link = (name) => page.getByRole('link', { name, exact: true });
   for (const [name, target] of [['Mail', 'mail/'], ['Open the webmail', 'mail/'], ['Calendar', 'mail/#/calendar']]) {
-    assert.equal(await link(name).getAttribute('href'), target);
+    assert.equal(await link(name).last().getAttribute('href'), target);
   }
   const shownTabs = page.locator('.tabs a:visible');
   assert.deepEqual(await shownTabs.allInnerTexts(), ['Overview']);

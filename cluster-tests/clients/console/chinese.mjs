@@ -9,7 +9,7 @@ import { api } from './server.mjs';
 /** Fills in each template, and returns those whose message gets another translation. It runs in the browser. */
 async function mistranslated() {
   const { serverText } = await import('/console/server_text.js');
-  const { chineseTemplates } = await import('/console/zh_server.js');
+  const chineseTemplates = (await import('/console/i18n.js')).section('messages');
   // No message has two values without a text between them, except one that the import below checks.
   return Object.entries(chineseTemplates).filter(([english]) => !english.includes('}{')).flatMap(([english, chinese]) => {
     const names = [];
@@ -58,9 +58,9 @@ await withBrowser(async (page) => {
 
   const { schemas } = (await api('GET', '/openapi.json')).components;
   const recorded = ['AccountView', 'AddressGroupView', 'AliasView', 'DomainView', 'FilterView', 'RoleView', 'SettingsView'];
-  const named = await page.evaluate(async () => [...(await import('/console/zh.js')).chineseFields.keys()]);
+  const named = await page.evaluate(async () => Object.keys((await import('/console/i18n.js')).section('fields')));
   const fields = recorded.flatMap((view) => Object.keys(schemas[view].properties));
-  assert.deepEqual(fields.filter((field) => !named.includes(field)), [], 'add these to chineseFields in zh.js');
+  assert.deepEqual(fields.filter((field) => !named.includes(field)), [], 'add these to `fields` in node/languages/zh.json');
   await visit(page, `#/audit?object=${bob}`);
   await page.getByText('创建账户').click();
   await page.getByText('配额').waitFor();

@@ -34,10 +34,10 @@ async function checkTranslations() {
   const verbs = [...read('admin/src/http/provisioning.rs').matchAll(/Action::\w+ => "([A-Z]\w+)"/g)];
   assert.ok(verbs.length > 0);
   recorded.push(...verbs.flatMap(([, verb]) => ['an account', 'an alias', 'a group'].map((kind) => `${verb} ${kind}`)));
-  const chinese = read('console/src/assets/zh_actions.js');
-  const missing = recorded.filter((summary) => !chinese.includes(`'${summary}': `) && !chinese.includes(`"${summary}": `));
+  const chinese = JSON.parse(read('languages/zh.json')).actions;
+  const missing = recorded.filter((summary) => !chinese[summary]);
   assert.ok(recorded.length > 90, `only ${recorded.length} actions`);
-  assert.deepEqual(missing, [], `add these to zh_actions.js:\n${missing.join('\n')}`);
+  assert.deepEqual(missing, [], `add these to "actions" in node/languages/zh.json:\n${missing.join('\n')}`);
 }
 
 async function checkTrace(page) {

@@ -14,7 +14,7 @@ import { url } from './network.mjs';
 
 /** The folder for screenshots, and the only device to test: `phone` or `desktop`. */
 const { STERNA_SCREENSHOTS: screenshots, STERNA_DEVICE: onlyDevice } = process.env;
-const VIOLATION = /Content Security Policy|Trusted ?(Type|HTML|Script)/;
+export const VIOLATION = /Content Security Policy|Trusted ?(Type|HTML|Script)/;
 /** axe-core pauses between its rules, and misjudges what push or a timer removes meanwhile. A real fault stays. */
 const INSPECTIONS = 3;
 const DEVICES = {

@@ -26,7 +26,8 @@ export function composerOf(user) {
     subject: root.getByLabel('Subject', { exact: true }),
     body: root.getByRole('textbox', { name: 'Message', exact: true }),
     saved: () => root.locator('[data-saved=true]').waitFor(),
-    closed: () => user.page.locator('.composer').waitFor({ state: 'detached' }),
+    /** Waits until the window has gone, and a message that is being sent has reached the server. */
+    closed: () => waitFor('the end of the draft', async () => await user.page.locator('.composer, .toast:has(.spinner-ring)').count() === 0),
   };
 }
 

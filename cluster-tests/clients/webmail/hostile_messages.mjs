@@ -7,7 +7,7 @@ export function hostileHtml(site) {
   return {
     scripts: `<body onload="${run}"><p onmouseover="${run}" onclick="${run}">Harmless</p><script>${run}</script><script src="${site}/script"></script>
       <img src="x" onerror="${run}"><details open ontoggle="${run}">x</details><a href="javascript:${run}">Press</a>
-      <a href=" jav&#x09;ascript:${run}">Press</a><a href="data:text/html,<script>${run}</script>">Press</a><a href="/mail/session" target="_top">Press</a>
+      <a href=" jav&#x09;ascript:${run}">Press</a><a href="data:text/html,<script>${run}</script>">Press</a><a href="/mail/top" target="_top">Press</a>
       <a href="javascript:opener.top.hasRun=true" target="_blank" rel="opener" id="popup">Press</a>
       <svg onload="${run}"><script>${run}</script><image href="${site}/svg"/><use href="${site}/use#a"/><foreignObject><img src="${site}/foreign"></foreignObject></svg>
       <math><mtext><table><mglyph><style><img src="${site}/math" onerror="${run}"></style></table></mtext></math>

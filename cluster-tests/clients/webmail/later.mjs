@@ -4,6 +4,7 @@ import assert from 'node:assert/strict';
 
 import { SUBMITTING, attach, begin, composerOf, messages, onNextRequest, received, submissions } from './composer.mjs';
 import { carol, inspect, mainlyOn, waitFor } from './harness.mjs';
+import { button, choose, listBar, row, undo } from './mail_page.mjs';
 
 /* global window */
 
@@ -78,6 +79,57 @@ async function editAndCancel(user, subject) {
   assert.deepEqual([await submissions(user, 'pending'), await counts(user, subject)], [[], [1, 0]]);
 }
 
+/** Schedules a message as another program does. Returns the function that counts its pending submissions. */
+async function scheduleIn(user, mailbox, subject) {
+  const emailId = await user.store({ from: user.address, to: carol, subject }, { mailbox });
+  const identityId = (await user.call('Identity/get')).list[0].id;
+  const envelope = { mailFrom: { email: user.address, parameters: { HOLDFOR: '86400' } }, rcptTo: [{ email: carol }] };
+  await user.call('EmailSubmission/set', { create: { one: { emailId, identityId, envelope } } });
+  return async () => (await submissions(user, 'pending')).filter((one) => one.emailId === emailId).map(({ sendAt }) => sendAt);
+}
+
+/** Archiving stops nothing. Deleting stops the message, also with its folder, and Undo schedules it again. */
+async function deleteScheduled(user) {
+  const { page } = user;
+  const act = async (folder, subject, key) => {
+    await user.open(`#/mail/${folder}`);
+    await user.press(page.locator('.mail-row', { hasText: subject }));
+    await page.locator('.message .banner', { hasText: 'Not sent yet' }).waitFor();
+    await page.keyboard.press(key);
+  };
+  const stopped = async (pending) => {
+    await waitFor('the cancellation', async () => (await pending()).length === 0);
+    await page.getByText('The scheduled message will not be sent.').last().waitFor();
+  };
+  const pending = await scheduleIn(user, 'sent', 'Second thoughts');
+  const times = await pending();
+  await act('sent', 'Second thoughts', 'e');
+  await page.getByText(/moved to .Archive/).waitFor();
+  await act('archive', 'Second thoughts', '#');
+  await stopped(pending);
+  await page.keyboard.press('z');
+  await page.getByText(/Undone/).waitFor();
+  assert.deepEqual([await pending(), (await messages(user, 'archive', 'Second thoughts'))[0].keywords.$draft], [times, undefined]);
+
+  const { created } = await user.call('Mailbox/set', { create: { folder: { name: 'Offers' } } });
+  const inFolder = await scheduleIn(user, created.folder.id, 'In a folder');
+  await user.open(`#/mail/${created.folder.id}`);
+  await row(user, 'In a folder').waitFor();
+  await choose(user, button(listBar(user), 'Folder actions'), 'Delete folder');
+  await stopped(inFolder);
+  await undo(user, 'Folder moved to Trash');
+  await waitFor('the new submission', async () => (await inFolder()).length === 1);
+
+  await user.call('Mailbox/set', { update: { [created.folder.id]: { parentId: await user.mailbox('trash') } } });
+  await user.open('#/mail/trash');
+  await user.press(page.getByRole('button', { name: 'Empty Trash' }));
+  await user.press(page.getByRole('button', { name: 'Delete permanently' }));
+  await stopped(inFolder);
+  assert.deepEqual(await pending(), times);
+  await act('archive', 'Second thoughts', '#');
+  await stopped(pending);
+}
+
 /** With as much scheduled mail as the server allows, a message still leaves. */
 async function sendBeyondLimit(user, subject) {
   const emailId = await user.store({ from: user.address, to: carol, subject: 'Waiting' }, { mailbox: 'sent' });
@@ -98,5 +150,6 @@ await mainlyOn('phone', async (user) => {
   await undoSending(user, subject);
   await schedule(user, subject);
   await editAndCancel(user, subject);
+  await deleteScheduled(user);
   if (user.isPhone) await sendBeyondLimit(user, subject);
 });

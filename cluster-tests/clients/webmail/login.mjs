@@ -1,8 +1,8 @@
 // The ways through the console's login page to the webmail, and from there to administration.
 
 import assert from 'node:assert/strict';
-import { createHmac } from 'node:crypto';
 
+import { codeOf } from './authenticator.mjs';
 import { submitLogin } from './browser.mjs';
 import { DOMAIN, ann, api, asOne, bob, carol, inspect, listener, password, settled, url } from './harness.mjs';
 
@@ -55,15 +55,6 @@ await asOne(async (user) => {
   await page.locator('#start').waitFor({ state: 'attached' });
   await arrives(page, 'mail/#/contacts');
 }, { address: bob, isPhone: true });
-
-/** Returns the code of an authenticator app (RFC 6238). */
-function codeOf(secret) {
-  const bits = [...secret].map((letter) => 'ABCDEFGHIJKLMNOPQRSTUVWXYZ234567'.indexOf(letter).toString(2).padStart(5, '0')).join('');
-  const step = Buffer.alloc(8);
-  step.writeUInt32BE(Math.floor(Date.now() / 30_000), 4);
-  const tag = createHmac('sha1', Buffer.from(bits.match(/.{8}/g).map((octet) => parseInt(octet, 2)))).update(step).digest();
-  return String((tag.readUInt32BE(tag.at(-1) & 15) & 0x7fffffff) % 1e6).padStart(6, '0');
-}
 
 await asOne(async ({ page }) => {
   await api('PATCH', `/domains/${DOMAIN}`, { needs_second_factor: true });

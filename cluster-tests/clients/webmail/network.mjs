@@ -9,6 +9,7 @@ import net from 'node:net';
 import { extname, join } from 'node:path';
 import { pipeline } from 'node:stream';
 import { buffer, text } from 'node:stream/consumers';
+import { setTimeout as sleep } from 'node:timers/promises';
 
 import { api, ports, server, waitFor } from '../console/server.mjs';
 
@@ -72,11 +73,12 @@ export function forward(request, response, port, answer) {
   request.pipe(onward);
 }
 
-/** Returns the page with another inline script, and makes the policy in `headers` allow that one. */
-function withBootScript(page, script, headers) {
+/** Returns the page with the inline script that `change` makes of its own, and makes the policy in `headers` allow that. */
+function withBootScript(page, change, headers) {
   if (!page.includes('id="start"')) return page;
   const hash = (source) => createHash('sha256').update(source).digest('base64');
   return page.replace(/<script>(.*?)<\/script>/s, (_, original) => {
+    const script = change(original);
     headers['content-security-policy'] = headers['content-security-policy'].replace(hash(original), hash(script));
     return `<script>${script}</script>`;
   });
@@ -97,7 +99,7 @@ function replaceBundle(port, folder) {
         return;
       }
       const original = await text(answer).catch(() => '');
-      const body = isBuilt ? readFileSync(join(folder, name)) : withBootScript(original, readFileSync(join(folder, 'boot.js'), 'utf8'), headers);
+      const body = isBuilt ? readFileSync(join(folder, name)) : withBootScript(original, () => readFileSync(join(folder, 'boot.js'), 'utf8'), headers);
       for (const field of ['content-length', 'content-encoding']) delete headers[field];
       if (isBuilt) headers['content-type'] = `${BUILT_TYPES[extname(name)]}; charset=utf-8`;
       response.writeHead(200, headers).end(body);
@@ -110,3 +112,30 @@ const serverPort = nodePorts ? await balancer() : ports.http;
 
 /** The origin at which the browser reaches the server. */
 export const url = `http://127.0.0.1:${folder ? await replaceBundle(serverPort, folder) : serverPort}/`;
+
+/**
+ * Starts a proxy before the server, so that all browsers meet the same conditions. It notes each request's path, delays
+ * each round trip by `delayMs`, and runs `script` first in the webmail's page. With `dropsPolicy`, that page has no policy.
+ */
+export async function proxy({ delayMs = 0, script = '', dropsPolicy = false }) {
+  const paths = [];
+  const port = await listen(http.createServer(async (request, response) => {
+    paths.push(request.url);
+    const isPage = /^\/mail\/(\?|$)/.test(request.url);
+    if (isPage) delete request.headers['accept-encoding'];
+    await sleep(delayMs);
+    forward(request, response, new URL(url).port, async (answer) => {
+      const { statusCode, headers } = answer;
+      if (!isPage || statusCode !== 200) {
+        response.writeHead(statusCode, headers).flushHeaders();
+        pipeline(answer, response, () => {});
+        return;
+      }
+      const page = withBootScript(await text(answer).catch(() => ''), (original) => `${script};${original}`, headers);
+      delete headers['content-length'];
+      if (dropsPolicy) delete headers['content-security-policy'];
+      response.writeHead(200, headers).end(page);
+    });
+  }));
+  return { paths, url: `http://127.0.0.1:${port}/` };
+}

@@ -10,7 +10,7 @@ import { join } from 'node:path';
 import { launchOptions } from '../console/browser.mjs';
 import { PATIENCE } from '../console/server.mjs';
 import { settled, submitLogin } from './browser.mjs';
-import { ann, deliver, listener, require, url, waitFor } from './harness.mjs';
+import { account, ann, deliver, listener, require, url, waitFor } from './harness.mjs';
 
 /* global PushManager, registration */
 
@@ -106,11 +106,30 @@ try {
   await page.locator('.conversation h2', { hasText: 'While closed' }).waitFor();
   assert.deepEqual(await worker.evaluate(() => globalThis.caches.keys()), []);
 
+  // Mail that returns from a snooze is not new, and is notified all the same.
+  const user = await account(ann);
+  const { ids: [returned] } = await user.call('Email/query', { filter: { subject: 'While open' } });
+  await page.getByRole('link', { name: 'Contacts' }).first().click();
+  await user.call('Email/set', { update: { [returned]: { 'keywords/$new': true } } });
+  await waitFor('a third notification', async () => (await shown()).length > 2);
+  assert.deepEqual(await shown(), ['Pat Partner: While open', 'Pat Partner: While closed', 'Pat Partner: While open']);
+
+  // WebKit needs a notification for each push: also with the focus, without news, and for a verification.
+  await worker.evaluate(() => {
+    globalThis.shown = [];
+    Object.defineProperty(globalThis.navigator, 'userAgent', { value: 'Mozilla/5.0 (iPhone) AppleWebKit/605.1.15 Version/18.0 Safari/604.1' });
+  });
+  for (const [at, type] of ['StateChange', 'PushVerification'].entries()) {
+    const data = JSON.stringify({ '@type': type, pushSubscriptionId: 'P0', verificationCode: '0' });
+    await devTools.send('ServiceWorker.deliverPushMessage', { origin: new URL(url).origin, registrationId, data });
+    await waitFor(`a notification for ${type}`, async () => (await shown()).length > at);
+  }
+  await notified('Notifications are on: undefined');
+
   await page.getByRole('button', { name: 'Account', exact: true }).click();
   await page.getByRole('menuitem', { name: 'Log out' }).click();
   await waitFor('the end of the subscription', () => worker.evaluate(() => !globalThis.pushService.subscription));
   await waitFor('the removal of the database', () => worker.evaluate(async () => (await globalThis.indexedDB.databases()).every(({ name }) => name !== 'sterna-notifications')));
-  assert.deepEqual(await shown(), ['Pat Partner: While open', 'Pat Partner: While closed']);
 } finally {
   await context.close();
   rmSync(profile, { recursive: true, force: true, maxRetries: 5 });

@@ -28,7 +28,7 @@ async function readConversation(user) {
     date: Date.now() - (10 - n) * 60_000,
     ...more,
   });
-  await user.store([0, 1, 2, 3, 4].map((n) => note(n)), { keywords: { $seen: true } });
+  await user.store([...[0, 1, 2, 3].map((n) => note(n)), note(4, { text: 'Which stand? Is it free?' })], { keywords: { $seen: true } });
   const unread = await user.store([
     note(5, { text: 'Stand 12 is free.\n\nPat wrote:\n> Which stand?' }),
     note(6, { html: '<p style="color:#000">We take it.</p><div>Carol wrote:</div><blockquote type="cite">Is it free?</blockquote>' }),
@@ -142,27 +142,18 @@ async function readWarnings(user) {
   await inspect(user, 'reader-junk');
 }
 
-function winmail(name, content) {
-  const attribute = (id, value) => [Buffer.of(2), Buffer.from(Uint32Array.of(id, Buffer.byteLength(value)).buffer), Buffer.from(value), Buffer.alloc(2)];
-  const rtf = attribute(0x9003, Uint32Array.of(1, 0x10090102, 1, 4, 0).buffer);
-  return Buffer.concat([Buffer.from('789f3e220000', 'hex'), ...rtf, ...attribute(0x9002, ''), ...attribute(0x8010, name), ...attribute(0x800f, content)]);
-}
-
 async function openFiles(user) {
   const { page } = user;
   const attachments = [
     { name: 'stand.png', type: 'image/png', content: PIXEL },
     { name: '价格.txt', type: 'text/plain; charset=utf-8', content: '每件 12 元' },
     { name: 'order.eml', type: 'message/rfc822', content: mime({ to: carol, subject: 'Order 7', text: 'Seven chairs.' }) },
-    { name: 'offer.pdf', type: 'application/pdf', content: 'The offer' },
-    { name: 'winmail.dat', type: 'application/ms-tnef', content: winmail('plan.pdf', 'The plan') },
+    { name: 'offer.docx', content: 'The offer' },
   ];
   const message = await read(user, await user.store({ subject: 'Files', attachments }));
   const file = (name) => message.locator('.attachment-open', { hasText: name });
   const saved = async (step) => textOf(await (await Promise.all([page.waitForEvent('download'), step()]))[0].createReadStream());
-  assert.equal(await saved(() => user.press(file('plan.pdf'))), 'The plan');
-  await message.locator('.notice', { hasText: '(RTF)' }).waitFor();
-  assert.equal(await saved(() => user.press(file('offer.pdf'))), 'The offer');
+  assert.equal(await saved(() => user.press(file('offer.docx'))), 'The offer');
   await inspect(user, 'reader-files');
   await user.press(file('stand.png'));
   await isShown(page.locator('.file-preview img'));

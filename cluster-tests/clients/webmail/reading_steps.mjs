@@ -20,11 +20,17 @@ export async function read(user, id, folder = 'inbox') {
 export async function openWithOneRequest(user, subject, shown) {
   const { page } = user;
   await user.open('#/');
+  // Further messages load ahead, but the text must not wait for them.
+  const held = [];
+  const hold = (route) => (/"bodyValues"/.test(route.request().postData()) && !/"Thread\/get"/.test(route.request().postData()) ? held.push(route) : route.fallback());
+  await page.route('**/jmap/api', hold);
   const requests = [];
-  page.on('request', (request) => request.postData()?.includes('"bodyValues"') && requests.push(request.postData()));
+  page.on('request', (request) => /"Thread\/get".*"bodyValues"/.test(request.postData()) && requests.push(request));
   await user.press(page.locator('.mail-row', { hasText: subject }));
   await shown.waitFor();
-  assert.deepEqual(requests.map((body) => body.includes('"Thread/get"')), [true]);
+  assert.equal(requests.length, 1);
+  await Promise.all(held.splice(0).map((route) => route.fallback()));
+  await page.unroute('**/jmap/api', hold);
 }
 
 export const button = (within, name) => within.getByRole('button', { name, exact: true });

@@ -46,7 +46,7 @@ async function replyToAll(user) {
   await inspect(user, 'reply');
   if (!user.isPhone) {
     const [reply, conversation] = await Promise.all([composer.root, user.page.locator('.conversation')].map((one) => one.boundingBox()));
-    assert.ok(reply.x + reply.width <= conversation.x, 'the reply covers the conversation');
+    assert.ok(reply.x === conversation.x && reply.y >= conversation.y + conversation.height - 1, 'the reply is not below the conversation');
   }
 
   // The reply is finished later, from Drafts.

@@ -77,6 +77,6 @@ await asBoth(async (user) => {
   await inspect(user, 'settings-chinese');
 
   // My account opens without another login, in the same language.
-  await user.press(page.getByRole('main').getByRole('link', { name: /^外出自动回复/ }));
-  await page.locator('.tabs [aria-current]', { hasText: '外出自动回复' }).waitFor();
+  await user.press(page.getByRole('main').getByRole('link', { name: /^安全/ }));
+  await page.locator('.tabs [aria-current]', { hasText: '安全' }).waitFor();
 });

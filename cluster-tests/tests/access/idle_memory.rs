@@ -10,14 +10,18 @@ use sterna_cluster_tests::server::{Options, PASSWORD, Service, TestServer, addre
 
 use crate::support::mail;
 
-/// Number of connections of each kind. It is high enough that the memory of the server's short-lived threads
-/// hardly affects the result.
+/// Number of connections of each kind.
 const CLIENTS: usize = 400;
+/// The connections are measured in this many batches, and the median counts. The server's threads and background
+/// jobs allocate some hundred kilobytes at moments of their own.
+const BATCHES: usize = 5;
+/// How much of such memory may stay when the clients have gone.
+const UNRELATED_OCTETS: usize = 1 << 20;
 /// Number of source addresses. SMTP and POP3 accept only 100 connections from one source.
 const SOURCES: usize = 5;
 
 /// Server memory that one idle client without TLS may use before the test fails. The limit leaves a margin
-/// above the measured 5 KiB.
+/// above the measured 6.7 KiB.
 const PLAIN_OCTETS: usize = 8 << 10;
 /// The same limit for a client with TLS. The measured use is 13 KiB.
 const TLS_OCTETS: usize = 18 << 10;
@@ -52,12 +56,21 @@ fn each_costs_at_most(server: &TestServer, most: usize, connect: impl Fn(usize) 
     // Connect a few clients before measuring, so that one-time allocations are not counted.
     let first: Vec<LineClient> = (0..4).map(&connect).collect();
     let before = memory(server);
-    let clients: Vec<LineClient> = (0..CLIENTS).map(&connect).collect();
-    let cost = memory(server).saturating_sub(before) / CLIENTS;
-    assert!(cost <= most, "each client uses {cost} octets");
+    let mut clients = Vec::new();
+    let mut costs = Vec::new();
+    for _ in 0..BATCHES {
+        let earlier = memory(server);
+        let next = clients.len();
+        clients.extend((next..next + CLIENTS / BATCHES).map(&connect));
+        costs.push(memory(server).saturating_sub(earlier) / (CLIENTS / BATCHES));
+    }
+    costs.sort_unstable();
+    let cost = costs[BATCHES / 2];
+    assert!(cost <= most, "the clients of each batch use {costs:?} octets");
+    let unrelated = memory(server).saturating_sub(before + CLIENTS * cost).min(UNRELATED_OCTETS);
     drop((clients, first));
     wait_for("the server to release memory", || {
-        (memory(server) <= before + CLIENTS * most / 4).then_some(())
+        (memory(server) <= before + unrelated + CLIENTS * most / 4).then_some(())
     });
 }
 

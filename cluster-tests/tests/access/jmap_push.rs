@@ -7,7 +7,7 @@ use sterna_cluster_tests::cluster::TestCluster;
 use sterna_cluster_tests::dns::NameServer;
 use sterna_cluster_tests::host::{free_port, wait_for};
 use sterna_cluster_tests::programs::{python, run};
-use sterna_cluster_tests::server::{Options, PASSWORD, Service, TestServer, address};
+use sterna_cluster_tests::server::{INTERVALS, Options, PASSWORD, Service, TestServer, address};
 use sterna_cluster_tests::{needs, require};
 use tempfile::TempDir;
 
@@ -60,6 +60,15 @@ fn push_to_loopback_needs_setting() {
     require!(needs::python_module("http_ece"));
     let service = PushService::prepare();
     service.step("refused", &[TestServer::start_with(&["ann"], &service.options(""))]);
+}
+
+#[test]
+fn webmail_gets_pushes_only_for_news() {
+    require!(needs::python_module("http_ece"));
+    let service = PushService::prepare();
+    let options = service.options("private_networks = [\"127.0.0.1\"]\n[public]\nwebmail = true\n");
+    let options = Options { environment: vec![(INTERVALS, "snooze=1")], ..options };
+    service.step("webmail", &[TestServer::start_with(&["ann"], &options)]);
 }
 
 #[test]

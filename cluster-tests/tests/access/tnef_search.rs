@@ -50,10 +50,13 @@ fn names_in_winmail_are_found_at_once() {
             let answer = mail::command(&mut imap, &format!("SEARCH {key}"));
             assert!(answer.iter().any(|line| line == expected), "{key}: {answer:?}");
         }
-        // The webmail makes this filter of `filename:übersicht`.
         let filter = json!({ "text": "übersicht", "hasAttachment": true });
         let found = jmap_objects::call(&client, "Email/query", json!({ "filter": filter }));
         assert_eq!(found["ids"].as_array().map(Vec::len), Some(2), "{found}");
+        // The webmail unwraps only the file that is declared as TNEF.
+        let found =
+            jmap_objects::call(&client, "Email/query", json!({ "filter": {"fileName": "übersicht"} }));
+        assert_eq!(found["ids"].as_array().map(Vec::len), Some(1), "{found}");
     };
     assert_found();
     server.cli(&["search", "rebuild", &address("ann")]);

@@ -83,3 +83,26 @@ fn directory_follows_its_file() {
     assert_eq!(count(&apply(&shorter, &["--prune", "--prune-accounts"])), 1);
     run(&mut server.command(&["account", "show", &address("bob")])).failed();
 }
+
+#[test]
+fn kept_suspension_ends_only_by_stated_value() {
+    let server = TestServer::start(&["ann"]);
+    let file = server.data().join("directory.toml");
+    let resumed = |ann: &str, options: &[&str]| -> Vec<String> {
+        let text =
+            format!("[domains.\"other.test\"]\n[accounts.\"ann@example.test\"]\nname = \"Ann\"\n{ann}");
+        fs::write(&file, text).expect("written");
+        let arguments = ["--json", "apply", "-f", file.to_str().expect("a path")];
+        let shown = server.cli(&[&arguments[..], options].concat()).stdout;
+        let shown: Value = serde_json::from_str(&shown).expect("JSON");
+        let steps = shown["changes"].as_array().expect("a list").iter();
+        let resuming = steps.filter(|step| step["fields"]["enabled"]["new"] == true);
+        resuming.map(|step| step["name"].as_str().expect("text").to_owned()).collect()
+    };
+    server.cli(&["domain", "add", "other.test"]);
+    server.cli(&["domain", "set", "other.test", "--disable"]);
+    server.cli(&["account", "set", &address("ann"), "--disable"]);
+    assert_eq!(resumed("", &["--keep-suspended"]), Vec::<String>::new());
+    assert_eq!(resumed("", &["--dry-run"]), ["other.test", "ann@example.test"]);
+    assert_eq!(resumed("enabled = true", &["--keep-suspended"]), ["ann@example.test"]);
+}

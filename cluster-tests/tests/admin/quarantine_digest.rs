@@ -46,6 +46,30 @@ fn own_list(server: &TestServer, user: &str) -> Value {
 }
 
 #[test]
+fn digest_has_language_of_its_reader() {
+    let names = NameServer::start();
+    let mut server = start(&names, "");
+    let unknown = json!({ "language": "qaa" });
+    assert_eq!(ApiCaller::token(&server).call("PATCH", &format!("/domains/{DOMAIN}"), &unknown).0, 400);
+    server.cli(&["domain", "set", DOMAIN, "--digest-language", "zh", "--language", "de"]);
+    let choice = r#"SETMETADATA "" (/private/vendor/sterna/webmail/language "[\"language\",\"en\"]")"#;
+    mail::command(&mut mail::log_in(&server, "bob"), choice);
+    hold(&server, &["ann", "bob"], "royal", "Hello.");
+    server.stop();
+    server.shorten_intervals("quarantine_digests=1");
+    server.run();
+    let english = mail::wait_for_messages(&server, "bob", 1).concat();
+    assert!(english.contains("Subject: 1 new message in quarantine"), "{english}");
+    mail::wait_for_messages(&server, "ann", 1);
+    // The German text is encoded.
+    let mut wire = mail::log_in(&server, "ann");
+    mail::command(&mut wire, "EXAMINE INBOX");
+    let found =
+        mail::command(&mut wire, r#"SEARCH SUBJECT "neue Nachricht" BODY "Regel Ihrer Organisation""#);
+    assert!(found.iter().any(|line| line.trim_end() == "* SEARCH 1"), "{found:?}");
+}
+
+#[test]
 fn digest_comes_once_a_day() {
     let names = NameServer::start();
     let mut server =

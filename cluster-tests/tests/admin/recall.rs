@@ -249,7 +249,7 @@ fn recall_window_begins_with_arrival() {
 }
 
 /// Schedules a message of Ann, and puts it on hold so that it waits for the test. Returns its id.
-fn schedule(server: &TestServer, recipients: &[&str], seconds: u32) -> String {
+pub(super) fn schedule(server: &TestServer, recipients: &[&str], seconds: u32) -> String {
     let mut wire = mail::log_in_to_submit(server, "ann");
     wire.ask(&format!("MAIL FROM:<{}> HOLDFOR={seconds}", address("ann")), "250");
     for recipient in recipients {

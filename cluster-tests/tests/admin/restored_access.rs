@@ -151,18 +151,70 @@ fn restored_account_regains_nothing_it_lost() {
     restore(&server, "purged-twice");
     assert!(!logs_in(&server, "purged-twice", PASSWORD));
 
-    // An unchanged account gets everything back, except its grants.
+    // An unchanged account gets everything back, except its credentials and its role.
     delete(&server, "purged-same");
     server.cli(&["alias", "delete", &address("sales-purged-same")]);
     assert_eq!(restore(&server, "purged-same")["script_inactive"], false);
     assert!(logs_in(&server, "purged-same", PASSWORD) && has_alias("purged-same"));
     assert_eq!(shown("purged-same", "")["forward"], json!([address("bob")]));
-    for (command, grant) in [("app-password", "old-phone"), ("token", "old-token"), ("shares", "bob")] {
+    for (command, grant) in [("app-password", "old-phone"), ("token", "old-token")] {
         let listed = server.cli(&["account", command, &address("purged-same")]).stdout;
         assert!(!listed.contains(grant), "{listed}");
     }
+    assert_eq!(shown("purged-same", "/shares")["items"][0]["with"], address("bob"));
     let session = ApiCaller::log_in(&server, &address("purged-same"));
     assert_ne!(session.call("GET", &format!("/accounts/{}", address("bob")), &Value::Null).0, 200);
+}
+
+#[test]
+fn restore_returns_only_shares_that_lasted() {
+    let (server, _folder) = start(&["closed", "purged", "bob", "cat"]);
+    let [bob, cat, team] = ["bob", "cat", "team"].map(address);
+    let imap = |name: &str, lines: &[String]| {
+        let mut wire = mail::log_in(&server, name);
+        lines.iter().flat_map(|line| mail::command(&mut wire, line)).collect::<Vec<_>>().join("\n")
+    };
+    server.cli(&["group", "add", &team, "--owner", &bob]);
+    for name in ["closed", "purged"] {
+        let own = address(name);
+        server.cli(&["group", "add-member", &team, &own]);
+        let folders = ["Kept", "Kept/Later", "Narrowed", "Gone"];
+        imap(name, &folders.map(|folder| format!("CREATE {folder}")));
+        imap(name, &["Kept", "Narrowed", "Gone"].map(|folder| format!("SETACL {folder} {bob} lrs")));
+        imap(name, &["RENAME Sent Gesendet".to_owned()]);
+        let theirs = ["kept", "ended", "cleared", "denied"].map(|folder| format!("{name}-{folder}"));
+        imap("bob", &theirs.clone().map(|folder| format!("CREATE {folder}")));
+        imap("bob", &[0, 1, 2].map(|at| format!("SETACL {} {own} lr", theirs[at])));
+        imap("bob", &[format!("SETACL {name}-cleared {cat} lr"), format!("SETACL {name}-denied anyone lr")]);
+        server.cli(&["backup", "run"]);
+
+        server.cli(&["group", "delete-member", &team, &own]);
+        imap(name, &[format!("DELETEACL Kept/Later {bob}"), format!("SETACL Narrowed {bob} lw")]);
+        imap(name, &["DELETE Gone".to_owned()]);
+        imap("bob", &[format!("DELETEACL {name}-ended {own}"), format!("SETACL {name}-denied -{own} lr")]);
+        delete(&server, name);
+        if name == "purged" {
+            wait_for("the purge", || {
+                server.log().contains("removing the mail of a deleted account").then_some(())
+            });
+        }
+        imap("bob", &[format!("DELETEACL {name}-cleared {cat}")]);
+        let left_out = restore(&server, name)["left_out"].to_string();
+        for what in [team.as_str(), "Kept/Later of", "Narrowed of", "Gone of", "-ended of", "-cleared of"] {
+            assert!(left_out.contains(what), "{what}: {left_out}");
+        }
+
+        let shares = ApiCaller::token(&server).get(&format!("/accounts/{own}/shares"));
+        let shares = shares["items"].as_array().expect("a list").iter();
+        let shares: Vec<Value> = shares.map(|share| json!([share["mailbox"], share["rights"]])).collect();
+        assert_eq!(json!(shares), json!([["Kept", "lrs"], ["Narrowed", "l"]]), "{name}");
+        assert!(!imap(name, &["GETACL Kept/Later".to_owned()]).contains(&bob), "{name}");
+        let listed = imap(name, &["LIST \"\" *".to_owned()]);
+        let is_listed = theirs.map(|folder| listed.contains(&folder));
+        assert_eq!(is_listed, [true, false, false, false], "{listed}");
+        assert_eq!(listed.matches("\\Sent").count(), 1, "{listed}");
+    }
+    assert_eq!(ApiCaller::token(&server).get(&format!("/groups/{team}/members"))["items"], json!([]));
 }
 
 #[test]
@@ -206,6 +258,27 @@ fn restored_account_regains_sender_lists_and_model() {
 }
 
 #[test]
+fn export_and_restore_name_scheduled_mail() {
+    let (server, folder) = start(&["ann", "bob"]);
+    let ann = address("ann");
+    super::recall::schedule(&server, &[&address("bob")], 3600);
+    let api = ApiCaller::token(&server);
+    let hold = format!("/accounts/{ann}/hold");
+    api.ok("PUT", &hold, &json!({ "reason": "a case" }));
+    let export = folder.path().join("export");
+    let warnings = server.cli(&["export", &ann, export.to_str().expect("UTF-8")]).stderr;
+    assert!(warnings.contains("wait in the queue: 1") && warnings.contains("legal hold"), "{warnings}");
+    let settings = fs::read_to_string(export.join("settings.json")).expect("a file");
+    assert!(!settings.contains("legal hold"), "its user must not learn of it");
+
+    api.ok("DELETE", &hold, &Value::Null);
+    server.cli(&["backup", "run"]);
+    delete(&server, "ann");
+    let left_out = restore(&server, "ann")["left_out"].to_string();
+    assert!(left_out.contains("scheduled messages, unless they were sent since: 1"), "{left_out}");
+}
+
+#[test]
 fn recalled_message_is_not_restored() {
     let (server, _folder) = start(&["ann", "purged"]);
     let [ann, purged] = ["ann", "purged"].map(address);
@@ -224,10 +297,14 @@ fn recalled_message_is_not_restored() {
     let restored = restore(&server, "purged");
     assert_eq!([&restored["restored"], &restored["recalled"]], [1, 1]);
 
-    // Once the recall is undone, the message is restored like any other, and can be recalled again.
+    assert_eq!(restore(&server, "purged")["recalled"], 1);
+    assert_eq!(mail::count(&server, "purged"), 1);
+
+    // Once the recall is undone, each account has the message once, and it can be recalled again.
     server.cli(&["recall", "--restore", &id]);
+    assert_eq!(["ann", "purged"].map(|name| mail::count(&server, name)), [1, 2]);
     let restored = restore(&server, "purged");
-    assert_eq!([&restored["restored"], &restored["recalled"]], [1, 0]);
+    assert_eq!([&restored["restored"], &restored["recalled"]], [0, 0]);
     server.cli(&["recall", &id]);
     assert_eq!(mail::count(&server, "purged"), 1);
 }

@@ -98,6 +98,25 @@ fn roundcube_and_console_keep_each_others_rules() {
 }
 
 #[test]
+fn rules_create_folders_after_roundcube_has_saved() {
+    require!(needs::roundcube());
+    let server = TestServer::start(&["ann"]);
+    let ann = ApiCaller::log_in(&server, &address("ann"));
+    let actions = json!([{ "kind": "copy", "value": "Copies" }, { "kind": "move", "value": "Work/Plans" }]);
+    ann.ok("PATCH", FILTER, &json!({ "rules": [rule(&["plans"], &actions)] }));
+    edit(&server, ADD_FILTER);
+    assert!(!ann.get(SCRIPT)["text"].as_str().expect("text").contains(":create"));
+    mail::deliver(&server, "ann", "plans");
+    mail::wait_for_empty_queue(&server);
+    assert_eq!(mail::count(&server, "ann"), 0);
+    let mut imap = mail::log_in(&server, "ann");
+    for folder in ["Copies", "Work/Plans"] {
+        let status = mail::command(&mut imap, &format!("STATUS {folder} (MESSAGES)"));
+        assert!(status[0].ends_with("(MESSAGES 1)"), "{status:?}");
+    }
+}
+
+#[test]
 fn settings_that_roundcube_changes_are_shown_off() {
     require!(needs::roundcube());
     let server = TestServer::start(&["ann", "bob", "cy"]);

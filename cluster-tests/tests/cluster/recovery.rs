@@ -1,9 +1,10 @@
 //! Recovery after voters or their disks are lost for good.
 
+use sterna_cluster_tests::admin_api::ApiCaller;
 use sterna_cluster_tests::cluster::{TestCluster, refused};
 use sterna_cluster_tests::data_copy::DataCopy;
 use sterna_cluster_tests::host::wait_for;
-use sterna_cluster_tests::server::{Service, TestServer};
+use sterna_cluster_tests::server::{Service, TestServer, address};
 
 use super::support::{assert_has, deliver};
 use crate::support::mail;
@@ -14,6 +15,13 @@ fn recover_continues_with_last_voter() {
     deliver(&cluster.nodes[2], "ann", "before");
     assert_has(&cluster.nodes[0], "ann", &["before".into()]);
     assert_eq!(cluster.status(0)["nodes"][1]["answers"], true);
+    let log_in = |node: &TestServer| ApiCaller::log_in(node, &address("ann")).credentials;
+    let session_status = |node: &TestServer, cookie: &str| {
+        let path = format!("/accounts/{}", address("ann"));
+        ApiCaller::with_credentials(node, cookie.to_owned()).call("GET", &path, &serde_json::Value::Null).0
+    };
+    let earlier = log_in(&cluster.nodes[0]);
+    assert_eq!(session_status(&cluster.nodes[0], &earlier), 200);
     cluster.nodes[..2].iter_mut().for_each(TestServer::kill);
     for is_paused in [false, true] {
         if is_paused {
@@ -22,14 +30,29 @@ fn recover_continues_with_last_voter() {
         let told = refused(&cluster.nodes[0], &["cluster", "recover", "--accept-loss"]);
         assert!(told.contains("other nodes still run"), "{told}");
     }
+    let marker = cluster.nodes[0].data().join("cluster/recovered");
+    assert!(!marker.exists(), "a refused recovery ends no session");
     cluster.nodes[2].kill();
     let seen = cluster.nodes[0].cli(&["cluster", "recover"]).stdout;
     assert!(seen.contains("--accept-loss"), "{seen}");
+    // Nothing is recovered while the marker cannot be written.
+    std::fs::create_dir(&marker).expect("a writable folder");
+    let refusal = refused(&cluster.nodes[0], &["cluster", "recover", "--accept-loss"]);
+    assert!(refusal.contains("noting the recovery"), "{refusal}");
+    std::fs::remove_dir(&marker).expect("an empty folder");
+    assert_eq!(cluster.nodes[0].cli(&["cluster", "recover"]).stdout, seen);
     cluster.nodes[0].cli(&["cluster", "recover", "--accept-loss"]);
     cluster.nodes[0].run();
     assert_has(&cluster.nodes[0], "ann", &["before".into()]);
     deliver(&cluster.nodes[0], "ann", "alone");
     assert_has(&cluster.nodes[0], "ann", &["before".into(), "alone".into()]);
+
+    // Only the first start ends the sessions.
+    assert_eq!(session_status(&cluster.nodes[0], &earlier), 401);
+    let later = log_in(&cluster.nodes[0]);
+    cluster.nodes[0].kill();
+    cluster.nodes[0].run();
+    assert_eq!(session_status(&cluster.nodes[0], &later), 200);
 }
 
 #[test]

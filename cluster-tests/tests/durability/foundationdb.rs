@@ -33,6 +33,9 @@ const OF_DOUBLE: [&str; 7] = [
 ];
 /// Names a program that disturbs the real cluster, for example by killing one of its processes.
 const OF_CLUSTER: &str = "STERNA_FDB_FAULT";
+/// Names a program that partitions the real cluster's network for a while. Its argument is the process id of a node,
+/// which it may cut off from the cluster. It replaces all other faults.
+const PARTITION: &str = "STERNA_FDB_PARTITION";
 
 #[test]
 fn foundationdb_faults_lose_no_acknowledged_mail() {
@@ -49,6 +52,8 @@ fn foundationdb_faults_lose_no_acknowledged_mail() {
     let mut faults = OF_NODES.to_vec();
     if !TestDatabase::is_real() {
         faults.extend(OF_DOUBLE);
+    } else if std::env::var_os(PARTITION).is_some() {
+        faults = vec![PARTITION];
     } else if std::env::var_os(OF_CLUSTER).is_some() {
         faults.extend([OF_CLUSTER; 12]);
     }
@@ -117,9 +122,10 @@ fn strike(
             database.server().set_faults("");
         }
         "cluster file changed" => database.change_coordinator(),
-        OF_CLUSTER => {
-            let program = std::env::var_os(OF_CLUSTER).expect("is set");
-            programs::run_within(&mut Command::new(program), b"", Duration::from_secs(300)).succeeded();
+        OF_CLUSTER | PARTITION => {
+            let mut program = Command::new(std::env::var_os(fault).expect("is set"));
+            program.args((fault == PARTITION).then(|| node.pid().to_string()));
+            programs::run_within(&mut program, b"", Duration::from_secs(300)).succeeded();
         }
         settings => {
             database.server().set_faults(settings);

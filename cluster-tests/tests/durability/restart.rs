@@ -4,6 +4,7 @@ use std::fs;
 use std::path::Path;
 use std::process::Command;
 
+use sterna_cluster_tests::admin_api::ApiCaller;
 use sterna_cluster_tests::programs;
 use sterna_cluster_tests::server::{TestServer, address};
 
@@ -41,6 +42,11 @@ fn restored_backup_reuses_no_uid() {
     };
     let mut server = TestServer::start(&["ann"]);
     mail::deliver(&server, "ann", "before");
+    let cookie = ApiCaller::log_in(&server, &address("ann")).credentials;
+    let session_status = |server: &TestServer| {
+        let path = format!("/accounts/{}", address("ann"));
+        ApiCaller::with_credentials(server, cookie.clone()).call("GET", &path, &serde_json::Value::Null).0
+    };
     stop(&mut server);
     let folder = tempfile::tempdir().expect("a temporary folder");
     let (data, backup) = (server.data(), folder.path().join("data"));
@@ -48,6 +54,8 @@ fn restored_backup_reuses_no_uid() {
     server.run();
     let running = programs::run(&mut server.command(&["restored"]));
     assert!(running.stderr.contains("stop it first"), "{}", running.stderr);
+    assert_eq!(session_status(&server), 200);
+    server.cli(&["account", "sessions", &address("ann"), "--end-all"]);
     mail::deliver(&server, "ann", "lost");
     let [validity, uid_next, modseq] = mail::numbers(&server, "ann");
     stop(&mut server);
@@ -57,6 +65,7 @@ fn restored_backup_reuses_no_uid() {
     server.run();
     let after = mail::numbers(&server, "ann");
     assert!(after[0] == validity && after[1] > uid_next && after[2] > modseq, "{after:?}");
+    assert_eq!(session_status(&server), 401, "the ended session is back");
     mail::deliver(&server, "ann", "after");
     assert_eq!(mail::count(&server, "ann"), 2);
 }

@@ -140,6 +140,7 @@ const UNFILLED: &[(Filled, &str, &[&str])] = &[
             "UNFINISHED_MERGES",
             "REPORT_LINES",
             "CONFIRMED_REPORTS",
+            "MERGED_ACLS",
         ],
     ),
 ];
@@ -168,6 +169,29 @@ const UNCHECKED: &[(Operation, &str, &str)] = &[
     (Operation::Restore, "LAST_ACCESSES", "the restore only reads it"),
     (Operation::Purge, "LINK_COUNTS", "a count stays when it has reached zero"),
 ];
+
+/// The kinds of lines in a `ClientView`, each with the tables that it shows. An operation writes their pairs anew, so
+/// the views are compared in place of the pairs.
+pub(super) const SEEN: &[(&str, &[&str])] = &[
+    ("folder", &["MAILBOXES"]),
+    ("message", &["MESSAGES"]),
+    ("subscription", &["SUBSCRIPTIONS"]),
+    ("annotation", &["ANNOTATIONS"]),
+    ("share", &["ACLS"]),
+    ("received share", &[]),
+    ("own view", &["UNSUBSCRIBED", "SHAREE_PROPERTIES"]),
+    ("identity", &["IDENTITIES"]),
+    ("script", &["SCRIPTS_OF_ACCOUNTS", "ACTIVE_ACCOUNT_SCRIPTS"]),
+    ("absence", &[]),
+    ("senders", &["SENDER_LISTS"]),
+    ("alias", &["PERSONAL_ALIAS_OWNERS"]),
+    ("group", &["GROUPS", "GROUP_MEMBERSHIPS"]),
+    ("collection", &["COLLECTIONS", "COLLECTION_PROPERTIES"]),
+    ("object", &["GROUPWARE_OBJECTS", "GROUPWARE_PIECES"]),
+];
+
+/// The tables that a backup has, and that the restore of an installation empties: their sessions may have ended since.
+pub(super) const ENDED_BY_RESTORE: &[&str] = &["BROWSER_SESSIONS", "LOGIN_LINKS", "PASSWORD_LINKS"];
 
 /// Tables with people's data that packing and garbage collection rewrite at any time.
 pub(super) const REWRITTEN: &[&str] = &["BODIES", "BODY_PIECES"];
@@ -198,17 +222,18 @@ pub(super) const REPORT_LINES: &[(&str, &str)] = &[
     ("SETTINGS", "default domain and postmaster"),
     ("DOMAIN_NAMES", "alias domain gap.test"),
     ("DOMAIN_LOGOS", "logo of other.test"),
-    ("SCRIPTS_OF_ACCOUNTS", "script \"gap\" of bob@"),
-    ("ACTIVE_ACCOUNT_SCRIPTS", "active script of bob@"),
     ("SCRIPTS_OF_DOMAINS", "script \"gap\" of other.test"),
     ("ACTIVE_DOMAIN_SCRIPTS", "active script of other.test"),
     ("HELD_SUSPENSIONS", "held SCIM suspension"),
-    ("SENDER_LISTS", "lists of senders of bob@"),
 ];
 
 pub(super) fn filled(table: &str) -> Filled {
     let everywhere = Filled::On(&[Engine::Local, Engine::Raft, Engine::FoundationDb]);
     UNFILLED.iter().find(|(_, _, tables)| tables.contains(&table)).map_or(everywhere, |(filled, ..)| *filled)
+}
+
+pub(super) fn is_seen(table: &str) -> bool {
+    SEEN.iter().any(|(_, tables)| tables.contains(&table))
 }
 
 pub(super) fn is_checked(operation: Operation, table: &str) -> bool {
@@ -217,8 +242,9 @@ pub(super) fn is_checked(operation: Operation, table: &str) -> bool {
 
 #[test]
 fn listed_tables_exist() {
-    let mut names = [REWRITTEN, FOLLOWING_TASKS, PROMPT_TASKS, ACTIVITY_TASKS].concat();
+    let mut names = [ENDED_BY_RESTORE, REWRITTEN, FOLLOWING_TASKS, PROMPT_TASKS, ACTIVITY_TASKS].concat();
     names.extend(UNFILLED.iter().flat_map(|(_, _, tables)| tables.iter().copied()));
+    names.extend(SEEN.iter().flat_map(|(_, tables)| tables.iter().copied()));
     names.extend(UNCHECKED.iter().map(|(_, name, _)| *name));
     names.extend(REPORT_LINES.iter().map(|(name, _)| *name));
     let tables = ALL_TABLES.to_vec();

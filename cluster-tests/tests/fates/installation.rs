@@ -22,6 +22,7 @@ use sterna_node_cluster::stores::open_database;
 use sterna_node_config::{Config, MetadataEngine};
 use tempfile::TempDir;
 
+use super::client_view::ClientView;
 use super::exceptions::Engine;
 use super::observer::{Contents, Observer};
 use crate::support::many_accounts::QUICK_LOGINS;
@@ -30,7 +31,10 @@ use crate::support::many_accounts::QUICK_LOGINS;
 pub(super) const ORIGINAL: &str = "original";
 /// Buffered writes must reach the database sooner than the installation counts as idle.
 const WORKER_INTERVALS: &str = "garbage_collection=2,mailbox_tasks=1,purges=2,cleanup=2,recent_logins=1,\
-    recent_marks=1,email_index=1,spam_learning=1";
+    recent_marks=1,email_index=1,spam_learning=1,snooze=1";
+/// Restores, merges and exports list the messages of a mailbox in pages of this size. A merge compares folders and
+/// settings in pages of `merged_pairs`.
+const LIMITS: (&str, &str) = ("STERNA_TEST_LIMITS", "listing_records=50,merged_pairs=5");
 
 /// What is outside the servers: folders, FoundationDB, DNS, a certificate authority, and the mail system of far.test.
 pub(super) struct Surroundings {
@@ -99,7 +103,7 @@ impl Surroundings {
             settings: format!(
                 "{QUICK_LOGINS}scram = true\n[bodies]\nfolder = {bodies:?}\nsegment_age_seconds = 1\n"
             ),
-            environment: vec![("SSL_CERT_FILE", self.authority), (INTERVALS, WORKER_INTERVALS)],
+            environment: vec![("SSL_CERT_FILE", self.authority), (INTERVALS, WORKER_INTERVALS), LIMITS],
             ..Options::default()
         }
     }
@@ -107,10 +111,13 @@ impl Surroundings {
     /// Like [`Self::options`], for a server that uses the backups of the original.
     pub(super) fn options_with_backups(&self, name: &str) -> Options {
         let mut options = self.options(name);
-        let folder = self.path("backups");
-        options.settings +=
-            &format!("[backup]\nstore = \"folder\"\nfolder = {folder:?}\ninterval_seconds = 0\n");
+        options.settings += &self.backup_section();
         options
+    }
+
+    pub(super) fn backup_section(&self) -> String {
+        let folder = self.path("backups");
+        format!("[backup]\nstore = \"folder\"\nfolder = {folder:?}\ninterval_seconds = 0\n")
     }
 
     /// Returns the lines of `[metadata]` that lead to the prefix `name` in FoundationDB.
@@ -175,6 +182,17 @@ impl Surroundings {
     /// Runs the named steps of `fill_tables.py`. Spaces separate the names.
     #[track_caller]
     pub(super) fn fill(&self, server: &TestServer, steps: &str) {
+        self.run_steps("fill_tables.py", server, steps);
+    }
+
+    /// Runs the named steps of `client_view.py`, and returns what the step `look` among them has seen.
+    #[track_caller]
+    pub(super) fn as_client(&self, server: &TestServer, steps: &str) -> ClientView {
+        ClientView::parse(&self.run_steps("client_view.py", server, steps))
+    }
+
+    #[track_caller]
+    fn run_steps(&self, script: &str, server: &TestServer, steps: &str) -> String {
         let token = fs::read_to_string(server.data().join("admin.token")).expect("the admin token");
         let setup = json!({
             "nodes": [{
@@ -195,7 +213,7 @@ impl Surroundings {
         });
         let steps: Vec<&str> = steps.split(' ').collect();
         let limit = 4 * TIMEOUT * steps.len() as u32;
-        run_within(python("fill_tables.py").arg(setup.to_string()).args(steps), b"", limit).succeeded();
+        run_within(python(script).arg(setup.to_string()).args(steps), b"", limit).succeeded().stdout
     }
 }
 

@@ -6,7 +6,7 @@ use sterna_cluster_tests::cluster;
 use sterna_cluster_tests::host::wait_within;
 use sterna_cluster_tests::server::{Options, TestServer};
 
-use super::exceptions::Engine;
+use super::exceptions::{Engine, Operation};
 use super::installation::ORIGINAL;
 use super::operations::{PATIENCE, Trial};
 use super::promises::{self, Change};
@@ -53,6 +53,7 @@ impl Trial {
         north.look();
 
         let before = self.main.look();
+        let in_gap = self.surroundings.as_client(&self.main.server, "gap look");
         self.fill("gap");
         self.main.server.stop();
         let after = self.main.look();
@@ -66,6 +67,8 @@ impl Trial {
         let (id, lines) = report(&self.main.server);
         let gap = Change { before: &before, after: &after };
         self.expect(&promoted, &|change| promises::merge(gap, change, &lines));
+        let merged = self.surroundings.as_client(&self.main.server, "look");
+        self.broken.extend(in_gap.compare(&merged, Operation::Merge, &[]));
         self.main.cli(&format!("region confirm {id} --accept-loss"));
         south.server.stop();
         self.back_up_through_frontend();

@@ -2,9 +2,10 @@
 //! fates (invariant I12).
 //!
 //! Reading order: `scenario` (the tests), `operations` and `merge` (their steps), `promises` (what each fate means),
-//! `exceptions`, `installation` (the servers), `observer` (how their pairs are read). `cluster-tests/clients/fill_tables.py`
-//! stores the data.
+//! `client_view` (what clients see), `exceptions`, `installation` (the servers), `observer` (how their pairs are
+//! read). `cluster-tests/clients/fill_tables.py` stores the data.
 
+mod client_view;
 mod exceptions;
 mod installation;
 mod merge;

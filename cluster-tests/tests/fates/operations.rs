@@ -9,7 +9,8 @@ use sterna_cluster_tests::host::wait_within;
 use sterna_storage_kv::table::Schema;
 use sterna_storage_transfer::ALL_TABLES;
 
-use super::exceptions::{self, Engine};
+use super::client_view::{ClientView, OWN_VIEW};
+use super::exceptions::{self, Engine, Operation};
 use super::installation::{Installation, Surroundings};
 use super::observer::{Contents, Observer};
 use super::promises::{self, Change};
@@ -17,6 +18,9 @@ use crate::support::incoming::json;
 use crate::support::moving;
 
 const ANN: &str = "ann@example.test";
+/// The account of `client_view.py`, and the one that shares with it.
+const EVA: &str = "eva@other.test";
+const FRED: &str = "fred@other.test";
 /// How long workers may take on a loaded machine.
 pub(super) const PATIENCE: Duration = Duration::from_secs(180);
 /// Longer than anything of a deleted domain is kept.
@@ -28,6 +32,8 @@ pub(super) struct Trial {
     pub(super) main: Installation,
     pub(super) surroundings: Surroundings,
     pub(super) broken: BTreeSet<String>,
+    /// What eva's clients have seen at the start.
+    entered: ClientView,
     /// The tables that have had a pair in other servers than `main`.
     filled: BTreeSet<&'static str>,
 }
@@ -45,15 +51,21 @@ impl Trial {
     pub(super) fn begin(engine: Engine) -> Self {
         let surroundings = Surroundings::start();
         let main = surroundings.start_original(engine);
-        let mut trial = Self { engine, main, surroundings, broken: BTreeSet::new(), filled: BTreeSet::new() };
-        trial.fill(
+        surroundings.fill(
+            &main.server,
             "directory provisioning mailboxes large_mailboxes jmap delivery calendars bodies checks access",
         );
+        let entered = surroundings.as_client(&main.server, "enter look");
+        let mut trial =
+            Self { engine, main, surroundings, entered, broken: BTreeSet::new(), filled: BTreeSet::new() };
         // The shutdown stores what is buffered, and the recovery from a data loss has tables of its own.
         trial.main.server.stop();
         trial.main.look();
         trial.main.cli(if engine == Engine::Raft { "cluster recover --accept-loss" } else { "restored" });
         trial.main.server.run();
+        // The recovery has ended the sessions and links.
+        trial.await_following();
+        trial.fill("access");
         trial
     }
 
@@ -134,19 +146,39 @@ impl Trial {
         copy.cli(&format!("backup restore --all --ignore-running --cluster-key {}", key.display()));
         self.broken.extend(promises::backup(Change { before: &before, after: &after }, &copy.look()));
         self.absorb(&mut copy.observer);
+        // The original goes on using the backups.
+        copy.server.reconfigure(&self.surroundings.backup_section(), "");
+        copy.server.run();
+        let view = self.surroundings.as_client(&copy.server, "look");
+        self.broken.extend(self.entered.compare(&view, Operation::Backup, &[]));
     }
 
-    /// Exports the directory and ann's mail, calendars and contacts, and imports them into a new installation.
+    /// Exports the directory and three accounts, and imports them into a new installation.
     pub(super) fn export(&mut self) {
-        let [file, maildir] = ["directory.toml", "maildir"].map(|name| self.surroundings.path(name));
-        fs::write(&file, self.main.cli("export --directory")).expect("a writable folder");
-        self.main.cli(&format!("export {ANN} {}", maildir.display()));
+        let file = self.surroundings.path("directory.toml");
+        let directory = self.main.server.cli(&["export", "--directory"]);
+        fs::write(&file, directory.stdout).expect("a writable folder");
+        let mut warnings = directory.stderr;
         let mut other =
             self.surroundings.prepare(Engine::Local, "imported", &self.surroundings.options("imported"));
         other.server.run();
         other.cli(&format!("apply --file {}", file.display()));
-        other.cli(&format!("import maildir {ANN} {}", maildir.display()));
-        other.cli(&format!("import calendars {ANN} {}", maildir.display()));
+        for account in [ANN, EVA, FRED] {
+            let folder = self.surroundings.path(account).display().to_string();
+            warnings += &self.main.server.cli(&["export", account, &folder]).stderr;
+            for what in ["maildir", "calendars", "settings --shares"] {
+                other.cli(&format!("import {what} {account} {folder}"));
+            }
+        }
+        let view = self.surroundings.as_client(&other.server, "set_password look");
+        self.broken.extend(self.entered.compare(&view, Operation::Export, &[OWN_VIEW]));
+        for missing in
+            ["the script lists of example.test", "the logo of example.test", "the shares of fred@other.test"]
+        {
+            if !warnings.contains(missing) {
+                self.broken.insert(format!("the export does not name {missing}"));
+            }
+        }
         other.server.stop();
         self.broken.extend(promises::export(&self.main.look(), &other.look()));
     }
@@ -205,6 +237,16 @@ impl Trial {
         self.await_following();
         self.expect(&before, &|change| promises::purge(change, old));
         new
+    }
+
+    /// Purges eva, and restores her from the last backup.
+    pub(super) fn restore_purged_account(&mut self) {
+        self.main.cli(&format!("account delete {EVA} --yes"));
+        self.main.cli(&format!("account purge {EVA} --yes"));
+        self.await_following();
+        self.main.cli(&format!("backup restore --account {EVA}"));
+        let view = self.surroundings.as_client(&self.main.server, "look");
+        self.broken.extend(self.entered.compare(&view, Operation::Restore, &[]));
     }
 
     /// Migrates the stopped installation to the next engine, and takes it back. Then copies it while it runs, and calls

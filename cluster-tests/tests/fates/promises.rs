@@ -1,4 +1,5 @@
 //! What each fate promises about the pairs before and after its operation. Each function returns the broken promises.
+//! What people have entered is compared in `client_view`.
 
 use std::collections::BTreeSet;
 
@@ -140,7 +141,8 @@ fn copied(source: Change, copy: &Contents, table: &Schema, is_copied: bool) -> O
 /// `source` spans the backup, and `restored` is an installation that was restored from it.
 pub(super) fn backup(source: Change, restored: &Contents) -> Vec<String> {
     each_table(Operation::Backup, &|table| {
-        copied(source, restored, table, table.fates.backup == Backup::Copied)
+        let is_ended = exceptions::ENDED_BY_RESTORE.contains(&table.name);
+        copied(source, restored, table, table.fates.backup == Backup::Copied && !is_ended)
     })
 }
 
@@ -161,11 +163,14 @@ pub(super) fn live_migration(source: Change, target: &Contents) -> Vec<String> {
 /// `imported` is a new installation that has got only the exports of `source`.
 pub(super) fn export(source: &Contents, imported: &Contents) -> Vec<String> {
     each_table(Operation::Export, &|table| match table.fates.export {
+        Export::Mail | Export::Directory if exceptions::is_seen(table.name) => None,
         Export::Mail | Export::Directory => unless(
             source.of(table.name).is_empty() || !imported.of(table.name).is_empty(),
             "the export has nothing of it",
         ),
-        Export::Dropped(_) => none_of(&imported.of(table.name), "pairs should be dropped, but were imported"),
+        Export::Dropped(_) | Export::Reported(_) => {
+            none_of(&imported.of(table.name), "pairs should be dropped, but were imported")
+        }
         Export::Internal => None,
     })
 }
@@ -225,13 +230,14 @@ pub(super) fn restore(saved: &Contents, change: Change, old: u64, new: u64) -> V
                     "pairs are missing or differ",
                 )
             }
+            Restore::By(_) if exceptions::is_seen(table.name) => None,
             Restore::By(_) if former.is_empty() => unless(change.touches(table), "nothing has changed"),
             Restore::By(_) => unless(!returned.is_empty(), "the restored account has no pair"),
-            Restore::Dropped(_) if is_given(table) => {
+            Restore::Dropped(_) | Restore::Reported(_) if is_given(table) => {
                 none_of(&returned, "pairs should be dropped, but have returned")
             }
             // The server may write bookkeeping of its own for the new account.
-            Restore::Dropped(_) | Restore::Derived(_) => None,
+            Restore::Dropped(_) | Restore::Reported(_) | Restore::Derived(_) => None,
         }
     })
 }
@@ -264,6 +270,7 @@ pub(super) fn merge(gap: Change, change: Change, report: &[String]) -> Vec<Strin
         Merge::Applied(_) | Merge::Reported(_) if !gap.touches(table) => {
             Some("the former region has not changed it: do so in `gap` of fill_tables.py".to_owned())
         }
+        Merge::By(_) if exceptions::is_seen(table.name) => None,
         Merge::Applied(_) | Merge::By(_) => {
             unless(change.touches(table) || !gap.touches(table), "nothing was merged")
         }

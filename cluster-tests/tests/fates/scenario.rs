@@ -23,6 +23,7 @@ fn run(engine: Engine) {
     trial.rename();
     trial.delete_and_undelete();
     let ann = trial.restore_account_and_purge();
+    trial.restore_purged_account();
     trial.migrate_and_move();
     // Only Raft has merges: FoundationDB replicates between regions by itself.
     if engine == Engine::Raft {

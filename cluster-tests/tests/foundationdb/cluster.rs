@@ -5,9 +5,11 @@ use std::fs;
 use serde_json::{Value, json};
 use sterna_cluster_tests::admin_api::ApiCaller;
 use sterna_cluster_tests::cluster::refused;
+use sterna_cluster_tests::fake_clock::FakeClock;
 use sterna_cluster_tests::host::wait_for;
 use sterna_cluster_tests::on_foundationdb::SharedDatabase;
 use sterna_cluster_tests::server::{Options, Service, TestServer, address};
+use sterna_cluster_tests::{needs, require};
 use sterna_fdb_server::TestDatabase;
 
 use crate::support::moving::{self, engine, engines};
@@ -105,6 +107,7 @@ fn backups_are_exact_incremental_and_restorable() {
 
 #[test]
 fn cluster_moves_to_raft_while_it_serves() {
+    require!(needs::faketime());
     let shared = SharedDatabase::new(TestDatabase::any());
     let mut nodes: [_; 3] = shared.start(&["ann"], &Options::default());
     mail::deliver(&nodes[0], "ann", "before");
@@ -141,7 +144,15 @@ fn cluster_moves_to_raft_while_it_serves() {
     drop(idle);
     nodes[0].add_account("bob");
     mail::deliver(&late, "bob", "known now");
-    for node in &mut nodes {
+
+    // By this clock no certificate is valid, so the other voters must confirm each other without a restart.
+    let clock = FakeClock::default();
+    clock.set(-365 * 24 * 60 * 60);
+    nodes[0].reconfigure(&prepared, &engine("raft"));
+    nodes[0].restart_in(clock.environment());
+    nodes[0].restart_in(Vec::new());
+    assert_eq!(mail::messages(&nodes[0], "ann").len(), 3);
+    for node in &mut nodes[1..] {
         node.restart_with(&prepared, &engine("raft"));
         assert_eq!(mail::messages(node, "ann").len(), 3);
     }

@@ -88,6 +88,33 @@ fn submit(server: &TestServer, account: &str, recipient: &str, message: &str) ->
 }
 
 #[test]
+fn event_keeps_the_file_of_its_invitation() {
+    let office = Office::start();
+    let mail = |sequence: u32, content: &str| {
+        let calendar = itip("REQUEST", "plan", sequence, 9, &format!("{ORA}\nATTACH:CID:plan@far.test"));
+        format!(
+            "{FROM_ORA}\r\nTo: <{ANN}>\r\nSubject: Plans\r\nContent-Type: multipart/mixed; boundary=b\r\n\r\n\
+             --b\r\nContent-Type: text/calendar\r\n\r\n{calendar}\r\n\
+             --b\r\nContent-Type: application/pdf; name=Plan.pdf\r\nContent-ID: <plan@far.test>\r\n\r\n{content}\r\n\
+             --b--\r\n"
+        )
+    };
+    let file = || find(&office.ann, "plan").expect("a copy").value("ATTACH").map(str::to_owned);
+    let id = incoming::send(&office.server, "bounces@far.test", &[ANN], &mail(0, "first"));
+    trace_with(&office.server, &id, CHANGED);
+    assert_eq!(file().as_deref(), Some("Zmlyc3Q="));
+
+    // The webmail adds what it has parsed, or lets the server apply the part.
+    let ann = client(&office.server, "ann");
+    let part = format!("{}_1", ann.upload(mail(1, "second").as_bytes()).expect("a blob"));
+    let parsed = call(&ann, "CalendarEvent/parse", json!({"blobIds": [part]}));
+    let links = parsed["parsed"][&part][0]["links"].to_string();
+    assert!(links.contains("data:application/pdf;base64,c2Vjb25k") && links.contains("Plan.pdf"), "{parsed}");
+    assert_eq!(call(&ann, "CalendarEvent/applyMessage", json!({"blobId": part}))["outcome"], "applied");
+    assert_eq!(file().as_deref(), Some("c2Vjb25k"));
+}
+
+#[test]
 fn accepted_sender_alone_changes_its_meeting() {
     let office = Office::start();
     // The header, the organizer, and the header of another customer or guest.

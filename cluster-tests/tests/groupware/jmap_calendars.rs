@@ -202,25 +202,75 @@ fn colleague_is_invited_and_answers_over_jmap() {
 }
 
 #[test]
-fn only_owner_undeletes_the_stored_lines() {
+fn undelete_has_only_lines_its_user_could_read() {
     let server = start(&["ann", "bob"]);
     let ann = client(&server, "ann");
-    let bob = client(&server, "bob");
+    let sharee = client(&server, "bob");
+    let bob = visiting(&sharee, &ann);
     let dav = DavClient::new(&server, "ann");
     let calendar = default_calendar(&ann);
-    let share = json!({"shareWith": {&bob.account: {"mayReadItems": true, "mayWriteAll": true}}});
+    let rights = json!({"mayReadItems": true, "mayWriteAll": true});
+    let share = json!({"shareWith": {&sharee.account: rights}});
     assert_eq!(update(&ann, "Calendar", &calendar, share), Ok(()));
-    for (uid, user, is_kept) in [("a", &ann, true), ("b", &visiting(&bob, &ann), false)] {
-        let lines = format!("DTSTART:20370323T090000Z\nX-KEPT:{uid}");
+    let store = |uid: &str, lines: &str| {
+        let lines = format!("DTSTART:20370323T090000Z\n{lines}");
         dav.put(&dav.calendars(&format!("calendar/{uid}.ics")), &event(uid, &lines)).expect(201);
-        assert_eq!(destroy(user, EVENT, &text(&found(&ann, json!({"uid": uid}))[0])), Ok(()));
+        text(&found(&ann, json!({"uid": uid}))[0])
+    };
+    let stored = |uid: &str| find(&dav, uid).expect("an event").text;
+
+    // The user that deletes, the user that undeletes, and whether that names the version.
+    for (uid, class, deleter, user, has_etag, is_kept) in [
+        ("own", "PUBLIC", &ann, &ann, false, true),
+        ("shared", "PUBLIC", &bob, &bob, true, true),
+        ("unseen", "PUBLIC", &ann, &bob, false, false),
+        ("private", "PRIVATE", &ann, &bob, true, false),
+    ] {
+        let id = store(uid, &format!("CLASS:{class}\nX-KEPT:1"));
+        let response = call(deleter, "CalendarEvent/set", json!({"destroy": [id], "withEtags": true}));
+        let etag = has_etag.then(|| text(&response["oldEtags"][&id]));
         let mut copy = monday(&calendar, "Copy");
         copy["uid"] = uid.into();
-        let response = call(user, "CalendarEvent/set", json!({"create": {"e": copy}, "undelete": true}));
+        let undelete = json!({"create": {"e": copy}, "undelete": true, "undeleteEtag": etag});
+        let response = call(user, "CalendarEvent/set", undelete);
         assert!(response["notCreated"].is_null(), "{response}");
-        let stored = dav.get(&dav.calendars("calendar/")).expect(200).body;
-        assert_eq!(stored.contains(&format!("X-KEPT:{uid}")), is_kept, "{stored}");
+        assert_eq!(stored(uid).contains("X-KEPT"), is_kept, "{uid}");
     }
+
+    // JSON shows no difference between the second exception and its series.
+    let exception = |day: &str, lines: &str| {
+        format!(
+            "END:VEVENT\nBEGIN:VEVENT\nUID:series\nDTSTAMP:20260101T000000Z\nRECURRENCE-ID:{day}T090000Z\n\
+             DTSTART:{day}T090000Z\n{lines}"
+        )
+    };
+    let first = exception("20370330", "SUMMARY:Other\nX-KEPT:1");
+    let second = exception("20370406", "X-KEPT:2");
+    let id = store("series", &format!("RRULE:FREQ=WEEKLY\n{first}\n{second}"));
+    let before = get(&bob, EVENT, &id);
+    let old = json!({"recurrenceRule": before["recurrenceRule"], "recurrenceOverrides": before["recurrenceOverrides"]});
+    let undo = |etag: &str| {
+        let undelete = json!({"update": {&id: old}, "undelete": true, "undeleteEtag": etag});
+        let response = call(&bob, "CalendarEvent/set", undelete);
+        assert!(response["notUpdated"].is_null(), "{response}");
+        stored("series")
+    };
+    let shown = occurrences(&bob);
+    let one = text(&shown.iter().find(|it| it["title"] == "Other").expect("an occurrence")["id"]);
+    let ended = json!({"recurrenceRule/count": 1, "recurrenceOverrides": null});
+    for (changed, deletion) in [
+        (&one, json!({"destroy": [one], "withEtags": true})),
+        (&id, json!({"update": {&id: ended}, "withEtags": true})),
+    ] {
+        let etag = text(&call(&bob, "CalendarEvent/set", deletion)["oldEtags"][changed]);
+        assert!(!stored("series").contains("X-KEPT:1"));
+        let back = undo(&etag);
+        assert_eq!([back.matches("X-KEPT").count(), back.matches("BEGIN:VEVENT").count()], [2, 3], "{back}");
+        assert_eq!(occurrences(&bob), shown);
+    }
+    assert_eq!(destroy(&ann, EVENT, &one), Ok(()));
+    let back = undo(&"0".repeat(32));
+    assert!(back.contains("SUMMARY:Other") && !back.contains("X-KEPT:1"), "{back}");
 }
 
 #[test]

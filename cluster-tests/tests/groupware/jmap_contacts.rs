@@ -42,6 +42,40 @@ fn await_push(events: &mut Pending, account: &str, kind: &str, state: &Value) {
 }
 
 #[test]
+fn undeleted_card_has_its_stored_lines() {
+    let server = start(&["ann", "bob"]);
+    let ann = client(&server, "ann");
+    let sharee = client(&server, "bob");
+    let bob = visiting(&sharee, &ann);
+    let dav = DavClient::new(&server, "ann");
+    let [book, _] = books(&ann);
+    let share = json!({"shareWith": {&sharee.account: {"mayRead": true, "mayWrite": true}}});
+    assert_eq!(update(&ann, "AddressBook", &book, share), Ok(()));
+    for (uid, user, undeletes, has_etag, is_kept) in [
+        ("a", &ann, true, false, true),
+        ("b", &ann, false, false, false),
+        ("c", &bob, true, true, true),
+        ("d", &bob, true, false, false),
+    ] {
+        let line = format!("X-KEPT:{uid}");
+        dav.put(&dav.contacts(&format!("contacts/{uid}.vcf")), &card(uid, &format!("FN:Bea\n{line}")))
+            .expect(201);
+        let old = text(&call(&ann, "ContactCard/query", json!({"filter": {"uid": uid}}))["ids"][0]);
+        let response = call(user, "ContactCard/set", json!({"destroy": [old], "withEtags": true}));
+        let etag = has_etag.then(|| text(&response["oldEtags"][&old]));
+        let mut copy = person(&book, "Bea", "Berg");
+        copy["uid"] = uid.into();
+        let undelete = json!({"create": {"c": copy}, "undelete": undeletes, "undeleteEtag": etag});
+        let response = call(user, "ContactCard/set", undelete);
+        let id = text(&response["created"]["c"]["id"]);
+        // Only the stored card has this name.
+        assert_eq!(get(&ann, "ContactCard", &id)["name"]["full"] == "Bea", is_kept, "{response}");
+        let stored = dav.get(&dav.contacts("contacts/")).expect(200).body;
+        assert_eq!(stored.contains(&line), is_kept, "{stored}");
+    }
+}
+
+#[test]
 fn contacts_are_announced_only_after_use() {
     let server = TestServer::start(&["ann"]);
     let ann = client(&server, "ann");

@@ -1,5 +1,6 @@
 //! Calendars, contacts and meetings, through CalDAV, CardDAV, JMAP and mail.
 
+mod accents;
 mod admin;
 mod agreement;
 mod bad_input;

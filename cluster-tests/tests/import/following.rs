@@ -214,9 +214,9 @@ fn emptied_source_deletes_nothing() {
 }
 
 #[test]
-fn mail_imported_by_first_release_is_followed() {
-    require!(needs::dovecot(), needs::first_release());
-    let mut site = Move::start(&Options { binary: binary::first_release(), ..Options::default() });
+fn mail_imported_by_last_release_is_followed() {
+    require!(needs::dovecot(), needs::last_release());
+    let mut site = Move::start(&Options { binary: binary::last_release(), ..Options::default() });
     let mut old = site.old();
     command(&mut old, "CREATE Work");
     append(&mut old, "INBOX", &["read", "filed", "mine", "dropped"]);

@@ -110,6 +110,21 @@ fn public_folders_keep_their_mail_and_rights() {
         let listed = scene.as_ann("LIST \"\" Shared/*");
         assert!(listed.contains("Public/Trash") && !listed.contains("Closed"), "{listed}");
     }
+
+    // In a newer backup, Bob has replaced Ann in the group, and the closed folder inherits its rights.
+    let file = scene.backup.path().join("hMailServerBackup.xml");
+    let octets = std::fs::read(&file).expect("readable");
+    let units: Vec<u16> = octets[2..].as_chunks::<2>().0.iter().copied().map(u16::from_le_bytes).collect();
+    let newer = String::from_utf16(&units)
+        .expect("UTF-16")
+        .replace(r#"<Member Name="ann@old.test""#, r#"<Member Name="bob@old.test""#)
+        .replace(r#"<Permission Type="0" Rights="2047" Holder="bob@old.test" />"#, "");
+    std::fs::write(&file, newer).expect("written");
+    let warnings = run(&mut scene.import()).succeeded().stderr;
+    let rights = [scene.as_ann(&format!("MYRIGHTS {trash}")), as_bob(&format!("MYRIGHTS {trash}/Closed"))];
+    assert!(rights[0].ends_with(" lr") && rights[1].ends_with(" lri"), "{rights:?}");
+    assert!(warnings.contains("removed: Public/Trash: rights of \"ann@old.test\""), "{warnings}");
+    assert!(!scene.as_ann("LIST \"\" Shared/*").contains("Closed"), "the folder opens for no further user");
 }
 
 #[test]

@@ -17,6 +17,7 @@ mod move_extras;
 mod move_faults;
 mod move_waves;
 mod on_server;
+mod settings;
 mod sizes;
 mod spam_filter;
 mod sql;

@@ -190,12 +190,20 @@ fn refused_folder_name_is_replaced() {
     let old = Dovecot::start_with("namespace inbox {\n separator = /\n}\n");
     let server = switched_from(old.plain_port);
     let mut here = mail::log_in(&server, "ann");
-    command(&mut here, "CREATE Kunde.de");
-    append(&mut here, "Kunde.de", &text("m-offer"));
+    let folders =
+        [("Kunde.de", "m-offer"), ("Kunde_de", "m-own"), ("v.1_2", "m-first"), ("v_1.2", "m-second")];
+    for (folder, subject) in folders {
+        command(&mut here, &format!("CREATE {folder}"));
+        append(&mut here, folder, &text(subject));
+    }
     server.cli(&["move", "back", ANN]);
     server.cli(&["move", "run", DOMAIN]);
-    assert_eq!(contents(&mut log_in_at(&old, ANN)), ["Kunde_de m-offer"]);
-    assert_eq!(contents(&mut mail::log_in(&server, "ann")), ["Kunde.de m-offer"]);
+    assert_eq!(
+        contents(&mut log_in_at(&old, ANN)),
+        ["Kunde_de m-own", "Kunde_de_2 m-offer", "v_1_2 m-first", "v_1_2_2 m-second"]
+    );
+    let unchanged = folders.map(|(folder, subject)| format!("{folder} {subject}"));
+    assert_eq!(contents(&mut mail::log_in(&server, "ann")), unchanged);
 }
 
 #[test]

@@ -5,6 +5,7 @@ pub(crate) mod identity_provider;
 pub(crate) mod ldap;
 mod networks;
 mod password_reset;
+mod removed_users;
 mod shared_cache;
 mod single_sign_on;
 mod sql;

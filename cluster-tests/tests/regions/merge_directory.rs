@@ -13,7 +13,7 @@ use super::pair::{Places, await_copies};
 use super::promotion::{await_merge, rejoin};
 use crate::admin::restored_access::{logs_in, scim};
 use crate::support::incoming::json;
-use crate::support::jmap_objects::{all, update};
+use crate::support::jmap_objects::{all, client, create_id, update};
 use crate::support::keys::{deliver_long, key, rotate, wait_for_subjects};
 use crate::support::mail;
 
@@ -189,6 +189,7 @@ fn access_taken_away_in_gap_stays_away() {
     }
     let rights = mail::command(&mut mail::log_in(&north, "boss"), "GETACL Sent").concat();
     assert!(!rights.contains("bob@") && cli(&north, "account shares boss@").contains("bob@"), "{rights}");
+    assert!(get(&north, "bob", "/senders").to_string().contains("bore.test"));
     assert_eq!(get(&north, "boss", "/hold")["reason"], "lawsuit");
     assert_eq!(ApiCaller::token(&north).get("/domains/example.test")["company"], Value::Null);
     assert!(cli(&north, "audit --json --object gone@").contains("DELETE"));
@@ -199,7 +200,6 @@ fn access_taken_away_in_gap_stays_away() {
         "account twice@: changed: password",
         "alias info@: created",
         "app password \"new\" of bob@: created",
-        "lists of senders of bob@: created",
     ];
     assert_eq!(lines, expected);
 
@@ -382,6 +382,44 @@ fn key_rotated_in_gap_is_taken_over() {
     north.cli(&["backup", "verify"]);
 }
 
+/// Returns the settings that the clients of eve see.
+fn settings_of_eve(node: &TestServer) -> Vec<String> {
+    let mut wire = mail::log_in(node, "eve");
+    let mut lines = Vec::new();
+    for line in [
+        "LIST \"\" *",
+        "LSUB \"\" *",
+        "GETMETADATA Plans /private/comment",
+        "GETMETADATA \"\" /private/vendor/sterna/webmail/one",
+    ] {
+        lines.extend(mail::command(&mut wire, line));
+    }
+    let jmap = client(node, "eve");
+    lines.extend(all(&jmap, "Identity").iter().map(|identity| identity["textSignature"].to_string()));
+    lines.push(json!(all(&jmap, "VacationResponse")).to_string());
+    lines.push(format!("allowed: {}", get(node, "eve", "/senders").to_string().contains("bore.test")));
+    lines.sort_unstable();
+    lines
+}
+
+fn enter_settings_of_eve(node: &TestServer) {
+    let mut wire = mail::log_in(node, "eve");
+    for line in [
+        "CREATE Plans",
+        "SUBSCRIBE Plans",
+        "UNSUBSCRIBE Archive",
+        "SETMETADATA Plans (/private/comment \"from the gap\")",
+        "SETMETADATA \"\" (/private/vendor/sterna/webmail/one \"gap\")",
+    ] {
+        mail::command(&mut wire, line);
+    }
+    let jmap = client(node, "eve");
+    create_id(&jmap, "Identity", json!({ "email": address("eve"), "textSignature": "Eve" }));
+    let absence = json!({ "isEnabled": true, "textBody": "Away" });
+    assert_eq!(update(&jmap, "VacationResponse", "singleton", absence), Ok(()));
+    cli(node, "spam allow eve@ bore.test");
+}
+
 #[test]
 fn mail_of_account_created_in_gap_waits_visibly() {
     let places = Places::new();
@@ -389,6 +427,10 @@ fn mail_of_account_created_in_gap_waits_visibly() {
     begin_gap(&mut north);
     south.add_account("eve");
     mail::deliver(&south, "eve", "for a new account");
+    // The absence notice must not answer that message.
+    mail::wait_for_messages(&south, "eve", 1);
+    enter_settings_of_eve(&south);
+    let settings = settings_of_eve(&south);
     // A newcomer gets an address that still is another account's in the north.
     cli(&south, "account rename bob@ robert@");
     cli(&south, "alias delete bob@");
@@ -411,11 +453,13 @@ fn mail_of_account_created_in_gap_waits_visibly() {
     assert!(cli(&north, "region status").contains("UNFINISHED"));
     let (id, lines) = report(&north);
     let expected = [
-        "bob@: does not exist here: 1 messages wait. Create the account",
+        "bob@: an older account has the address here: 1 messages wait. Rename that account, delete the alias \
+         with this address, and create the account",
         "eve@: does not exist here: 1 messages wait. Create the account",
         "account bob@: created",
         "account eve@: created",
         "account robert@: changed: address",
+        "folders and settings of bob@: wait, because an older account has the address here",
     ];
     assert_eq!(lines, expected);
     assert_eq!(mail::count(&north, "bob"), 0);
@@ -428,5 +472,6 @@ fn mail_of_account_created_in_gap_waits_visibly() {
     await_merge(&south);
     mail::wait_for_messages(&north, "bob", 1);
     mail::wait_for_messages(&north, "eve", 1);
+    assert_eq!(settings_of_eve(&north), settings);
     await_unfinished(0);
 }

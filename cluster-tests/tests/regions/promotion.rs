@@ -1,6 +1,7 @@
 //! Standbys are promoted while they run, and the former primary region returns as their standby.
 
 use std::fs;
+use std::path::{Path, PathBuf};
 
 use sterna_cluster_tests::cluster::{add, join_command, refused};
 use sterna_cluster_tests::host::{TIMEOUT, wait_for, wait_within};
@@ -40,8 +41,8 @@ fn former_primary_merges_and_becomes_standby() {
     await_copies(&north);
     north.stop();
     // The same state as if the standby had the record of this body, and had not copied its object yet.
-    let removed = remove_long_objects(&places.path("north"));
-    assert_eq!(removed, 1);
+    let [copied] = &long_objects(&places.path("north"))[..] else { panic!("not one object") };
+    fs::remove_file(copied).expect("a file");
     south.cli(&["cluster", "key", "rotate"]);
     for subject in ["alone", "long, alone"] {
         send(&south, subject).expect("accepted");
@@ -79,17 +80,45 @@ pub(super) fn await_merge(node: &TestServer) {
     wait_within(2 * TIMEOUT, "the merge", || is_merged().then_some(()));
 }
 
-/// Deletes the files above 100 kB below `folder`, and returns their number.
-fn remove_long_objects(folder: &std::path::Path) -> usize {
-    let remove = |entry: std::io::Result<fs::DirEntry>| {
+/// Returns the files above 100 kB below `folder`.
+fn long_objects(folder: &Path) -> Vec<PathBuf> {
+    let within = |entry: std::io::Result<fs::DirEntry>| {
         let path = entry.expect("an entry").path();
         let facts = fs::metadata(&path).expect("a file or folder");
         match facts.is_dir() {
-            true => remove_long_objects(&path),
-            false => usize::from(facts.len() > 100_000 && fs::remove_file(&path).is_ok()),
+            true => long_objects(&path),
+            false => (facts.len() > 100_000).then_some(path).into_iter().collect(),
         }
     };
-    fs::read_dir(folder).expect("a folder").map(remove).sum()
+    fs::read_dir(folder).expect("a folder").flat_map(within).collect()
+}
+
+#[test]
+fn promoted_node_retries_refused_message() {
+    let places = Places::new();
+    let (mut south, [mut north]) = places.start();
+    await_copies(&north);
+    south.kill();
+    wait_for("the standby to hold mail", || send(&north, "long, held").ok());
+    north.stop();
+    // The hand-over of an unreadable message is refused like that for a deleted domain.
+    let objects = long_objects(&north.data().join("holding/bodies"));
+    let [object] = &objects[..] else { panic!("{objects:?}") };
+    let sound = fs::read(object).expect("a file");
+    fs::write(object, vec![0; sound.len()]).expect("damaged");
+    north.cli(&["region", "promote", "--accept-loss"]);
+    north.run();
+    wait_for("the refusal", || north.log().contains("refuses a held message").then_some(()));
+    let id = wait_for("the refused message", || {
+        let held: serde_json::Value =
+            serde_json::from_str(&north.cli(&["region", "held", "--json"]).stdout).expect("JSON");
+        held[0]["id"].as_str().filter(|_| held[0]["state"] == "held").map(str::to_owned)
+    });
+
+    fs::write(object, sound).expect("put back");
+    north.cli(&["region", "retry", &id]);
+    await_subjects(&north, &["long, held"]);
+    wait_for("the end of the holding store", || (!north.data().join("holding").exists()).then_some(()));
 }
 
 #[test]
@@ -145,6 +174,17 @@ fn promotion_without_majority_of_standbys_is_refused() {
     north[0].cli(&["region", "promote", "--accept-loss"]);
     north[0].run();
     wait_for("the stopped standby's promotion", || is_primary(&north[0]).then_some(()));
+}
+
+#[test]
+fn second_of_two_standbys_is_not_promoted_alone() {
+    let places = Places::new();
+    let (mut south, mut north) = places.start::<2>();
+    north.iter().rev().for_each(await_copies);
+    south.kill();
+    north[0].stop();
+    let shown = refused(&north[1], &["region", "promote", "--accept-loss"]);
+    assert!(shown.contains("too few standbys answer"), "{shown}");
 }
 
 #[test]

@@ -144,6 +144,8 @@ fn switch_back_waits_for_no_lost_body() {
     let mut south = node(&places.options("south"));
     join(&mut south, &north);
     await_copies(&south);
+    // Giving up the lost objects takes half a minute, and a switch needs younger copies.
+    await_copies(&south);
     let before = status(&south);
 
     fs::write(places.path("returned"), &content).expect("written");

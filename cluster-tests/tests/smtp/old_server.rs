@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 use sterna_cluster_tests::admin_api::ApiCaller;
 use sterna_cluster_tests::dav_client::{DavClient, event};
-use sterna_cluster_tests::host::wait_for;
+use sterna_cluster_tests::host::{free_port, wait_for};
 use sterna_cluster_tests::programs::{run, run_with};
 use sterna_cluster_tests::server::{DOMAIN, Service, TestServer, address};
 
@@ -44,6 +44,42 @@ fn colleagues_on_old_server_use_no_daily_limit() {
     }
     mail::wait_for_empty_queue(&new);
     assert_eq!([&old, &new].map(|server| mail::count(server, "bob")), [3, 0]);
+}
+
+#[test]
+fn old_export_undoes_no_later_switch() {
+    let new = TestServer::start(&["ann", "bob"]);
+    let target = format!("127.0.0.1:{}", free_port());
+    new.cli(&["domain", "set", DOMAIN, "--relay-to", &target, "--new-accounts-on-old-server"]);
+    set(&new, "bob", &["--on-old-server"]);
+    let exported = new.cli(&["export", "--directory"]).stdout;
+    let as_json = new.cli(&["export", "--directory", "--json"]).stdout;
+    let mut edited: Value = serde_json::from_str(&as_json).expect("JSON");
+    let stated = ["ann", "bob"].map(|name| edited["accounts"][address(name)]["on_old_server"].as_bool());
+    assert_eq!(stated, [Some(false), Some(true)]);
+    set(&new, "bob", &["--no-on-old-server"]);
+    // The same entries still create accounts where the exported ones were.
+    let renamed = exported.replace("ann@", "cai@").replace("bob@", "dan@");
+    // So does the default of a domain that does not exist yet, even if its settings are refused at first.
+    let elsewhere = exported.replace(DOMAIN, "moved.test").replace("\non_old_server = true", "");
+    let looping = elsewhere.replace(&target, &format!("127.0.0.1:{}", new.port(Service::Mx)));
+    let apply = |file: &str| run_with(&mut new.command(&["apply", "-f", "-"]), file.as_bytes());
+    apply(&exported).succeeded();
+    apply(&renamed).succeeded();
+    apply(&looping).failed();
+    apply(&elsewhere).succeeded();
+    let admin = ApiCaller::token(&new);
+    let is_there = |address: &str| admin.get(&format!("/accounts/{address}"))["on_old_server"] == true;
+    assert_eq!(
+        ["ann", "bob", "cai", "dan"].map(|name| is_there(&address(name))),
+        [false, false, false, true]
+    );
+    assert_eq!(["ann@moved.test", "bob@moved.test"].map(is_there), [false, true]);
+
+    // An edited value switches its account.
+    edited["accounts"][address("ann")]["on_old_server"] = true.into();
+    apply(&edited.to_string()).succeeded();
+    assert_eq!(["ann", "bob"].map(|name| is_there(&address(name))), [true, false]);
 }
 
 #[test]

@@ -192,6 +192,7 @@ const WALL_CLOCK: &[(&str, &str)] = &[
     ("storage/mail/src/mailstore/commands/append.rs", "SAVEDATE"),
     ("storage/mail/src/mailstore/commands/copy_move.rs", "SAVEDATE"),
     ("storage/mail/src/mailstore/commands/deleted.rs", "SAVEDATE"),
+    ("storage/mail/src/mailstore/commands/merged_copies.rs", "SAVEDATE"),
     ("node/admin/src/http/api/mail/mail_archive.rs", "date of the files in an archive, for display"),
     ("node/admin/src/http/api_token.rs", "validity of tokens"),
     ("node/admin/src/http/api/access/tokens.rs", "validity of tokens"),

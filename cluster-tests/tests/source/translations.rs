@@ -1,30 +1,63 @@
-//! The console must translate each phrase that the server sends, such as those of the doctor's findings.
+//! The catalogues in `node/languages` must fit the texts in the sources.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
+use std::process::Command;
 
-use super::source_rules::{root, sources};
+use serde_json::{Value, json};
+use sterna_cluster_tests::programs::run;
+use sterna_cluster_tests::{needs, require};
 
-const TRANSLATIONS: &str = "node/console/src/assets/zh_findings.js";
+use super::source_rules::root;
 
-fn value_names(text: &str) -> BTreeSet<&str> {
-    text.split('{').skip(1).filter_map(|rest| rest.split('}').next()).collect()
+fn tool() -> Command {
+    let mut node = Command::new("node");
+    node.arg(root().join("node/languages/tools/texts.mjs"));
+    node
 }
 
 #[test]
-fn each_phrase_has_translation_with_same_values() {
-    let code: String = sources(&["node"]).into_iter().map(|(_, text)| text).collect();
-    let calls = code.split("text!(").skip(1);
-    let keys: BTreeSet<&str> =
-        calls.filter_map(|rest| rest.trim_start().strip_prefix('"')?.split('"').next()).collect();
-    assert!(keys.contains("allows {addresses}"), "the phrases are not found: {keys:?}");
-    let script = fs::read_to_string(root().join(TRANSLATIONS)).expect("the file exists");
-    let entries = script.lines().filter_map(|line| line.strip_prefix("  \"")?.split_once("\": \""));
-    let translations: BTreeMap<&str, &str> = entries.collect();
-    let is_translated =
-        |key: &str| translations.get(key).is_some_and(|chinese| value_names(chinese) == value_names(key));
-    let missing: Vec<_> = keys.iter().filter(|key| !is_translated(key)).collect();
-    assert!(missing.is_empty(), "add to {TRANSLATIONS}: {missing:#?}");
-    let unused: Vec<_> = translations.keys().filter(|key| !keys.contains(*key)).collect();
-    assert!(unused.is_empty(), "delete from {TRANSLATIONS}: {unused:#?}");
+fn catalogues_have_their_required_texts() {
+    require!(needs::program("node"));
+    assert_eq!(run(&mut tool()).succeeded().stdout, "");
+}
+
+#[test]
+fn check_names_faults_and_prunes_unused_texts() {
+    require!(needs::program("node"));
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    let path = folder.path().join("qaa.json");
+    let catalogue = json!({
+        "language": {
+            "tag": "qaa", "name": "Made up", "direction": "ltr", "translation": "speaker",
+            "plurals": {"one": "n = 1", "few": "n = 2..4"},
+        },
+        "server": {
+            "Error: {message}.": "{massage}",
+            "No source has this": "a",
+            "And {count} more.": {"one": "a", "other": "{count}"},
+            "{count} new messages in quarantine": {"one": "a", "few": "{count} b", "other": "{count} c"},
+        },
+    });
+    fs::write(&path, catalogue.to_string()).expect("written");
+    let check = |arguments: &[&str]| {
+        let output = tool().arg("--folder").arg(folder.path()).args(arguments).output().expect("runs");
+        assert!(!output.status.success());
+        String::from_utf8(output.stdout).expect("UTF-8")
+    };
+    let listed = check(&["qaa"]);
+    for line in [
+        r#"wrong placeholders: server: "Error: {message}.""#,
+        r#"wrong plural forms: server: "And {count} more.""#,
+        r#"unused: server: "No source has this""#,
+        r#"missing: server: "Invitation""#,
+        r#"missing: login: "Log in""#,
+        r#"missing: webmail: "Inbox""#,
+    ] {
+        assert!(listed.contains(line), "{line}");
+    }
+    assert!(!listed.contains("{count} new messages") && !listed.contains("missing: console"));
+    check(&["--fix", "qaa"]);
+    let fixed: Value = serde_json::from_slice(&fs::read(&path).expect("reads")).expect("JSON");
+    assert!(fixed["server"]["No source has this"].is_null());
+    assert_eq!(fixed["webmail"]["{count} guests"], json!({"one": "", "few": "", "other": ""}));
 }

@@ -13,5 +13,6 @@ pub(crate) mod moving;
 pub(crate) mod old_server;
 pub(crate) mod second_factor;
 pub(crate) mod signer;
+pub(crate) mod snoozing;
 pub(crate) mod spam;
 pub(crate) mod webhooks;

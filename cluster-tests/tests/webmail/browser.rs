@@ -1,5 +1,6 @@
 //! The daily work in the webmail. Each test runs a script of `cluster-tests/clients/webmail`.
 
+use sterna_cluster_tests::needs::program;
 use sterna_cluster_tests::require;
 
 use super::script::{run, run_on_cluster};
@@ -99,6 +100,12 @@ fn conversations_show_notices_images_and_files() {
 fn hostile_mail_runs_and_requests_nothing() {
     require!(needs());
     run("hostile_mail");
+}
+
+#[test]
+fn office_content_survives_each_way() {
+    require!(needs(), program("python3"), program("pdftotext"));
+    run("office");
 }
 
 #[test]

@@ -14,13 +14,13 @@ use crate::zone::{self, add_definitions, definition, is_global, used_names};
 /// Real ones have a few thousand.
 ///
 /// Past the limit: an import reports a larger `VTIMEZONE`, and uses only its name.
-/// No test: a comparison.
+/// Test: `large_zone_is_reported_and_event_stays`.
 const MAX_ZONE_OCTETS: usize = 100_000;
 
 /// Further series with the UID of another in an imported file, among which exceptions are divided.
 ///
 /// Past the limit: an import gives the exceptions of further series with one UID to the first of them.
-/// No test: a comparison.
+/// Test: `exceptions_of_further_series_go_to_first`.
 const SERIES_OF_UID: usize = 16;
 
 const END: &str = "END:VCALENDAR\r\n";
@@ -402,6 +402,31 @@ mod tests {
             times.sort();
             assert_eq!(times, ["0104T0900 0111T1000", "0105T1400 0113T1400"]);
         }
+    }
+
+    #[test]
+    fn exceptions_of_further_series_go_to_first() {
+        let series = |minute: usize| {
+            format!(
+                "BEGIN:VEVENT|UID:1|DTSTART:20270104T09{minute:02}00Z|RRULE:FREQ=DAILY|END:VEVENT|\
+                 BEGIN:VEVENT|UID:1|RECURRENCE-ID:20270105T09{minute:02}00Z|DTSTART:20270105T120000Z|END:VEVENT"
+            )
+        };
+        let text = calendar(&(0..SERIES_OF_UID + 2).map(series).collect::<Vec<_>>().join("|"));
+        let objects = objects(&text);
+        assert_eq!(objects.len(), SERIES_OF_UID + 2);
+        assert_eq!(objects.iter().map(|it| it.components().count()).sum::<usize>(), 2 * objects.len());
+        assert_eq!(objects.iter().find(|it| it.uid() == "1").map(|it| it.components().count()), Some(3));
+    }
+
+    #[test]
+    fn large_zone_is_reported_and_event_stays() {
+        let zone = OWN_ZONE.replace("TZID:Own", &format!("TZID:Own|COMMENT:{}", "x".repeat(MAX_ZONE_OCTETS)));
+        let text =
+            calendar(&format!("{zone}|BEGIN:VEVENT|UID:a|DTSTART;TZID=Own:20270104T090000|END:VEVENT"));
+        let read: Vec<_> = File::read(text.as_bytes()).map(|it| it.map(|it| it.uid().to_owned())).collect();
+        let refused = Refused { title: "Own".into(), reason: Invalid::TooLarge(MAX_ZONE_OCTETS) };
+        assert_eq!(read, [Ok("a".to_owned()), Err(refused)]);
     }
 
     #[test]

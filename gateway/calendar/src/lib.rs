@@ -5,6 +5,7 @@ pub mod allowance;
 pub mod busy;
 pub mod content;
 pub mod file;
+pub mod file_encoding;
 pub mod itip;
 pub mod json;
 pub mod library;

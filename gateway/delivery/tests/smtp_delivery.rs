@@ -356,6 +356,33 @@ async fn message_over_memory_budget_returns_452() {
     server.shut_down().await;
 }
 
+/// A footer takes seven times the size of the text, and one request may use 10 MiB of this budget.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn footer_beyond_memory_budget_returns_552() {
+    let server = TestServer::with_budget(16 << 20).await;
+    let name = "a.example".parse().expect("a name");
+    let changed = server.directory.update_domain(&name, |domain| {
+        domain.footer = Some("Regards".to_owned());
+        Ok(())
+    });
+    changed.await.expect("changed");
+    let mut client = server.connect(server.submissions).await;
+    client.hello("EHLO").await;
+    client.log_in("ann@a.example").await;
+    let large = format!("{MESSAGE}{}", "\r\n0123456789".repeat(150_000));
+    for (to, message, expected) in [
+        ("x@away.example", large.as_str(), "552 5.3.4"),
+        ("x@away.example", MESSAGE, "250"),
+        // Mail within the domain gets no footer.
+        ("bob@a.example", large.as_str(), "250"),
+    ] {
+        let reply = client.mail("ann@a.example", &[to], message).await;
+        assert!(reply.starts_with(expected), "{to}: {reply}");
+    }
+    client.ask("QUIT", "221").await;
+    server.shut_down().await;
+}
+
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn failed_handshake_withdraws_starttls_offer() {
     let server = TestServer::new().await;

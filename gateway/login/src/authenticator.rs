@@ -4,10 +4,12 @@ mod admission;
 mod console_login;
 mod first_sign_on;
 mod priority;
+mod removed_users;
 mod scram_login;
 mod stored_hash;
 mod token_login;
 
+use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
@@ -19,12 +21,12 @@ use sterna_gateway_net::TlsError;
 use sterna_gateway_net::budget::{self, Payer};
 use sterna_gateway_net::ip_network::{Network, source_key, source_networks};
 use sterna_storage_directory::{Account, Directory, Rehash};
-use sterna_storage_types::{Cache, Credential, DomainName, Login, Secret, Timestamp, boxed};
+use sterna_storage_types::{AccountId, Cache, Credential, DomainName, Login, Secret, Timestamp, boxed};
 use tokio::time::timeout;
 
 use super::app_password;
 use super::error::LoginError;
-use super::external::{ExternalDirectories, GivenPassword, LOGIN_CACHE_ENTRIES};
+use super::external::{ExternalDirectories, GivenPassword, LOGIN_CACHE_ENTRIES, WatchedUser};
 use super::identity_provider::{IdentityProvider, IdentityProviderConfig};
 use super::ldap::LdapConfig;
 use super::password::{CheckPriority, HashCost, PasswordError, PasswordPool, normalize};
@@ -82,8 +84,8 @@ pub struct LoginConfig {
     pub stored_hints: bool,
     /// Whether mail programs may use the temporary password of an account that needs a second factor.
     pub temporary_password_skips_second_factor: bool,
-    /// Whether the app passwords and API tokens of an account with a password in LDAP or SQL work only while
-    /// the user is found there.
+    /// Whether the sessions, app passwords and API tokens of an account with a password in LDAP or SQL work only
+    /// while the user is found there.
     pub look_up_external_users: bool,
 }
 
@@ -149,6 +151,10 @@ struct Shared {
     stores_hints: bool,
     temporary_password_skips_second_factor: bool,
     look_up_external_users: bool,
+    /// The accounts with a password in LDAP or SQL that have had a session on this node.
+    watched_users: Mutex<BTreeMap<AccountId, WatchedUser>>,
+    /// The number of missing users that keep their sessions, by the index of their LDAP directory or SQL database.
+    spared_users: Mutex<BTreeMap<usize, usize>>,
     /// Whether SCRAM works for all accounts.
     offers_scram: AtomicBool,
     throttle: Mutex<Throttle>,
@@ -224,6 +230,8 @@ impl Authenticator {
             stores_hints: config.stored_hints,
             temporary_password_skips_second_factor: config.temporary_password_skips_second_factor,
             look_up_external_users: config.look_up_external_users,
+            watched_users: Mutex::default(),
+            spared_users: Mutex::default(),
             offers_scram: AtomicBool::new(false),
             throttle: Mutex::new(Throttle::new()),
             recent_logins: RecentLogins::new(config.stored_hints),
@@ -329,6 +337,9 @@ impl Authenticator {
         source: IpAddr,
     ) -> Result<(Arc<Account>, Credential), LoginError> {
         let (account, verified) = self.in_equal_time(self.verify_now(login, password, source)).await?;
+        if verified == VerifiedPassword::Own {
+            self.note_external_login(&account);
+        }
         Ok((account, verified.credential()))
     }
 

@@ -1,7 +1,8 @@
 //! Passwords that are kept outside of Sterna: in LDAP directories and SQL databases. Sterna never changes
 //! them.
 
-use std::time::Duration;
+use std::ops::Range;
+use std::time::{Duration, Instant};
 
 use sterna_gateway_net::TlsError;
 use sterna_storage_directory::{Account, Directory};
@@ -21,7 +22,7 @@ pub(super) const LOGIN_CACHE_ENTRIES: u64 = 100_000;
 ///
 /// Past the limit: app passwords and API tokens of a removed user stop working.
 /// Test: `user_removed_from_ldap_loses_app_passwords`.
-const EXTERNAL_USER_TTL: Duration = Duration::from_secs(30);
+pub(super) const EXTERNAL_USER_TTL: Duration = Duration::from_secs(30);
 
 /// All configured directories. Each domain uses the first directory that serves it. LDAP directories are
 /// considered before SQL databases.
@@ -45,10 +46,20 @@ impl ExternalDirectories {
         self.ldap.is_empty() && self.sql.is_empty()
     }
 
+    /// Returns the indices of all directories.
+    pub(super) fn sources(&self) -> Range<usize> {
+        0..self.ldap.len() + self.sql.len()
+    }
+
+    /// Returns the index of the directory that checks passwords for this domain.
+    pub(super) fn source_of(&self, domain: &DomainName) -> Option<usize> {
+        let ldap = self.ldap.iter().map(LdapDirectory::domains);
+        ldap.chain(self.sql.iter().map(SqlDirectory::domains)).position(|domains| includes(domains, domain))
+    }
+
     /// Returns whether a directory checks passwords for this domain.
     pub(super) fn serves(&self, domain: &DomainName) -> bool {
-        let ldap = self.ldap.iter().map(LdapDirectory::domains);
-        ldap.chain(self.sql.iter().map(SqlDirectory::domains)).any(|domains| includes(domains, domain))
+        self.source_of(domain).is_some()
     }
 
     /// Returns whether the source with this name is one of the LDAP directories.
@@ -130,6 +141,21 @@ impl ExternalDirectories {
 
 fn user_key(account: &Account) -> String {
     format!("{} {}", account.id, account.address)
+}
+
+/// An account that this node looks up regularly.
+#[derive(Clone, Copy)]
+pub(super) struct WatchedUser {
+    /// The index of its LDAP directory or SQL database.
+    pub(super) source: usize,
+    /// Set while this node refuses its stored sessions, because the user was missing: the time of the last lookup.
+    pub(super) refused: Option<Instant>,
+}
+
+impl WatchedUser {
+    pub(super) fn new(source: usize, is_refused: bool) -> Self {
+        Self { source, refused: is_refused.then(Instant::now) }
+    }
 }
 
 /// A password to check, and where its hash is computed.

@@ -1,5 +1,5 @@
 //! Lists the file names and media types in a message, as rules test them. That includes the files that its MIME
-//! structure does not show: those in TNEF, in encoded messages, within a text, and within an event.
+//! structure does not show: those in TNEF, in signed or encoded messages, within a text, and within an event.
 
 use std::borrow::Cow;
 
@@ -7,7 +7,7 @@ use super::parameter::MIME_PARAMETERS;
 use super::parse::{self, MIME_DEPTH, MIME_PARTS};
 use super::search::{FILE_START_OCTETS, FileContent, folded, push_names, tolerant_decoder};
 use super::structure::{Encoding, Kind, Part, Structure};
-use super::{calendar_files, charset, header, part_encoding, tnef, uuencode};
+use super::{calendar_files, charset, header, part_encoding, signed_data, tnef, uuencode};
 
 /// Maximum nesting of TNEF, encoded messages and encoded files.
 ///
@@ -92,12 +92,17 @@ impl Search {
             || tnef::is_tnef(&decoded(part, start));
         let is_calendar =
             calendar_files::is_calendar(part) || names.lines().any(|name| as_saved(name).ends_with(".ics"));
-        if !is_message && !is_text && !may_be_tnef && !is_calendar {
+        let may_be_signed = signed_data::is_declared(part);
+        if !is_message && !is_text && !may_be_tnef && !is_calendar && !may_be_signed {
             return Some(());
         }
         let content = decoded(part, body);
         if let Cow::Owned(octets) = &content {
             self.octets_left = self.octets_left.checked_sub(octets.len())?;
+        }
+        if may_be_signed && let Some(entity) = signed_data::content(&content) {
+            self.octets_left = self.octets_left.checked_sub(entity.len())?;
+            self.message(&entity, depth + 1)?;
         }
         self.file(&content, is_message, depth + 1)?;
         if is_calendar {
@@ -166,7 +171,8 @@ impl Search {
         let media_type = media_type.split(';').next().unwrap_or_default().trim();
         self.found.media_types.push_str(&last_octets(media_type).to_ascii_lowercase());
         self.found.media_types.push('\n');
-        Some(media_type.eq_ignore_ascii_case("message/rfc822"))
+        // Outlook stores a clear-signed entity as a file.
+        Some(["message/rfc822", "multipart/signed"].iter().any(|one| media_type.eq_ignore_ascii_case(one)))
     }
 
     fn add_name(&mut self, folded_name: &str) {

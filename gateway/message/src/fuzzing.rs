@@ -4,14 +4,19 @@ use super::{Kind, Summary};
 use crate::attachments::Attachments;
 use crate::parse::MIME_PARTS;
 use crate::preview::PREVIEW_CHARACTERS;
-use crate::tnef;
+use crate::{signed_data, tnef, unwrap};
 
 /// Checks that every range is within the message, that children are in order within their parents, that each
 /// part is consistent with its `Kind`, and that the summary survives encoding and decoding. Also reads the
-/// input as TNEF.
+/// input as TNEF and as a signature, and unwraps it.
 pub fn assert_sound(message: &[u8]) {
     tnef::assert_sound(message);
     Attachments::of(message);
+    signed_data::content(message);
+    for file in [&b""[..], b"Content-Type: application/ms-tnef\r\n\r\n"] {
+        let wrapped = [file, message].concat();
+        assert!(unwrap::unwrapped(&wrapped).len() <= unwrap::memory_octets(wrapped.len()));
+    }
     let summary = Summary::from_message(message);
     let parts = summary.structure.parts();
     assert!(!parts.is_empty() && parts.len() <= MIME_PARTS);

@@ -28,11 +28,16 @@ pub mod calendar_files;
 pub mod charset;
 pub mod collation;
 pub mod encoded_word;
+pub mod files;
 pub mod html;
+pub mod referenced_files;
+mod rtf;
 pub mod search;
+mod signed_data;
 mod tnef;
 mod transcoder;
 pub mod transfer_encoding;
+pub mod unwrap;
 mod uuencode;
 
 // CPU-bound work on large messages.

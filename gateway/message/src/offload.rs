@@ -8,7 +8,7 @@ use tokio::task::JoinError;
 
 use super::Summary;
 
-/// Messages of at least this many octets are parsed and signed in the blocking pool. The work takes some
+/// Messages of at least this many octets are parsed and verified in the blocking pool. The work takes some
 /// milliseconds per MiB, which would delay the other tasks on the same thread.
 pub const OFFLOAD_FROM_OCTETS: usize = 256 * 1024;
 

@@ -1,9 +1,15 @@
 //! Summary of a message: ENVELOPE, BODYSTRUCTURE with part offsets, PREVIEW, and references. Computed on
 //! arrival and stored with the message, so that FETCH, SORT and THREAD need not read the body.
 
+use super::files::{self, FileMarks};
 use super::imap_envelope::ImapEnvelope;
 use super::structure::Structure;
-use super::{parse, preview, references};
+use super::{parse, preview, references, unwrap};
+
+/// A larger message is not unwrapped for its summary, so each of its wrappers counts as a file.
+const UNWRAPPED_MESSAGE_OCTETS: usize = 128 << 10;
+/// So does a `winmail.dat` with more text and RTF.
+const UNWRAPPED_SUMMARY_OCTETS: usize = 512 << 10;
 
 /// Summary of a message. Offsets are relative to the message as it was parsed. A recipient's copy begins with
 /// a local header, which holds the fields added for that recipient. To get an offset in the copy, add the
@@ -22,6 +28,8 @@ pub struct Summary<'a> {
     /// Whether `envelope` and `references` may differ from the last field of each name, which is what JMAP
     /// shows. Older releases never set it.
     pub has_irregular_fields: bool,
+    /// What the structure does not show about the files.
+    pub file_marks: FileMarks,
 }
 
 impl<'a> Summary<'a> {
@@ -29,11 +37,38 @@ impl<'a> Summary<'a> {
     /// `application/octet-stream`.
     pub fn from_message(message: &'a [u8]) -> Self {
         let (structure, envelope) = parse::parse(message);
-        let preview = preview::from_message(&structure, message).into();
+        let mut preview = preview::from_message(&structure, message);
+        let has_unused_picture = files::has_unused_picture(&structure, message);
+        let mut file_marks = FileMarks { wraps_no_file: false, has_unused_picture };
+        if message.len() <= UNWRAPPED_MESSAGE_OCTETS && files::wrappers(&structure).next().is_some() {
+            let entity = unwrap::within(message, UNWRAPPED_SUMMARY_OCTETS);
+            let (inner, _) = parse::parse(&entity);
+            let has_unused_picture = files::has_unused_picture(&inner, &entity);
+            let inner_marks = FileMarks { wraps_no_file: false, has_unused_picture };
+            file_marks.wraps_no_file = files::files(&inner, inner_marks).is_empty();
+            if preview.is_empty() {
+                preview = preview::from_message(&inner, &entity);
+            }
+        }
         let header = &message[..super::header::length(message)];
         let references = Some(references::from_header(header, &envelope).into());
         let has_irregular_fields = has_irregular_fields(header, &envelope);
-        Self { envelope, structure, preview, references, has_irregular_fields }
+        Self { envelope, structure, preview: preview.into(), references, has_irregular_fields, file_marks }
+    }
+
+    /// Returns whether the message has a part that a reader offers as a file.
+    pub fn has_files(&self) -> bool {
+        !files::files(&self.structure, self.file_marks).is_empty()
+    }
+
+    /// Returns whether the message may have files that appear only when it is unwrapped.
+    pub fn may_wrap_files(&self) -> bool {
+        !self.file_marks.wraps_no_file && files::wrappers(&self.structure).next().is_some()
+    }
+
+    /// Appends the names of the files, folded for comparison, one per line.
+    pub fn push_file_names(&self, out: &mut String) {
+        files::push_file_names(&self.structure, self.file_marks, out);
     }
 }
 

@@ -5,6 +5,7 @@ use bytes::Bytes;
 use sterna_storage_types::{Error, Result, varint};
 
 use super::address::{HeaderAddress, HeaderText};
+use super::files::FileMarks;
 use super::imap_envelope::ImapEnvelope;
 use super::parameter::Parameter;
 use super::references::PreviewField;
@@ -21,6 +22,9 @@ const VERSION: u8 = 1;
 /// The bit for [`Summary::has_irregular_fields`] in the octet that marks the envelope's texts. Older releases
 /// ignore it.
 const IRREGULAR_FIELDS: u8 = 0x80;
+/// The bits for [`FileMarks`] in the same octet. Older releases ignore them too.
+const WRAPS_NO_FILE: u8 = 0x40;
+const UNUSED_PICTURE: u8 = 0x20;
 
 impl<'a> Summary<'a> {
     /// Returns the stored form, or `None` if it exceeds `SUMMARY_OCTETS`.
@@ -43,6 +47,12 @@ impl<'a> Summary<'a> {
         put_envelope(&mut out, &self.envelope);
         if self.has_irregular_fields {
             out[marks] |= IRREGULAR_FIELDS;
+        }
+        if self.file_marks.wraps_no_file {
+            out[marks] |= WRAPS_NO_FILE;
+        }
+        if self.file_marks.has_unused_picture {
+            out[marks] |= UNUSED_PICTURE;
         }
         varint::put(&mut out, self.structure.parts.len() as u64);
         for part in &self.structure.parts {
@@ -68,7 +78,12 @@ impl<'a> Summary<'a> {
 fn read_summary<'a>(reader: &mut Reader<'a>) -> Option<Summary<'a>> {
     let PreviewField { preview, references } =
         PreviewField::read(std::str::from_utf8(reader.octets()?).ok()?);
-    let has_irregular_fields = reader.0.first()? & IRREGULAR_FIELDS != 0;
+    let marks = *reader.0.first()?;
+    let has_irregular_fields = marks & IRREGULAR_FIELDS != 0;
+    let file_marks = FileMarks {
+        wraps_no_file: marks & WRAPS_NO_FILE != 0,
+        has_unused_picture: marks & UNUSED_PICTURE != 0,
+    };
     let envelope = read_envelope(reader)?;
     let parts = reader.list(read_part)?;
     let last = parts.len().checked_sub(1)?;
@@ -82,6 +97,7 @@ fn read_summary<'a>(reader: &mut Reader<'a>) -> Option<Summary<'a>> {
         preview,
         references,
         has_irregular_fields,
+        file_marks,
     })
 }
 

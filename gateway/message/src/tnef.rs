@@ -1,4 +1,4 @@
-//! Reads the attachments in TNEF, which Outlook and Exchange send as `winmail.dat` (MS-OXTNEF §2.1.3). It is as
+//! Reads the text and the attachments in TNEF, which Outlook and Exchange send as `winmail.dat` (MS-OXTNEF §2.1.3). It is as
 //! tolerant as mail programs are: checksums are ignored, and damage ends only the list in which it is.
 
 use super::charset;
@@ -6,30 +6,45 @@ use super::charset;
 const SIGNATURE: [u8; 4] = [0x78, 0x9f, 0x3e, 0x22];
 /// Length of the signature and the key that follows it.
 pub(crate) const START_OCTETS: usize = 6;
-/// Maximum nesting of TNEF that is read for searches.
+/// Maximum nesting of TNEF that is read for searches and for the webmail.
 pub(crate) const TNEF_DEPTH: usize = 8;
 /// Length of a GUID, such as the one with which the value of an object begins.
 const GUID_OCTETS: usize = 16;
 
 // The ids of attributes, without their types.
+const SUBJECT_ATTRIBUTE: u32 = 0x8004;
+const CLASS_ATTRIBUTE: u32 = 0x8008;
+const BODY_ATTRIBUTE: u32 = 0x800c;
 const ATTACH_DATA: u32 = 0x800f;
 const ATTACH_TITLE: u32 = 0x8010;
 const ATTACH_TRANSPORT_FILENAME: u32 = 0x9001;
 const ATTACH_RENDERING: u32 = 0x9002;
+const MESSAGE_PROPERTIES: u32 = 0x9003;
 const ATTACH_PROPERTIES: u32 = 0x9005;
 const OEM_CODE_PAGE: u32 = 0x9007;
 
 // The ids of properties (MS-OXPROPS).
+const MESSAGE_CLASS: u32 = 0x001a;
+const SUBJECT: u32 = 0x0037;
+const SENDER_NAME: u32 = 0x0c1a;
+const SENDER_ADDRESS: u32 = 0x0c1f;
+const BODY: u32 = 0x1000;
+const RTF: u32 = 0x1009;
+const HTML: u32 = 0x1013;
 const DISPLAY_NAME: u32 = 0x3001;
 const DATA_OBJECT: u32 = 0x3701;
 const EXTENSION: u32 = 0x3703;
 const SHORT_FILENAME: u32 = 0x3704;
 const LONG_FILENAME: u32 = 0x3707;
 const MIME_TAG: u32 = 0x370e;
+const CONTENT_ID: u32 = 0x3712;
+const INTERNET_CODE_PAGE: u32 = 0x3fde;
+const SENDER_SMTP_ADDRESS: u32 = 0x5d01;
 const FIRST_NAMED_PROPERTY: u32 = 0x8000;
 
 // The types of properties (MS-OXCDATA §2.11.1).
 const OBJECT: u32 = 0x0d;
+const STRING: u32 = 0x1e;
 const UNICODE: u32 = 0x1f;
 const MULTIPLE: u32 = 0x1000;
 
@@ -42,6 +57,7 @@ pub(crate) struct Attachment<'t> {
     short_names: String,
     display_names: String,
     pub(crate) media_types: String,
+    pub(crate) content_ids: String,
     /// The content in an attribute.
     data: Option<&'t [u8]>,
     /// The content in a property.
@@ -68,39 +84,6 @@ impl<'t> Attachment<'t> {
         self.data.into_iter().chain(self.object)
     }
 
-    /// Reads a list of properties. Returns `None` at damage.
-    fn read_properties(&mut self, mut input: Input<'t>, code_page: u32) -> Option<()> {
-        for _ in 0..input.number()? {
-            let tag = input.number()?;
-            let id = tag >> 16;
-            let kind = tag & 0xffff & !MULTIPLE;
-            if id >= FIRST_NAMED_PROPERTY {
-                input.take(GUID_OCTETS)?;
-                let is_number = input.number()? == 0;
-                if is_number {
-                    input.take(4)?
-                } else {
-                    input.sized()?
-                };
-            }
-            let fixed_octets = match kind {
-                0x01..=0x04 | 0x0a | 0x0b => Some(4),
-                0x05..=0x07 | 0x14 | 0x40 => Some(8),
-                0x48 => Some(GUID_OCTETS),
-                OBJECT | 0x1e | UNICODE | 0x102 => None,
-                _ => return None,
-            };
-            let count = if fixed_octets.is_none() || tag & MULTIPLE != 0 { input.number()? } else { 1 };
-            for _ in 0..count {
-                match fixed_octets {
-                    Some(octets) => _ = input.take(octets)?,
-                    None => self.set(id, kind, input.sized()?, code_page),
-                }
-            }
-        }
-        Some(())
-    }
-
     fn set(&mut self, id: u32, kind: u32, value: &'t [u8], code_page: u32) {
         let lines = match id {
             DATA_OBJECT => {
@@ -111,10 +94,101 @@ impl<'t> Attachment<'t> {
             SHORT_FILENAME | EXTENSION => &mut self.short_names,
             DISPLAY_NAME => &mut self.display_names,
             MIME_TAG => &mut self.media_types,
+            CONTENT_ID => &mut self.content_ids,
             _ => return,
         };
         push_line(value, if kind == UNICODE { UTF_16 } else { code_page }, lines);
     }
+}
+
+/// The text of a message, and what is shown beside it if it is attached to another.
+#[derive(Debug, Default)]
+pub(crate) struct Message<'t> {
+    class: String,
+    pub(crate) subject: String,
+    pub(crate) sender_name: String,
+    pub(crate) sender_address: String,
+    /// The type of the property, and its value.
+    pub(crate) plain: Option<(u32, &'t [u8])>,
+    pub(crate) html: Option<(u32, &'t [u8])>,
+    /// Compressed RTF.
+    pub(crate) rtf: Option<&'t [u8]>,
+    code_page: u32,
+    html_code_page: Option<u32>,
+    /// Whether the file ends within an attribute, or the properties of the message are damaged.
+    pub(crate) is_cut: bool,
+}
+
+impl<'t> Message<'t> {
+    /// Returns whether it is ordinary mail. Meetings, tasks and contacts have data in further properties.
+    pub(crate) fn is_note(&self) -> bool {
+        let class = self.class.to_ascii_lowercase();
+        class.is_empty() || class.starts_with("ipm.note") || class == "ipm.microsoft mail.note"
+    }
+
+    /// Returns the plain text, unless it has more than `max_octets`.
+    pub(crate) fn plain(&self, max_octets: usize) -> Option<String> {
+        let (kind, value) = self.plain.filter(|(_, value)| value.len() <= max_octets)?;
+        Some(string(value, if kind == UNICODE { UTF_16 } else { self.code_page }))
+    }
+
+    /// Returns the HTML, unless it has more than `max_octets`.
+    pub(crate) fn html(&self, max_octets: usize) -> Option<String> {
+        let (kind, value) = self.html.filter(|(_, value)| value.len() <= max_octets)?;
+        let code_page = self.html_code_page.filter(|page| *page != UTF_16).unwrap_or(self.code_page);
+        Some(string(value, if kind == UNICODE { UTF_16 } else { code_page }))
+    }
+
+    fn set(&mut self, id: u32, kind: u32, value: &'t [u8]) {
+        let code_page = if kind == UNICODE { UTF_16 } else { self.code_page };
+        match id {
+            MESSAGE_CLASS => self.class = string(value, code_page),
+            SUBJECT => self.subject = string(value, code_page),
+            SENDER_NAME => self.sender_name = string(value, code_page),
+            SENDER_ADDRESS | SENDER_SMTP_ADDRESS if !self.sender_address.contains('@') => {
+                self.sender_address = string(value, code_page);
+            }
+            BODY => self.plain = Some((kind, value)),
+            HTML => self.html = Some((kind, value)),
+            RTF => self.rtf = Some(value),
+            INTERNET_CODE_PAGE => self.html_code_page = Input(value).number(),
+            _ => {}
+        }
+    }
+}
+
+/// Passes the id, the type and each value of a list of properties to `each`. Returns `None` at damage.
+fn read_properties<'t>(mut input: Input<'t>, each: &mut dyn FnMut(u32, u32, &'t [u8])) -> Option<()> {
+    for _ in 0..input.number()? {
+        let tag = input.number()?;
+        let id = tag >> 16;
+        let kind = tag & 0xffff & !MULTIPLE;
+        if id >= FIRST_NAMED_PROPERTY {
+            input.take(GUID_OCTETS)?;
+            let is_number = input.number()? == 0;
+            if is_number {
+                input.take(4)?
+            } else {
+                input.sized()?
+            };
+        }
+        let fixed_octets = match kind {
+            0x01..=0x04 | 0x0a | 0x0b => Some(4),
+            0x05..=0x07 | 0x14 | 0x40 => Some(8),
+            0x48 => Some(GUID_OCTETS),
+            OBJECT | STRING | UNICODE | 0x102 => None,
+            _ => return None,
+        };
+        let count = if fixed_octets.is_none() || tag & MULTIPLE != 0 { input.number()? } else { 1 };
+        for _ in 0..count {
+            let value = match fixed_octets {
+                Some(octets) => input.take(octets)?,
+                None => input.sized()?,
+            };
+            each(id, kind, value);
+        }
+    }
+    Some(())
 }
 
 fn extension(name: &str) -> Option<&str> {
@@ -124,18 +198,28 @@ fn extension(name: &str) -> Option<&str> {
 /// The number of the code page UTF-16LE.
 const UTF_16: u32 = 1200;
 
-/// Appends a string that ends at its first NUL.
-fn push_line(value: &[u8], code_page: u32, lines: &mut String) {
+/// Decodes a string that ends at its first NUL.
+fn string(value: &[u8], code_page: u32) -> String {
     let label = match code_page {
         UTF_16 => "utf-16le".to_owned(),
         932 => "shift_jis".to_owned(),
         936 => "gbk".to_owned(),
         949 => "euc-kr".to_owned(),
         950 => "big5".to_owned(),
+        20866 => "koi8-r".to_owned(),
+        21866 => "koi8-u".to_owned(),
+        28591..=28606 => format!("iso-8859-{}", code_page - 28590),
+        38598 => "iso-8859-8-i".to_owned(),
+        51949 => "euc-kr".to_owned(),
+        54936 => "gb18030".to_owned(),
         _ => format!("windows-{code_page}"),
     };
-    let text = charset::decode(label.as_bytes(), value);
-    let text = text.split('\0').next().unwrap_or_default();
+    charset::decode(label.as_bytes(), value).split('\0').next().unwrap_or_default().to_owned()
+}
+
+/// Appends a string as a line.
+fn push_line(value: &[u8], code_page: u32, lines: &mut String) {
+    let text = string(value, code_page);
     if !text.is_empty() {
         lines.push_str(&text.replace(['\r', '\n'], " "));
         lines.push('\n');
@@ -191,6 +275,33 @@ pub(crate) fn describes_attachment(id: u32) -> bool {
     matches!(id, ATTACH_TITLE | ATTACH_TRANSPORT_FILENAME | ATTACH_PROPERTIES | OEM_CODE_PAGE)
 }
 
+/// Returns the message in a file, without its attachments.
+pub(crate) fn message(tnef: &[u8]) -> Message<'_> {
+    /// Length of an attribute's level, id, length and checksum.
+    const FRAME_OCTETS: usize = 11;
+    let mut input = Input(tnef.get(START_OCTETS..).unwrap_or_default());
+    let mut message = Message { code_page: 1252, ..Message::default() };
+    let mut left = input.0.len();
+    while let Some((id, value)) = input.attribute() {
+        message.is_cut |= left < FRAME_OCTETS + value.len();
+        left = input.0.len();
+        match id {
+            OEM_CODE_PAGE => {
+                message.code_page = Input(value).number().filter(|page| *page != UTF_16).unwrap_or(1252);
+            }
+            CLASS_ATTRIBUTE => message.set(MESSAGE_CLASS, STRING, value),
+            SUBJECT_ATTRIBUTE => message.set(SUBJECT, STRING, value),
+            BODY_ATTRIBUTE => message.set(BODY, STRING, value),
+            MESSAGE_PROPERTIES => {
+                let read = read_properties(Input(value), &mut |id, kind, value| message.set(id, kind, value));
+                message.is_cut |= read.is_none();
+            }
+            _ => {}
+        }
+    }
+    message
+}
+
 /// Yields the attachments of a file, but not those within them.
 pub(crate) fn attachments(tnef: &[u8]) -> impl Iterator<Item = Attachment<'_>> {
     let mut input = Input(tnef.get(START_OCTETS..).unwrap_or_default());
@@ -220,7 +331,10 @@ pub(crate) fn attachments(tnef: &[u8]) -> impl Iterator<Item = Attachment<'_>> {
                     push_line(value, code_page, &mut found.get_or_insert_default().short_names);
                 }
                 ATTACH_PROPERTIES => {
-                    _ = found.get_or_insert_default().read_properties(Input(value), code_page)
+                    let attachment = found.get_or_insert_default();
+                    read_properties(Input(value), &mut |id, kind, value| {
+                        attachment.set(id, kind, value, code_page)
+                    });
                 }
                 _ => {}
             }
@@ -237,7 +351,8 @@ pub(crate) fn assert_sound(input: &[u8]) {
         assert!(attachment.names().all(|name| !name.is_empty() && name.len() <= 4 * input.len()));
     }
     assert!(octets <= input.len());
-    let _ = Attachment::default().read_properties(Input(input), 936);
+    let mut attachment = Attachment::default();
+    read_properties(Input(input), &mut |id, kind, value| attachment.set(id, kind, value, 936));
 }
 
 #[cfg(test)]
@@ -274,6 +389,18 @@ pub(crate) mod tests {
         let name: Vec<u8> = long_name.encode_utf16().chain([0]).flat_map(u16::to_le_bytes).collect();
         let front = with_properties(short_name, &[property(LONG_FILENAME, UNICODE, &name)]);
         [front, attribute(ATTACH_DATA, content)].concat()
+    }
+
+    /// Returns a file with one picture.
+    pub(crate) fn with_picture(id: &str, content: &[u8]) -> Vec<u8> {
+        let front = with_properties("logo.png", &[property(CONTENT_ID, STRING, id.as_bytes())]);
+        [front, attribute(ATTACH_DATA, content)].concat()
+    }
+
+    /// Returns a file with a text in this binary property.
+    pub(crate) fn with_text(id: u32, value: &[u8]) -> Vec<u8> {
+        let properties = [1_u32.to_le_bytes().to_vec(), property(id, 0x102, value)].concat();
+        [SIGNATURE.to_vec(), vec![1, 0], attribute(MESSAGE_PROPERTIES, &properties)].concat()
     }
 
     /// Returns a file with one attached message.

@@ -38,6 +38,7 @@ mod verified_tls;
 pub mod budget;
 pub mod client_tls;
 pub mod dns;
+pub mod gzip;
 pub mod http_upgrade;
 pub mod json;
 pub mod log_rate_limit;

@@ -41,6 +41,7 @@ pub mod statements;
 pub mod string_literal;
 
 pub use address_list::AddressList;
+pub use compiler::CONSOLE_HEAD;
 pub use error::ScriptError;
 pub use facts::{Answers, DuplicateKey, Facts, Folder, ListQuery, Question};
 pub use folder_renames::rename_folders;

@@ -226,6 +226,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Users cannot log in, because their passwords cannot be checked
+      - alert: SternaUsersMissing
+        expr: max by (job) (sterna_missing_users_with_sessions) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: LDAP or SQL no longer finds most users, and their sessions go on
       - alert: SternaPasswordGuessing
         expr: sum by (job) (rate(sterna_logins_total{result=~"refused|locked"}[10m])) > 5
         for: 30m

@@ -26,6 +26,7 @@ directory:
     {{- if $directory.existingSecret }}
     - --file=/run/sterna/directory/directory.toml
     {{- end }}
+  keepsSuspended: {{ eq (toString $directory.keepSuspended) "true" }}
   volumeMounts: [{name: directory, mountPath: /run/sterna/directory, readOnly: true}]
   volumes:
     - name: directory
@@ -68,6 +69,10 @@ spec:
         - {name: STERNA_SERVER, value: "http://{{ include "sterna.fullname" . }}-admin:8425"}
         - name: STERNA_TOKEN
           valueFrom: {secretKeyRef: {name: {{ (.Values.adminApi).existingSecret | quote }}, key: token}}
+        {{- if $job.keepsSuspended }}
+        # Not a flag, which the image of an earlier release would refuse.
+        - {name: STERNA_KEEP_SUSPENDED, value: "true"}
+        {{- end }}
       resources: {requests: {cpu: 50m, memory: 64Mi}, limits: {memory: 1Gi}}
       securityContext: {{ include "sterna.securityContext" . }}
       {{- with $job.volumeMounts }}

@@ -3,10 +3,13 @@
 
 use axum::Router;
 use axum::extract::{Path, State};
-use axum::http::StatusCode;
-use axum::http::header::{CACHE_CONTROL, CONTENT_SECURITY_POLICY, CONTENT_TYPE, REFERRER_POLICY};
+use axum::http::header::{
+    ACCEPT_LANGUAGE, CACHE_CONTROL, CONTENT_SECURITY_POLICY, CONTENT_TYPE, REFERRER_POLICY,
+};
+use axum::http::{HeaderMap, StatusCode};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
+use sterna_gateway_language::{Language, escape_html};
 use sterna_node_config::Config;
 use sterna_storage_directory::{AddressGroup, Directory, MemberToken};
 use sterna_storage_types::{Address, Result};
@@ -27,19 +30,37 @@ pub fn routes(directory: Directory) -> Router {
 
 /// Asks the member to confirm. A GET must not remove anyone, because some programs fetch the links in mail
 /// automatically.
-async fn ask(State(directory): State<Directory>, Path(member): Path<(String, String)>) -> Response {
+async fn ask(
+    State(directory): State<Directory>,
+    Path(member): Path<(String, String)>,
+    headers: HeaderMap,
+) -> Response {
+    let language = language_of(&headers);
     match find(&directory, &member).await {
-        Ok(Some((list, address))) => page(
-            StatusCode::OK,
-            &format!("Unsubscribe {address} from {}?", list.address),
-            "<form method=\"post\"><button>Unsubscribe</button></form>",
-        ),
-        other => not_found(other.err()),
+        Ok(Some((list, address))) => {
+            let text = language.translate_with(
+                "Unsubscribe {address} from {list}?",
+                &[("address", &address.to_string()), ("list", &list.address.to_string())],
+            );
+            let label = language.translate_html("Unsubscribe", &[]);
+            page(
+                language,
+                StatusCode::OK,
+                &text,
+                &format!("<form method=\"post\"><button>{label}</button></form>"),
+            )
+        }
+        other => not_found(language, other.err()),
     }
 }
 
 /// Removes the member. The body of the request does not matter.
-async fn leave(State(directory): State<Directory>, Path(member): Path<(String, String)>) -> Response {
+async fn leave(
+    State(directory): State<Directory>,
+    Path(member): Path<(String, String)>,
+    headers: HeaderMap,
+) -> Response {
+    let language = language_of(&headers);
     let removed = async {
         let Some((list, address)) = find(&directory, &member).await? else { return Ok(None) };
         directory.remove_group_members(&list.address, std::slice::from_ref(&address)).await?;
@@ -49,9 +70,13 @@ async fn leave(State(directory): State<Directory>, Path(member): Path<(String, S
         Ok(Some((list, address))) => {
             // Meaning: see [mailing lists](docs/admin/groups.md#mailing-lists).
             tracing::info!(list = %list.address, member = %address, "member left a mailing list by its link");
-            page(StatusCode::OK, &format!("{address} is unsubscribed from {}.", list.address), "")
+            let text = language.translate_with(
+                "{address} is unsubscribed from {list}.",
+                &[("address", &address.to_string()), ("list", &list.address.to_string())],
+            );
+            page(language, StatusCode::OK, &text, "")
         }
-        other => not_found(other.err()),
+        other => not_found(language, other.err()),
     }
 }
 
@@ -67,20 +92,36 @@ async fn find(
     Ok(member.map(|member| (list, member)))
 }
 
-fn not_found(error: Option<sterna_storage_types::Error>) -> Response {
+fn language_of(headers: &HeaderMap) -> Language {
+    let accepted = headers.get(ACCEPT_LANGUAGE).and_then(|field| field.to_str().ok());
+    accepted.and_then(Language::accepted).unwrap_or_default()
+}
+
+fn not_found(language: Language, error: Option<sterna_storage_types::Error>) -> Response {
     match error {
-        None => page(StatusCode::NOT_FOUND, "This address is not subscribed to this list.", ""),
+        None => page(
+            language,
+            StatusCode::NOT_FOUND,
+            language.translate("This address is not subscribed to this list."),
+            "",
+        ),
         Some(error) => {
             // Meaning: the page that unsubscribes has answered `503`.
             // Remedy: see the lines on storage.
             tracing::warn!(%error, "cannot look up the member of a mailing list");
-            page(StatusCode::SERVICE_UNAVAILABLE, "Temporarily unavailable. Try again later.", "")
+            page(
+                language,
+                StatusCode::SERVICE_UNAVAILABLE,
+                language.translate("Temporarily unavailable. Try again later."),
+                "",
+            )
         }
     }
 }
 
-fn page(status: StatusCode, text: &str, form: &str) -> Response {
-    let text = text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;");
+fn page(language: Language, status: StatusCode, text: &str, form: &str) -> Response {
+    let text = escape_html(text);
+    let title = language.translate_html("Mailing list", &[]);
     let headers = [
         (CONTENT_TYPE, "text/html; charset=utf-8"),
         (CONTENT_SECURITY_POLICY, "default-src 'none'; form-action 'self'; frame-ancestors 'none'"),
@@ -88,8 +129,9 @@ fn page(status: StatusCode, text: &str, form: &str) -> Response {
         (REFERRER_POLICY, "no-referrer"),
     ];
     let document = format!(
-        "<!doctype html><html lang=\"en\"><meta charset=\"utf-8\"><meta name=\"viewport\" \
-         content=\"width=device-width\"><title>Mailing list</title><p>{text}</p>{form}</html>\n"
+        "<!doctype html><html {}><meta charset=\"utf-8\"><meta name=\"viewport\" \
+         content=\"width=device-width\"><title>{title}</title><p>{text}</p>{form}</html>\n",
+        language.html_attributes()
     );
     (status, headers, document).into_response()
 }

@@ -76,7 +76,7 @@ impl From<(Alias, Option<PersonalAlias>)> for AliasDetails {
 }
 
 /// An alias that an account has created for itself.
-#[derive(Debug, Clone, Serialize, JsonSchema)]
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 pub struct PersonalAliasView {
     /// The address.
     pub address: Address,

@@ -144,6 +144,9 @@ pub struct RestoredView {
     /// Whether metadata of the backup was damaged, and was read from its spare.
     #[serde(default)]
     pub used_spare: bool,
+    /// Whether the backup can lack mail that was moved or delivered while it ran.
+    #[serde(default)]
+    pub inexact: bool,
     /// Whether the account had been deleted and the restore created it again.
     pub account_created: bool,
     /// Whether that account is suspended.
@@ -155,6 +158,9 @@ pub struct RestoredView {
     /// Whether its mail filter is inactive, because it may forward mail and was changed since the backup.
     #[serde(default)]
     pub script_inactive: bool,
+    /// What that account had in the backup and has not got back, in English; absent if there is nothing.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub left_out: Vec<String>,
     /// Why the messages that the account still had could not all be checked for damage; absent if they were.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub check_failure: Option<String>,

@@ -4,6 +4,7 @@
 mod account;
 mod account_filter;
 mod account_list;
+mod account_settings;
 mod alias;
 mod api_token;
 mod app_password;
@@ -73,6 +74,10 @@ pub use account::{
 };
 pub use account_filter::{AccountFilter, AccountSort};
 pub use account_list::{AccountCountsView, AccountPage, AccountRow};
+pub use account_settings::{
+    AccountSettingsView, AnnotationView, ExportedScriptView, FolderSettingsView, IdentitySettingsView,
+    ImportedSettingsView, NamedAddressView,
+};
 pub use alias::{
     AliasDetails, AliasQuery, AliasView, NewPersonalAliasView, PersonalAliasView, PersonalAliasesView,
     ResolutionView,

@@ -3,7 +3,8 @@
 
 use std::collections::BTreeSet;
 
-use sterna_storage_directory::{DomainRelay, Tenths};
+use sterna_gateway_language::Language;
+use sterna_storage_directory::{DomainRelay, LanguageTag, Tenths};
 use sterna_storage_types::{Address, Error, Result};
 
 use super::byte_size::FileQuota;
@@ -68,6 +69,33 @@ impl<T: Copy> Form<Kept> for T {
 
     fn filed(&self) -> Option<T> {
         None
+    }
+}
+
+/// A language that this build has a catalogue for.
+pub struct Catalogued;
+
+impl Form<Catalogued> for Option<LanguageTag> {
+    type Shown = Self;
+    type Given = Self;
+    type Filed = Self;
+
+    fn shown(&self) -> Self {
+        self.clone()
+    }
+
+    fn set(&mut self, given: &Self) -> Result<()> {
+        // Another build may have stored the present value.
+        if *given != *self && given.as_ref().is_some_and(|tag| Language::named(tag.as_str()).is_none()) {
+            let tags = Language::all().map(Language::tag).collect::<Vec<_>>().join(", ");
+            return Err(Error::Invalid(format!("the language must be one of {tags}").into()));
+        }
+        self.clone_from(given);
+        Ok(())
+    }
+
+    fn filed(&self) -> Self {
+        self.clone()
     }
 }
 

@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use sterna_storage_mail::mailstore::{MailboxName, Rights};
 
 /// An entry of an access control list.
-#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct ShareView {
     /// The shared mailbox, or `null` for all mailboxes. Child mailboxes inherit the entry, unless they have
     /// entries of their own.

@@ -91,7 +91,7 @@ pub enum LastBackupState {
     Missing,
     /// The last attempt has failed.
     Failed,
-    /// Message bodies were missing or damaged when it was made.
+    /// Message bodies were missing or damaged when it was made, or it is inexact.
     Incomplete,
     /// The backups have a damaged object, which the last one may share.
     Damaged,

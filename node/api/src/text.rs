@@ -26,7 +26,7 @@ pub struct Text {
 }
 
 /// Creates a [`Text`] from a literal and its values, which are written as `name` or `name = value`. A test
-/// requires a translation of each literal in the console's `zh_findings.js`.
+/// requires a translation of each literal in `node/languages/zh.json`.
 #[macro_export]
 macro_rules! text {
     (@value $name:ident) => { $name.to_string() };

@@ -117,6 +117,11 @@ impl ClusterFolder {
         self.0.join("promoted")
     }
 
+    /// Marker file of a node that has yet to end the browser sessions after `sterna cluster recover`.
+    fn recovered(&self) -> PathBuf {
+        self.0.join("recovered")
+    }
+
     fn peers(&self) -> PathBuf {
         self.0.join("peers.json")
     }
@@ -249,6 +254,20 @@ impl ClusterFolder {
     /// Returns whether `standby.bodies` is the body store.
     pub fn is_promoted(&self) -> bool {
         self.promoted().exists()
+    }
+
+    /// Records whether the next start must end all browser sessions and links.
+    pub fn set_recovered(&self, is_recovered: bool) -> io::Result<()> {
+        if is_recovered {
+            data_folder::create(&self.recovered(), b"")
+        } else {
+            self.delete_file(&self.recovered())
+        }
+    }
+
+    /// Returns whether this start must end all browser sessions and links.
+    pub fn is_recovered(&self) -> bool {
+        self.recovered().exists()
     }
 
     /// Returns whether the cluster has removed this node.

@@ -71,6 +71,8 @@ async fn open_group(
 ) -> anyhow::Result<Arc<Group>> {
     let settings = group_config(config, name, node);
     let folder = ReplicaFolder::of(&settings);
+    // Otherwise the group would create an unrelated folder in the middle of an interrupted replacement.
+    folder.resume().with_context(|| format!("opening the folder of the Raft group {name}"))?;
     let mut opened = Group::open(settings.clone(), transport.clone()).await;
     // The fault may have been in memory.
     if opened.as_ref().is_err_and(damage::is_damaged_content) {

@@ -5,7 +5,7 @@
 //! Reading order:
 //! - [`Identity`], [`Authority`], [`ClusterFolder`] and [`NodeCertificate`]: identities, certificates, and
 //!   their files.
-//! - [`NodeTable`]: the known nodes and their addresses.
+//! - [`NodeTable`]: the known nodes and their addresses. `list_updates` has the changes that other nodes report.
 //! - [`RpcClient`] and [`RpcServer`]: the two sides of a call, with call queues, handshake and limits.
 //! - [`Registrar`]: admits new nodes. Its module `join` also contains the client side of joining, and the
 //!   code that creates a cluster.
@@ -44,6 +44,7 @@ pub mod join;
 mod key_announcement;
 pub mod keys;
 mod lifecycle;
+mod list_updates;
 pub mod local_stores;
 pub mod login_calls;
 pub mod membership;

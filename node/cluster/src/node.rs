@@ -117,6 +117,11 @@ impl ClusterNode {
 
         let placement = Placement::open(config, &folder, identity.cluster)?;
         let generation = begin_generation(&placement, identity, &peers, &caller).await?;
+        // The answers name the nodes that the groups must neither call nor accept. A node with a generation has
+        // just asked.
+        if generation.is_none() && !placement.is_frozen() {
+            caller.introduce(identity.node).await;
+        }
         let opening = std::time::Instant::now();
         let raft = open_groups(&placement, identity.node, &caller, &answers).await?;
         let engines = Engines::open(config, raft.as_ref()).await.context("opening the metadata")?;
@@ -169,15 +174,19 @@ impl ClusterNode {
 
     /// Starts the copies that a node of a backup region keeps, and opens the cluster port.
     async fn begin_serving(&self, config: &Config, incarnation: Incarnation) -> anyhow::Result<()> {
-        if let Some(groups) = self.raft.as_ref().filter(|_| self.uses_raft()) {
-            self.peers.confirmations().set_group(&groups.config);
+        if let Some(groups) = &self.raft {
+            self.peers.confirmations().set_group(&groups.config, &self.engines.config);
         }
         self.start_mirrors(&config.server.data).await.context("opening the copy of the directory")?;
         // A new node does not know yet whether its region is the primary one.
         if self.peers.current().primary_region.is_some() {
             self.start_standby_copy().await?;
         }
-        self.exchange(incarnation)?.listen(&config.cluster.listen, &self.drain)
+        self.exchange(incarnation)?.listen(&config.cluster.listen, &self.drain)?;
+        let caller = self.caller.clone();
+        let own = self.identity.node;
+        self.drain.spawn_until_shutdown(async move { Box::pin(caller.keep_updating_list(own)).await });
+        Ok(())
     }
 
     /// Starts to copy the bodies if this node is a standby with a bucket of its own.
@@ -218,7 +227,7 @@ impl ClusterNode {
             .with_stores(self.local_stores.clone())
             .with_logins(self.logins.clone());
         if let Some(standby) = self.standby.clone() {
-            answers = answers.with_standby(standby);
+            answers = answers.with_standby(standby, self.peers.clone());
         }
         let parts = ExchangeParts {
             live: self.live.clone(),
@@ -577,8 +586,8 @@ impl ClusterNode {
     }
 }
 
-/// Compares the node's folders with the bucket. Returns `None` for a node that is frozen, or has no Raft
-/// groups of its own.
+/// Connects to the other nodes, and compares the node's folders with the bucket or with their answers. Does
+/// neither, and returns `None`, for a node that is frozen or has no Raft groups of its own.
 async fn begin_generation(
     placement: &Placement,
     identity: Identity,

@@ -13,10 +13,13 @@ use sterna_storage_types::boxed;
 use tokio::sync::watch;
 
 use super::confirmations::Confirmations;
+use super::list_updates::{ListUpdate, ListUpdates};
 use super::stated_data::StatedData;
 
 /// How long a list that was read from the database confirms its nodes. A running node reads it far more often.
 const READ_LIST_TTL: Duration = Duration::from_secs(60);
+/// Maximum keys in a [`ListUpdate`], so that the handshake keeps within its size limit.
+const UPDATE_KEYS: usize = 16;
 
 /// A snapshot of the cluster's nodes.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -105,6 +108,8 @@ struct Inner {
     login_nodes: Mutex<Arc<[u64]>>,
     stated: StatedData,
     confirmations: Confirmations,
+    /// Cleared when the stored list has been read.
+    updates: ListUpdates,
 }
 
 /// A new address that a node has reported for itself, but that is not in the stored node list yet.
@@ -153,6 +158,7 @@ impl NodeTable {
             differs
         });
         *self.0.read_at.lock() = Some(Instant::now());
+        self.0.updates.clear();
         is_news
     }
 
@@ -230,10 +236,69 @@ impl NodeTable {
 
     /// Returns whether the database or enough voters have confirmed that a listed node is still a member.
     pub(crate) fn is_confirmed(&self, node: NodeId, now: Instant) -> bool {
+        self.is_current(now) || (self.confirmable().contains(&node) && self.0.confirmations.confirms(node))
+    }
+
+    /// Returns whether the list is complete, and was read from the database recently.
+    pub(crate) fn is_current(&self, now: Instant) -> bool {
         // The list stays complete while the start waits, and while FoundationDB is unavailable.
         let is_recent = self.0.read_at.lock().is_some_and(|at| now < at + READ_LIST_TTL);
-        (is_recent && self.current().is_complete)
-            || (self.confirmable().contains(&node) && self.0.confirmations.confirms(node))
+        is_recent && self.current().is_complete
+    }
+
+    /// Returns the changes that other nodes have reported.
+    pub(crate) fn updates(&self) -> &ListUpdates {
+        &self.0.updates
+    }
+
+    /// Records the update that `from` has sent, if that node is listed and this node's list is outdated.
+    pub(crate) fn report_update(&self, from: NodeId, mut update: ListUpdate) {
+        let listed = self.outdated_nodes();
+        if !listed.contains(&from) {
+            return;
+        }
+        update.removed.retain(|node| listed.contains(&NodeId(*node)));
+        self.0.updates.heard(from, update);
+        // A removed node cannot report this node's removal, even if it has answered first.
+        self.0.removed_by.send_if_modified(|by| by.take_if(|by| self.0.updates.is_removed(*by)).is_some());
+    }
+
+    /// Returns the listed nodes if this node needs updates of its list, and otherwise none.
+    pub(crate) fn outdated_nodes(&self) -> BTreeSet<NodeId> {
+        if self.is_current(Instant::now()) {
+            return BTreeSet::new();
+        }
+        self.current().addresses.keys().copied().collect()
+    }
+
+    /// Returns the update for a node that lists the nodes `outdated`.
+    pub(crate) fn update_for(&self, outdated: &BTreeSet<u64>) -> ListUpdate {
+        let is_current = self.is_current(Instant::now());
+        let list = self.current();
+        let removed = outdated.iter().copied().filter(|node| list.removed.contains(&NodeId(*node))).collect();
+        let mut joined: Vec<_> = list.keys.iter().filter(|(node, _)| !outdated.contains(&node.0)).collect();
+        if joined.len() > UPDATE_KEYS {
+            // To read the list, that node needs only the members of the group that stores it.
+            let members = self.0.confirmations.logged_members();
+            joined.retain(|(node, _)| members.is_empty() || members.contains(*node));
+        }
+        ListUpdate {
+            removed,
+            is_current: is_current && joined.len() <= UPDATE_KEYS,
+            joined: joined.iter().take(UPDATE_KEYS).map(|(node, key)| (node.0, key.to_string())).collect(),
+        }
+    }
+
+    /// Returns whether a node that has passed [`Self::check`] is refused nevertheless: another node reports its
+    /// removal, or it is unknown, and a quorum does not need it.
+    pub(crate) fn refuses(&self, node: NodeId, key: &Fingerprint) -> bool {
+        if self.knows(node) {
+            return self.0.updates.is_removed(node);
+        }
+        match self.0.updates.has_joined(node, key) {
+            Some(has_joined) => !has_joined,
+            None => self.0.confirmations.excludes(node),
+        }
     }
 
     /// Subscribes to changes.
@@ -340,6 +405,24 @@ mod tests {
         peers.replace(NodeList { is_complete: true, ..NodeList::default() });
         assert!(peers.is_confirmed(NodeId(2), before));
         assert!(!peers.is_confirmed(NodeId(2), Instant::now() + READ_LIST_TTL));
+    }
+
+    #[test]
+    fn update_counts_only_for_outdated_list() {
+        let address = "any:1".parse::<NodeAddress>().expect("an address");
+        let addresses = [1, 2, 3].map(|node| (NodeId(node), address.clone())).into();
+        let update = ListUpdate { removed: [3, 4].into(), ..ListUpdate::default() };
+        let peers = NodeTable::default();
+        let removed = || [3, 4].map(|node| peers.updates().is_removed(NodeId(node)));
+        peers.replace(NodeList { addresses, is_complete: true, ..NodeList::default() });
+        peers.report_update(NodeId(2), update.clone());
+        assert_eq!(removed(), [false, false]);
+
+        peers.mark_incomplete();
+        peers.report_removal(NodeId(3));
+        peers.report_update(NodeId(2), update);
+        assert_eq!(removed(), [true, false]);
+        assert!(!peers.has_left(NodeId(1)), "only a removed node has said so");
     }
 
     #[test]

@@ -47,6 +47,10 @@ pub(crate) struct Placement {
     pub(crate) granted: Mutex<Instant>,
     /// When the lease of this voter runs out.
     pub(crate) leased_until: Mutex<Instant>,
+    /// Until when no other region can have taken over from the one that this node reaches.
+    pub(crate) confirmed_until: Mutex<Instant>,
+    /// Whether the task that renews `confirmed_until` is started.
+    pub(crate) follows_lease: AtomicBool,
     /// Why this standby would not take over by itself.
     pub(crate) obstacle: Mutex<Option<String>>,
     /// Whether this process runs a backup MX in place of the services of the primary region.
@@ -71,6 +75,8 @@ impl Placement {
             witness: WitnessClient::open(&config.failover, cluster)?,
             granted: Mutex::new(Instant::now()),
             leased_until: Mutex::new(Instant::now()),
+            confirmed_until: Mutex::new(Instant::now()),
+            follows_lease: AtomicBool::new(false),
             obstacle: Mutex::default(),
             runs_as_backup: AtomicBool::new(false),
             paused_copies: folder.paused_copies()?,

@@ -14,7 +14,7 @@ use tokio::sync::{Semaphore, watch};
 
 use super::copies::standby_objects::COPY_CALL;
 use super::holding_calls::HoldingCalls;
-use super::node_table::NodeList;
+use super::node_table::{NodeList, NodeTable};
 use crate::local_stores::LocalStores;
 use crate::login_calls::{LOGIN_CALL, LoginAnswers};
 use crate::replica_health::{self, REPLICA_HEALTH_CALL};
@@ -115,7 +115,7 @@ pub struct RpcHandler {
     progress: AppliedVersion,
     held: Semaphore,
     region_calls: RegionCalls,
-    standby: Option<Arc<dyn RequestHandler>>,
+    standby: Option<(Arc<dyn RequestHandler>, NodeTable)>,
     holding: HoldingCalls,
     logins: LoginAnswers,
     stores: LocalStores,
@@ -141,9 +141,9 @@ impl RpcHandler {
         Self { region_calls, ..self }
     }
 
-    /// Sets the receiver of other nodes' questions about objects.
-    pub(crate) fn with_standby(self, standby: Arc<dyn RequestHandler>) -> Self {
-        Self { standby: Some(standby), ..self }
+    /// Sets the receiver of other nodes' questions about objects. Only the nodes in `peers` get an answer.
+    pub(crate) fn with_standby(self, standby: Arc<dyn RequestHandler>, peers: NodeTable) -> Self {
+        Self { standby: Some((standby, peers)), ..self }
     }
 
     /// Sets the receiver of the calls about held mail.
@@ -180,8 +180,8 @@ impl RequestHandler for RpcHandler {
             },
             Channel::Changes if matches!(request.first(), Some(&(OBJECT_CALL | COPY_CALL))) => {
                 match &self.standby {
-                    Some(standby) => standby.handle(from, lane, request).await,
-                    None => Bytes::new(),
+                    Some((standby, peers)) if peers.knows(from) => standby.handle(from, lane, request).await,
+                    _ => Bytes::new(),
                 }
             }
             Channel::Changes if request[..] == [STOPPED_GROUPS_CALL] => {

@@ -1,7 +1,7 @@
 //! What a node reports about its data in the handshake: the generation (a counter that reveals old copies of
-//! the data folder), and the incarnation (an id) of each Raft group's folder. A node normally reads its last
-//! generation from the bucket. While the bucket is unavailable, the node learns its last generation from the
-//! other nodes, which remember it from earlier handshakes.
+//! the data folder), and the incarnation (an id) of each Raft group's folder. A node reads its last
+//! generation from the bucket. While the bucket is unavailable, it relies on the other nodes, which remember
+//! the generation from earlier handshakes.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -8,7 +8,7 @@ use sterna_node_config::{Config, body_storage, cluster_key};
 use sterna_storage_auxiliary::certificates::CertificateStore;
 use sterna_storage_auxiliary::spam::SpamStore;
 use sterna_storage_bodies::{BodyStore, BodyStoreConfig, Problem};
-use sterna_storage_directory::Directory;
+use sterna_storage_directory::{Directory, LeaseCheck};
 use sterna_storage_groupware::GroupwareStore;
 use sterna_storage_kv::{CommonFormat, Database};
 use sterna_storage_mail::mailstore::{MailStore, MailStoreConfig};
@@ -58,8 +58,16 @@ impl Stores {
         let bodies = open_bodies(config, &metadata).await.context("opening the bodies")?;
         // The body store has checked the newest key.
         cluster_key::record_older_keys(&config.server.data.join("cluster.key"), &metadata.cluster_key);
-        let Metadata { database, config: config_database, cluster_key, sole_node: is_alone, node, moving } =
-            metadata;
+        let lease_check = metadata.lease_check.clone();
+        let Metadata {
+            database,
+            config: config_database,
+            cluster_key,
+            sole_node: is_alone,
+            node,
+            moving,
+            ..
+        } = metadata;
         let node_id = node.map(|identity| identity.node.0);
         let certificates = CertificateStore::new(database.clone(), cluster_key.clone(), node_id, is_alone);
         let settings = MailStoreConfig {
@@ -82,6 +90,7 @@ impl Stores {
         refuse_to_serve(config, &database).await?;
         let directory = Directory::open_with(config_database.clone(), config.directory_config()).await;
         let directory = directory.context("opening the directory")?.with_cluster_key(cluster_key.clone());
+        let directory = directory.with_lease_check(lease_check);
         mail.use_groups_of(directory.clone());
         Ok(Self {
             spam: SpamStore::new(database.clone(), config_database.clone(), cluster_key.clone()),
@@ -148,6 +157,7 @@ pub struct Metadata {
     /// Cluster and node number; `None` without a cluster.
     node: Option<Identity>,
     moving: Option<OnlineMove>,
+    lease_check: Option<LeaseCheck>,
 }
 
 #[boxed]
@@ -156,6 +166,7 @@ impl Metadata {
     pub async fn open(config: &Config, cluster: Option<&Arc<ClusterNode>>) -> anyhow::Result<Self> {
         if let Some(cluster) = cluster {
             cluster.wait_for_quorum().await.context("connecting to the cluster")?;
+            cluster.follow_lease().await;
             let database = cluster.mail_database();
             let config = cluster.config_database();
             let cluster_key = cluster.registrar().cluster_key().clone();
@@ -167,6 +178,7 @@ impl Metadata {
                 sole_node: false,
                 node,
                 moving: cluster.engines.moving.clone(),
+                lease_check: cluster.lease_check(),
             });
         }
         if let Some(credentials) = ClusterFolder::below(&config.server.data).credentials()? {
@@ -201,7 +213,7 @@ impl Metadata {
         }
         let config =
             if moving.is_some() { Database::shared(engines.config, formats) } else { database.clone() };
-        Ok(Self { config, database, cluster_key, sole_node, node: None, moving })
+        Ok(Self { config, database, cluster_key, sole_node, node: None, moving, lease_check: None })
     }
 }
 

@@ -352,7 +352,7 @@ pub struct LoginSection {
     pub stored_hints: bool,
     /// Whether mail programs may use the temporary password of an account that needs a second factor.
     pub temporary_password_skips_second_factor: bool,
-    /// Whether app passwords and API tokens work only while their user is found in LDAP or SQL.
+    /// Whether sessions, app passwords and API tokens work only while their user is found in LDAP or SQL.
     pub look_up_external_users: bool,
     /// Whether the console and the admin API accept logins by password.
     pub console_passwords: bool,

@@ -1,7 +1,7 @@
 //! Serves the files of the console, with headers that stop the browser from loading resources from other
 //! origins.
 
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 
 use axum::Router;
 use axum::extract::Path;
@@ -9,6 +9,8 @@ use axum::http::header::{CONTENT_SECURITY_POLICY, CONTENT_TYPE, REFERRER_POLICY,
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::{IntoResponse as _, Response};
 use axum::routing::{MethodRouter, get};
+use serde_json::Value;
+use sterna_gateway_language::Language;
 use sterna_gateway_net::budget;
 
 use super::files::{FILES, INDEX};
@@ -20,13 +22,26 @@ use super::static_file::StaticFile;
 const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:; \
                       connect-src 'self'; form-action 'none'; base-uri 'none'; frame-ancestors 'none'";
 
-/// Returns the routes of the console: `/`, its files below `/console/`, and the manual below `/console/docs/`.
+/// The file `languages.json`, which lists the languages.
+static LANGUAGES: LazyLock<String> =
+    LazyLock::new(|| Value::Array(Language::all().map(Language::description).collect()).to_string());
+
+/// Returns the routes of the console: `/`, its files below `/console/`, the sections of the catalogues below
+/// `/console/languages/`, and the manual below `/console/docs/`.
 pub fn routes<S>() -> Router<S>
 where
     S: Clone + Send + Sync + 'static,
 {
-    let first =
-        Router::new().route("/", serve("index.html", INDEX)).route("/console/docs/{*name}", get(manual_page));
+    let mut first = Router::new()
+        .route("/", serve("index.html", INDEX))
+        .route("/console/docs/{*name}", get(manual_page))
+        .route("/console/languages.json", serve("languages.json", LANGUAGES.as_bytes()));
+    for language in Language::all() {
+        for (section, texts) in language.sections() {
+            let path = format!("languages/{}/{section}.json", language.tag());
+            first = first.route(&format!("/console/{path}"), serve(&path, texts.as_bytes()));
+        }
+    }
     FILES.iter().fold(first, |router, file| {
         router.route(&format!("/console/{}", file.path), serve(file.path, file.content))
     })

@@ -1,14 +1,11 @@
 //! A file in the binary, as a browser gets it. The console and the webmail both serve theirs this way.
 
-use std::io::Write as _;
 use std::sync::OnceLock;
 
 use axum::body::Bytes;
 use axum::http::{HeaderMap, HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
-use flate2::Compression;
-use flate2::write::GzEncoder;
-use sterna_gateway_net::budget;
+use sterna_gateway_net::{budget, gzip};
 
 /// A file that is hashed and compressed once, when that is first needed.
 pub struct StaticFile {
@@ -43,13 +40,16 @@ impl StaticFile {
         if is_known {
             return (StatusCode::NOT_MODIFIED, fields).into_response();
         }
-        if self.media_type == "image/png" || !accepts_gzip(request) {
+        if self.media_type == "image/png" || !gzip::is_accepted(request) {
             return (fields, self.content).into_response();
         }
         let compressed = match self.compressed.get() {
             Some(compressed) => compressed.clone(),
             None => {
-                budget::compute(|| self.compressed.get_or_init(|| gzip(self.content).into()).clone()).await
+                budget::compute(|| {
+                    self.compressed.get_or_init(|| gzip::smallest(self.content).into()).clone()
+                })
+                .await
             }
         };
         (fields, [(header::CONTENT_ENCODING, "gzip")], compressed).into_response()
@@ -67,19 +67,4 @@ fn media_type(name: &str) -> &'static str {
         Some("png") => "image/png",
         _ => "application/octet-stream",
     }
-}
-
-fn gzip(content: &[u8]) -> Vec<u8> {
-    let mut encoder = GzEncoder::new(Vec::new(), Compression::best());
-    encoder.write_all(content).and_then(|()| encoder.finish()).expect("a vector takes all octets")
-}
-
-/// Returns whether `Accept-Encoding` names gzip with a weight above 0 (RFC 9110 §12.5.3).
-fn accepts_gzip(request: &HeaderMap) -> bool {
-    let lines = request.get_all(header::ACCEPT_ENCODING).iter().filter_map(|line| line.to_str().ok());
-    lines.flat_map(|line| line.split(',')).any(|coding| {
-        let (name, weight) = coding.split_once(';').unwrap_or((coding, ""));
-        let weight = weight.trim().strip_prefix("q=").and_then(|weight| weight.parse::<f32>().ok());
-        name.trim().eq_ignore_ascii_case("gzip") && weight != Some(0.0)
-    })
 }

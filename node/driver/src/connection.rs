@@ -10,7 +10,7 @@ use sterna_gateway_login::session_validity::{self, SessionValidity};
 use sterna_gateway_login::{LoginError, Protocol};
 use sterna_gateway_net::Connection;
 use sterna_gateway_net::budget;
-use sterna_storage_directory::Account;
+use sterna_storage_directory::{Account, Generation};
 use sterna_storage_types::boxed;
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout_at};
@@ -44,8 +44,8 @@ pub struct Driver<'c> {
     context: &'c DriverContext,
     /// Deadline for the next command, or for completing the login.
     deadline: Instant,
-    /// Directory version at which the login was last checked; `None` before the first check.
-    directory_version: Option<u64>,
+    /// The directory's generation when the login was last checked; `None` before the first check.
+    checked_at: Option<Generation>,
     login: Option<ActiveLogin>,
 }
 
@@ -65,7 +65,7 @@ impl<'c> Driver<'c> {
             connection,
             context,
             deadline: Instant::now() + context.config.login_timeout,
-            directory_version: None,
+            checked_at: None,
             login: None,
         }
     }
@@ -126,7 +126,7 @@ impl<'c> Driver<'c> {
         let changes = self.context.directory.subscribe_to(account.id);
         self.login = Some(ActiveLogin { account, changes });
         // The account may be old: with SCRAM, the client decides how long after its proof the login ends.
-        self.directory_version = None;
+        self.checked_at = None;
         Ok(())
     }
 
@@ -144,11 +144,11 @@ impl<'c> Driver<'c> {
     pub async fn check_login(&mut self) -> SessionValidity {
         let Some(login) = &mut self.login else { return SessionValidity::Revoked };
         let directory = &self.context.directory;
-        let version = directory.version();
+        let generation = directory.generation();
         let validity = session_validity::check(directory, &login.account).await;
         if let SessionValidity::Valid(current) = &validity {
             login.account = Arc::clone(current);
-            self.directory_version = Some(version);
+            self.checked_at = Some(generation);
         }
         validity
     }
@@ -157,7 +157,7 @@ impl<'c> Driver<'c> {
     /// only after the directory has changed.
     pub(super) async fn is_revoked(&mut self) -> bool {
         let Some(login) = &self.login else { return false };
-        let is_checked = self.directory_version == Some(self.context.directory.version());
+        let is_checked = self.checked_at == Some(self.context.directory.generation());
         if is_checked && !session_validity::has_expired(&login.account) {
             return false;
         }

@@ -4,13 +4,12 @@ use std::collections::{BTreeMap, HashMap};
 
 use bytes::Bytes;
 use sterna_gateway_contacts::{Colleague, Field, Kind, Phone, PhoneKind, uuid_of};
-use sterna_gateway_message::collation::unicode_casemap;
 use sterna_storage_directory::{EntryKind, ListingEntry};
 use sterna_storage_groupware::{Components, ETag, ListedCard, ListingHead, ObjectId};
 use sterna_storage_types::DomainId;
 
 use crate::model::{COMPANY_BOOK, Item};
-use crate::words::Words;
+use crate::words::{Words, comparable_lines};
 
 /// Memory of a card apart from its texts, in octets.
 const CARD_OVERHEAD_OCTETS: usize = 512;
@@ -21,7 +20,7 @@ pub struct Book {
     domain: u64,
     /// Sorted by address within each domain, the own domain first.
     cards: Vec<(ListingEntry, Item)>,
-    /// The case-folded text of each of `cards`, so that a search parses none of them.
+    /// The folded text of each of `cards`, so that a search parses none of them.
     texts: Vec<String>,
     places: HashMap<ObjectId, usize>,
     /// Present and removed cards, sorted by their last change.
@@ -101,7 +100,7 @@ impl Book {
         };
         let card = colleague.card();
         let content = Bytes::from(card.to_string());
-        let text = unicode_casemap(&card.searchable_text(Field::Any));
+        let text = comparable_lines(&card.searchable_text(Field::Any));
         // The entry has no texts other than the searchable ones.
         self.octets += content.len() + 2 * text.len() + CARD_OVERHEAD_OCTETS;
         self.texts.push(text);

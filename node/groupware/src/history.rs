@@ -1,5 +1,5 @@
-//! Lists and undeletes what an account has deleted or overwritten. The caller checks that its user manages the account.
-//! Nothing here sends a message.
+//! Lists and undeletes what an account has deleted or overwritten. Unless a call names a user, the caller checks that
+//! its user manages the account. Nothing here sends a message.
 
 use std::collections::HashMap;
 
@@ -16,9 +16,9 @@ use sterna_storage_types::{AccountId, Error as StorageError, Result as StorageRe
 
 use crate::conditions::Conditions;
 use crate::error::{Error, Result, outcome};
-use crate::index::{attributes_of, item_of};
+use crate::index::{attributes_of, is_masked, item_of};
 use crate::model::{CollectionKey, Item, Sending};
-use crate::rights::Access;
+use crate::rights::{Access, Action};
 use crate::service::{GROUPWARE_WAIT, Groupware};
 use crate::write::{Put, check_place};
 
@@ -34,6 +34,17 @@ const UNDELETE_ATTEMPTS: usize = 8;
 /// What an earlier version brings back into a meeting, besides its alarms.
 const TEXTS: [&str; 8] =
     ["SUMMARY", "DESCRIPTION", "X-ALT-DESC", "LOCATION", "URL", "CONFERENCE", "ATTACH", "CATEGORIES"];
+
+/// Names an earlier version of an object.
+#[derive(Debug, Clone, Copy)]
+pub struct WantedVersion<'a> {
+    /// Whether it is an event or a card.
+    pub kind: CollectionKind,
+    /// The object's UID.
+    pub uid: &'a str,
+    /// The version's ETag, or `None` for the newest version.
+    pub etag: Option<&'a str>,
+}
 
 /// A version on its way back.
 struct Undeletion {
@@ -55,6 +66,30 @@ impl Groupware {
     ) -> Result<Vec<Version>> {
         let mut tx = self.store.begin();
         Ok(self.store.open(&mut tx, owner).await?.versions(before, limit.min(HISTORY_PAGE)).await?)
+    }
+
+    /// Returns the newest of an account's last 200 versions that has a UID and, if one is given, an ETag. Any user but
+    /// the owner must give the ETag, and have the right to read the version in its collection now. Rights have no dates,
+    /// so only the ETag shows that the user could read this content before it went into the history.
+    pub async fn recent_version(
+        &self,
+        user: AccountId,
+        owner: AccountId,
+        wanted: WantedVersion<'_>,
+    ) -> Result<Option<Version>> {
+        let WantedVersion { kind, uid, etag } = wanted;
+        let mut tx = self.store.begin();
+        let (mut home, grants) = self.open(&mut tx, user, owner).await?;
+        let is_named = |version: &Version| {
+            version.kind == kind
+                && version.object.attributes.uid == uid
+                && etag.map_or(grants.is_owner(), |etag| version.object.etag.to_string() == etag)
+        };
+        let is_readable = |version: &Version| {
+            let access = grants.access(version.object.collection);
+            grants.is_owner() || (access.may(Action::Read) && !is_masked(&version.object.attributes, access))
+        };
+        Ok(home.versions(None, HISTORY_PAGE).await?.into_iter().find(is_named).filter(is_readable))
     }
 
     /// Returns a version with its content, unless that is recalled. The caller reserves the memory.

@@ -11,6 +11,7 @@
 //! - `spellings`, `copies`, `meeting_write`: the account to which a meeting belongs, and what its write sends
 //! - `write`, `transfer`, `history`, `import` with `import_notes` and `import_rooms`: writes
 //! - `move_notes`, `move_shares`: what the move of a domain remembers, and the changes that are committed with that
+//! - `mail_files`: the files that come as other parts of an invitation's message
 //! - `scheduling`: delivers what the writes send; `mailer`: how that leaves and arrives as mail
 //! - `confirm`: a message that its user confirms
 
@@ -31,6 +32,7 @@ mod import;
 mod import_notes;
 mod import_rooms;
 mod index;
+mod mail_files;
 mod mailer;
 mod meeting_write;
 mod model;
@@ -60,9 +62,11 @@ pub use changes::{Changes, ChangesSince, NamedChanges, States};
 pub use collections::{CollectionChange, Deletion, NewCollection};
 pub use conditions::{Conditions, Tags};
 pub use error::{Error, Result};
+pub use history::WantedVersion;
 pub use holders::{ShareHolder, ShareSource};
 pub use import::Imported;
-pub use mailer::{Letter, Mailer, Reception};
+pub use mail_files::{MAIL_FILES_MEMORY_OCTETS, refers_to_mail_files, with_mail_files};
+pub use mailer::{Languages, Letter, Mailer, Reception};
 pub use model::{COMPANY_BOOK, Collection, CollectionKey, Item, Scope, Sending, property};
 pub use move_shares::{FollowedShares, SourceShares};
 pub use proxy_log::ProxyLog;
@@ -77,5 +81,5 @@ pub use sterna_storage_groupware::{
     Version, record_restore,
 };
 pub use transfer::Transfer;
-pub use words::SEARCHED_WORDS;
+pub use words::{SEARCHED_WORDS, comparable_lines};
 pub use write::{Delete, Put, Written};

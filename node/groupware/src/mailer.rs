@@ -1,11 +1,30 @@
 //! How the messages about meetings leave and arrive as mail (RFC 6047).
 
+use std::collections::BTreeMap;
+
 use sterna_gateway_calendar::content::Component;
 use sterna_gateway_calendar::itip::Delivery;
 use sterna_gateway_delivery::trace::Trace;
+use sterna_gateway_language::Language;
 use sterna_gateway_net::dns::Resolver;
 use sterna_storage_directory::Account;
 use sterna_storage_types::{AccountId, Address, OperationId, Result, Timestamp, boxed};
+
+/// The languages in which a message is written.
+#[derive(Debug, Clone, Default)]
+pub struct Languages {
+    /// That of the calendar's owner, which the other recipients get.
+    pub sender: Language,
+    /// Those of the recipients in this installation that have one.
+    pub known: BTreeMap<Address, Language>,
+}
+
+impl Languages {
+    /// Returns the language for a recipient.
+    pub fn of(&self, recipient: &Address) -> Language {
+        self.known.get(recipient).copied().unwrap_or(self.sender)
+    }
+}
 
 /// One iTIP message, to be sent as one mail.
 #[derive(Debug, Clone, Copy)]
@@ -23,6 +42,8 @@ pub struct Letter<'a> {
     pub from: &'a Address,
     /// Addresses as they are in the meeting: colleagues, groups and others.
     pub recipients: &'a [Address],
+    /// The language of the subject and the text for each of them.
+    pub languages: &'a Languages,
     /// Whether the recipients were invited before.
     pub is_update: bool,
     /// A calendar with METHOD, and with the time zones that it uses.

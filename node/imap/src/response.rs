@@ -3,6 +3,7 @@
 use std::borrow::Cow;
 use std::io;
 
+use sterna_gateway_net::budget::Exhausted;
 use sterna_node_mailbox::error::MailboxError;
 use sterna_storage_types::Error;
 
@@ -35,6 +36,19 @@ impl StatusResponse {
     /// Returns the response to a command that is refused because the memory budget is exhausted.
     pub fn short_of_memory() -> Self {
         StatusResponse::no("UNAVAILABLE", "The server is short of memory; try again later")
+    }
+
+    /// `NO` for a message that no retry can store (RFC 7889 §4).
+    pub fn too_big() -> Self {
+        StatusResponse::no("TOOBIG", "The message is larger than the server takes")
+    }
+
+    /// `NO` for a new message for which the budget grants no memory.
+    pub fn message_without_memory(error: Exhausted) -> Self {
+        match error {
+            Exhausted::Busy => Self::short_of_memory(),
+            Exhausted::TooLarge => Self::too_big(),
+        }
     }
 
     /// `OK`.

@@ -310,3 +310,18 @@ async fn exists_does_not_wait_for_recent_commit() {
     drop(stalled);
     assert_eq!(client.line().await.as_deref(), Some("* 1 RECENT"));
 }
+
+/// Encoding takes five times the size of the message, which is more than the whole budget.
+#[tokio::test]
+async fn message_beyond_budget_is_refused_for_good() {
+    let node = Node::start(&Setting { budget_octets: Some(4 << 20), ..Setting::default() }).await;
+    let mut client = selected(&node).await;
+    let mut message = b"Content-Type: application/octet-stream\r\n\r\n".to_vec();
+    message.resize(900_000, 0);
+    client.send(format!("a APPEND INBOX ~{{{}}}\r\n", message.len()).as_bytes()).await;
+    assert!(client.line().await.is_some_and(|line| line.starts_with('+')));
+    client.send(&message).await;
+    client.send(b"\r\n").await;
+    let response = client.line().await.expect("a response");
+    assert!(response.starts_with("a NO [TOOBIG]"), "{response}");
+}

@@ -160,3 +160,16 @@ async fn idle_on_voter_takes_no_read_version() {
     }
     assert_eq!(LeaderCalls::median(runs), LeaderCalls::default());
 }
+
+/// The indexer gives way while this count rises quickly.
+#[tokio::test]
+async fn only_downloads_of_bodies_count_as_load() {
+    let (node, mut client) = start_voter(&VoterEngine::new(MemoryEngine::new())).await;
+    for (command, messages) in
+        [("FETCH 1:5 (FLAGS)", 0), ("FETCH 1:5 BODY.PEEK[]", 5), ("SEARCH TEXT trips", 0)]
+    {
+        let before = node.context.store.messages_handled();
+        run(&mut client, command).await;
+        assert_eq!(node.context.store.messages_handled() - before, messages, "{command}");
+    }
+}

@@ -47,6 +47,8 @@ pub struct SourceName {
 pub struct SourceFolder {
     /// The levels of the folder's name, outermost first.
     pub levels: Vec<String>,
+    /// The folder's name as an IMAP server writes it. Two such names can have the same levels.
+    pub server_name: Option<String>,
     /// The folder's special-use attribute, such as `\Sent`, if the source provides one.
     pub special_use: Option<String>,
     /// Whether the folder is subscribed. `None` if the source has no subscriptions.

@@ -35,6 +35,7 @@ pub mod web_push;
 
 pub use api::routes::{routes, webmail_routes};
 pub use context::{JmapConfig, JmapContext, JmapServices};
+pub use methods::identity::id_of as identity_id;
 pub use mime::header_forms;
 pub use protocol::ids::account as account_id;
 pub use push::worker::push_worker;

@@ -93,17 +93,6 @@ impl BodyLists {
     }
 }
 
-/// Returns whether a message has an attachment that a client should offer for download. Inline images do not
-/// count.
-pub fn has_attachment(structure: &Structure<'_>) -> bool {
-    body_lists(structure).attachments.into_iter().any(|index| {
-        let part = &structure.parts()[index];
-        let is_inline =
-            part.disposition.as_ref().is_some_and(|(kind, _)| kind.eq_ignore_ascii_case(b"inline"));
-        part.is_attachment() || !(is_inline || is_media(part) && part.id.is_some())
-    })
-}
-
 fn is_media(part: &Part<'_>) -> bool {
     ["image", "audio", "video"].iter().any(|kind| part.media_type.eq_ignore_ascii_case(kind.as_bytes()))
 }

@@ -4,7 +4,6 @@
 use sterna_gateway_message::{Summary, header, references};
 use sterna_storage_mail::mailstore::{EmailFacts, MessageMetadata};
 
-use crate::body_lists::has_attachment;
 use crate::columns::sent_date;
 use crate::object_id;
 use crate::topic::{Marks, topics};
@@ -33,13 +32,7 @@ pub fn describe(
     let (thread_hashes, former_thread) =
         thread_hashes(&summary).unwrap_or_else(|| (vec![hash(&[&id])], hash(&[&id])));
     let sent_s = sent_date(message, Some(&summary)).as_secs();
-    Some(EmailFacts {
-        id,
-        thread_hashes,
-        former_thread,
-        sent_s,
-        has_attachment: has_attachment(&summary.structure),
-    })
+    Some(EmailFacts { id, thread_hashes, former_thread, sent_s, has_attachment: summary.has_files() })
 }
 
 /// Returns the thread hashes of a message, and its Thread in earlier releases: the hash of its first reference.

@@ -23,8 +23,8 @@ use crate::source::{Entry, ListedSender, SyncSource, Wanted};
 /// Maximum aliases that a source manages for one account or group. They are listed in one stored record.
 ///
 /// Past the limit: further aliases of an LDAP or SCIM entry are left out, and reported.
-/// No test: a comparison.
-const ENTRY_ALIASES: usize = 200;
+/// Test: `further_aliases_are_left_out_and_reported`.
+pub(crate) const ENTRY_ALIASES: usize = 200;
 
 /// What a change does with its account or group, besides its edit.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -27,6 +27,10 @@ pub struct DirectoryState {
     /// The targets of each alias.
     pub aliases: BTreeMap<TypedAddress, BTreeSet<TypedAddress>>,
     pub groups: BTreeMap<TypedAddress, GroupState>,
+    /// Only in an export: the `on_old_server` of each account at that time. A value that still equals it has not been
+    /// edited, and does not switch an existing account.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub exported_on_old_server: BTreeMap<TypedAddress, bool>,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]

@@ -17,6 +17,7 @@ use sterna_storage_types::{Address, Secret};
 use tempfile::TempDir;
 
 use crate::administration::{Actor, Administration};
+use crate::changes::ENTRY_ALIASES;
 use crate::{Entry, Guard, Problem, Provisioner, SenderRules, SyncSource, Wanted};
 
 const USERS: usize = 4;
@@ -260,6 +261,18 @@ fn guard_allows_its_share_and_few_accounts() {
     {
         assert_eq!(Guard { percent }.allows(changed, managed), expected, "{percent} {changed} {managed}");
     }
+}
+
+#[tokio::test]
+async fn further_aliases_are_left_out_and_reported() {
+    let fixture = Box::pin(Fixture::new()).await;
+    let aliases = (0..=ENTRY_ALIASES).map(|number| address(1000 + number)).collect();
+    let users = [Entry { id: "ann".into(), address: Some(address(0)), aliases, ..Entry::default() }];
+    let problems = Box::pin(fixture.sync(&users)).await;
+    assert_eq!(Vec::from_iter(problems.iter().map(|problem| problem.reason)), ["too_many_aliases"]);
+    let occupants = fixture.provisioner.directory().occupants(&users[0].aliases).await.expect("reads");
+    let kept = occupants.iter().filter(|one| matches!(one, Occupant::Alias { .. })).count();
+    assert_eq!(kept, ENTRY_ALIASES);
 }
 
 #[tokio::test]

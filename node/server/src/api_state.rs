@@ -80,8 +80,12 @@ pub(super) fn api_state(
 ) -> anyhow::Result<Arc<ApiState>> {
     let stores = &context.stores;
     let maintenance = maintenance(config, context, backup.is_none());
-    let region =
-        RegionState { cluster: context.cluster.clone(), backup, directory: stores.directory.clone() };
+    let region = RegionState {
+        cluster: context.cluster.clone(),
+        backup,
+        formerly_held: tokio::sync::watch::Sender::new(None),
+        directory: stores.directory.clone(),
+    };
     Ok(ApiState::new(ApiServices {
         directory: stores.directory.clone(),
         administration: administration(config, stores, &context.authenticator),

@@ -5,6 +5,7 @@ mod mailbox_upkeep;
 mod probes;
 mod repair;
 mod sampling;
+mod snooze;
 mod spared_accounts;
 
 use std::sync::Arc;
@@ -160,6 +161,7 @@ fn primary_workers(config: &Config, context: &NodeContext) -> Vec<Worker> {
             .worker(),
         context.webhooks.clone().worker(owners),
         mailbox_upkeep::worker(context.stores.clone(), config.retention, notices),
+        snooze::worker(context.stores.clone()),
         digests(config, context).worker(),
         KeyRotation::new(config, context.stores.clone(), context.cluster.clone()).worker(),
     ]

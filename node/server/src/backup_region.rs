@@ -98,6 +98,7 @@ impl BackupRegion {
             directory => directory.context("opening the replica of the directory")?,
         };
         let directory = directory.with_cluster_key(cluster.registrar().cluster_key().clone());
+        let directory = directory.with_lease_check(cluster.lease_check());
         cluster.run_as_backup();
         let store = open_store(config, cluster).await.context("opening the holding store")?;
         let trace = config.trace.recorder();
@@ -147,7 +148,8 @@ impl BackupRegion {
         let BackupParts { config, cluster, sessions, clients } = parts;
         let cluster = Some(Arc::clone(cluster));
         let backup = Some(self.mx.clone());
-        let region = RegionState { cluster, backup, directory: self.directory.clone() };
+        let formerly_held = tokio::sync::watch::Sender::new(None);
+        let region = RegionState { cluster, backup, formerly_held, directory: self.directory.clone() };
         let (ports, api) = services::bind_early_api(config, sessions, clients, region)?;
         self.connections.extend(ports.iter().map(BoundListener::connections));
         listeners::serve(ports, &sessions.drain);

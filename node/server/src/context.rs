@@ -85,6 +85,7 @@ impl NodeContext {
     pub(crate) fn browser_sessions(&self, config: &Config) -> BrowserSessions {
         BrowserSessions {
             directory: self.stores.directory.clone(),
+            authenticator: self.authenticator.clone(),
             allows_passwords: config.login.console_passwords,
         }
     }

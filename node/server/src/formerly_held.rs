@@ -8,6 +8,7 @@ use sterna_node_cluster::merge::region_merge::CLEANUP_BATCH;
 use sterna_node_config::Config;
 use sterna_storage_mail::queue::Queue;
 use sterna_storage_types::{Error, Result};
+use tokio::sync::watch;
 use tokio_util::task::TaskTracker;
 
 use super::backup_region;
@@ -21,11 +22,12 @@ const FORMERLY_HELD_INTERVAL: Duration = Duration::from_secs(1);
 const MISSING_BODIES_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// Writes the missing bodies of held messages, then starts a background task that hands over the mail that is
-/// still in the holding store. Does nothing if there is no holding store.
+/// still in the holding store. Does nothing if there is no holding store. `for_api` has the store while it is open.
 pub(super) async fn hand_over(
     config: &Config,
     context: &NodeContext,
     tasks: &TaskTracker,
+    for_api: watch::Sender<Option<BackupMx>>,
 ) -> anyhow::Result<()> {
     let Some(cluster) = &context.cluster else { return Ok(()) };
     let folder = config.server.data.join(backup_region::FOLDER);
@@ -44,11 +46,13 @@ pub(super) async fn hand_over(
     if let Ok(Err(error)) = completed {
         tracing::warn!(%error, "cannot check the mail that is kept for the standby, retrying");
     }
+    for_api.send_replace(Some(mx.clone()));
     tasks.spawn(async move {
         let is_empty = tokio::select! {
             () = mx.clone().run(drain) => false,
-            is_empty = emptied(&mx) => is_empty,
+            () = emptied(&mx) => true,
         };
+        for_api.send_replace(None);
         drop(answering);
         mx.store().database().close().await;
         if is_empty && let Err(error) = tokio::fs::remove_dir_all(&folder).await {
@@ -73,9 +77,9 @@ async fn record_ids(held: &HoldingStore, queue: &Queue) -> Result<()> {
     }
 }
 
-/// Waits until the holding store has no copies, and each of its own messages has been either released or
-/// refused. Refused messages stay in the store. Returns whether the holding store is empty.
-async fn emptied(mx: &BackupMx) -> bool {
+/// Waits until the holding store is empty. A refused message stays in it until an operator acts.
+async fn emptied(mx: &BackupMx) {
+    let mut logged = 0;
     loop {
         let store = mx.store();
         // A message that was handed over is recorded as kept before it leaves the queue.
@@ -83,19 +87,18 @@ async fn emptied(mx: &BackupMx) -> bool {
             Ok::<_, Error>((store.counts().await?, store.count_kept().await? + store.count_copies().await?))
         };
         match counted.await {
-            Ok((held, 0)) if held.messages == held.refused => {
+            Ok((held, 0)) if held.messages == 0 => return,
+            Ok((held, _)) if held.refused != logged => {
+                logged = held.refused;
                 if held.refused > 0 {
                     // Meaning: this former backup node has mail that the primary region has refused.
-                    // `messages` is the number of messages. Known defect: no command retries them on this
-                    // node.
-                    // Remedy: keep the data folder if the mail is wanted.
+                    // `messages` is the number of messages.
+                    // Remedy: see [undeliverable messages](docs/operate/regions.md#undeliverable-messages).
                     tracing::error!(
                         messages = held.refused,
-                        "held messages for deleted domains cannot be delivered, keeping them in the data \
-                         folder"
+                        "held messages cannot be delivered, see `sterna region held` on this node"
                     );
                 }
-                return held.refused == 0;
             }
             Ok(_) => {}
             // Meaning: this former backup node cannot tell whether it has handed over all mail.

@@ -254,7 +254,8 @@ impl NodeStart<'_> {
         monitoring.measure(config, &context, connections);
         let workers = Workers::start(config, &context, backup.is_some());
         if backup.is_none() {
-            let opening = formerly_held::hand_over(config, &context, &workers.tasks);
+            let for_api = api_state.region.formerly_held.clone();
+            let opening = formerly_held::hand_over(config, &context, &workers.tasks, for_api);
             opening.await.context("opening the holding store")?;
         }
         listeners::serve(ports, &context.drain);
@@ -286,6 +287,9 @@ impl NodeStart<'_> {
         let SessionResources { tls, budget, drain, readiness } = sessions;
         if config.login.scram {
             drain.spawn(authenticator.clone().follow_scram_keys(drain.clone()));
+        }
+        if !is_backup {
+            drain.spawn_until_shutdown(authenticator.clone().follow_external_users());
         }
         let acme = Acme::open(config, &stores.certificates, &tls).await;
         let trace = config.trace.recorder();
@@ -363,6 +367,7 @@ impl NodeStart<'_> {
         }
         recovery::protect_unmerged(self.config, &stores).await.context("recovering after a promotion")?;
         recovery::note_losses(self.config, &stores).await?;
+        recovery::end_sessions(self.config, &stores).await.context("ending the browser sessions")?;
         recovery::skip_lost_ids(&stores).await.context("recovering after data loss")?;
         let backup = match self.backup_parts().filter(|_| may_be_backup) {
             Some(parts) => BackupRegion::start_first(&parts).await?,

@@ -5,11 +5,12 @@
 
 use anyhow::{Context, bail};
 use sterna_gateway_delivery::backup_mx::hold_overdue;
+use sterna_node_cluster::ClusterFolder;
 use sterna_node_cluster::merge::region_merge::CLEANUP_BATCH;
 use sterna_node_cluster::stores::Stores;
 use sterna_node_config::{Config, MetadataEngine, cluster_key};
 use sterna_node_operations::backups::open_target;
-use sterna_storage_directory::Account;
+use sterna_storage_directory::{Account, end_restored_sessions};
 use sterna_storage_kv::Database;
 use sterna_storage_kv::data_loss::record_data_losses;
 use sterna_storage_mail::mailstore::AccountAfterLoss;
@@ -18,8 +19,8 @@ use sterna_storage_types::{Error, Result, boxed};
 use crate::migrate::Installation;
 use crate::{backup_region, noted_losses};
 
-/// Marks the metadata as restored from a backup. No server may be running. Returns whether it has also accepted
-/// a shortened log.
+/// Marks the metadata as restored from a backup, and ends its browser sessions and links. No server may be running.
+/// Returns whether it has also accepted a shortened log.
 #[boxed]
 pub async fn mark_restored(config: &Config) -> anyhow::Result<bool> {
     let is_shortened = config.metadata.engine == MetadataEngine::Local
@@ -36,8 +37,10 @@ pub async fn mark_restored(config: &Config) -> anyhow::Result<bool> {
         0
     });
     let noted = record_data_losses(&database, forgotten.saturating_add(1)).await;
+    let ended = end_restored_sessions(&installation.databases().config).await;
     installation.close().await;
     noted?;
+    ended.context("ending the browser sessions")?;
     Ok(is_shortened)
 }
 
@@ -64,6 +67,17 @@ pub(crate) async fn note_losses(config: &Config, stores: &Stores) -> anyhow::Res
     // Meaning: a salvage before the next start might use UIDs again.
     // Remedy: free space, check the disk.
     tracing::warn!(%error, "cannot note the number of data losses in the data folder");
+    Ok(())
+}
+
+/// Ends all browser sessions and links, if this is the first start after `sterna cluster recover`. The lost commits
+/// may have ended any of them. A promotion keeps them, because its merge ends those that the gap has ended.
+pub(crate) async fn end_sessions(config: &Config, stores: &Stores) -> anyhow::Result<()> {
+    let folder = ClusterFolder::below(&config.server.data);
+    if folder.is_recovered() {
+        stores.directory.end_recovered_sessions().await?;
+        folder.set_recovered(false)?;
+    }
     Ok(())
 }
 

@@ -179,7 +179,7 @@ const SUBJECTS: &[(&str, &[&str])] = &[
         ],
     ),
     ("Certificates", &["node/operations/acme", "node/server/tls_files", "storage/auxiliary/certificates"]),
-    ("Server and connections", &["limits.", "public.", "gateway/net", "node"]),
+    ("Server and connections", &["limits.", "public.", "gateway/language", "gateway/net", "node"]),
     ("Storage", &["storage", "node/cluster/readiness", "node/server/recovery"]),
     (
         "Message bodies and bucket",

@@ -1,13 +1,14 @@
 //! The logo of the user's domain, and the manifest with its name.
 
 use axum::extract::State;
-use axum::http::{StatusCode, Uri, header};
+use axum::http::{HeaderMap, StatusCode, Uri, header};
 use axum::response::{IntoResponse, Response};
 use serde_json::json;
 use sterna_node_driver::browser::MailRefusal;
 
 use crate::context::{Port, User};
 use crate::files::{IMMUTABLE, names_version};
+use crate::languages;
 use crate::problem::Problem;
 
 pub(crate) async fn logo(State(port): State<Port>, User(login): User, uri: Uri) -> Result<Response, Problem> {
@@ -19,7 +20,8 @@ pub(crate) async fn logo(State(port): State<Port>, User(login): User, uri: Uri) 
 }
 
 /// Returns the manifest for installation. A browser also asks for it without a session.
-pub(crate) async fn manifest(user: Result<User, MailRefusal>) -> Response {
+pub(crate) async fn manifest(user: Result<User, MailRefusal>, headers: HeaderMap) -> Response {
+    let language = languages::automatic(&headers, user.as_ref().ok().map(|User(login)| &*login.domain));
     let name = user.as_ref().map_or("Sterna", |User(login)| login.domain.brand_name());
     let icon = |size: u32| {
         let sizes = format!("{size}x{size}");
@@ -28,6 +30,9 @@ pub(crate) async fn manifest(user: Result<User, MailRefusal>) -> Response {
     let manifest = json!({
         "id": "/mail/",
         "name": name,
+        "description": language.translate("Mail, calendar and contacts"),
+        "lang": language.tag(),
+        "dir": language.direction(),
         "start_url": "/mail/",
         // The login and My account belong to the installed application.
         "scope": "/",

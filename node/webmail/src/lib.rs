@@ -2,12 +2,13 @@
 //! part of the binary. This crate serves it under the policies that keep it apart from the console
 //! (`docs/develop/decisions/0046`), stores its preferences, and sends its requests to other sites.
 //!
-//! Reading order: `problem`, `rate_limit`, `context`, `policy`, `files`, `preferences`, `brand`, `session`, `page`,
-//! `remote`, `routes`.
+//! Reading order: `problem`, `rate_limit`, `context`, `policy`, `files`, `languages`, `preferences`, `brand`, `session`,
+//! `page`, `remote`, `routes`.
 
 mod brand;
 mod context;
 mod files;
+mod languages;
 mod page;
 mod policy;
 mod preferences;
@@ -18,4 +19,4 @@ mod routes;
 mod session;
 
 pub use context::{Webmail, WebmailServices};
-pub use routes::routes;
+pub use routes::{routes, with_default_fields};

@@ -3,27 +3,31 @@
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::{Html, IntoResponse, Response};
 use serde_json::Value;
+use sterna_gateway_language::Language;
 use sterna_node_driver::browser::{MailRefusal, is_secure_context};
 
 use crate::context::{Port, User};
 use crate::files::{BOOT_SCRIPT, File};
 use crate::policy::{self, Origin};
-use crate::session;
+use crate::{languages, session};
 
-const HEAD: &str = "<!doctype html><html lang=\"en\"><head><meta charset=\"utf-8\">\
+const META: &str = "<meta charset=\"utf-8\">\
     <meta name=\"viewport\" content=\"width=device-width, initial-scale=1, viewport-fit=cover, \
-    interactive-widget=resizes-content\"><meta name=\"color-scheme\" content=\"light dark\"><title>Mail</title>";
+    interactive-widget=resizes-content\"><meta name=\"color-scheme\" content=\"light dark\">";
 
 /// Leads to the login, and keeps the fragment. A link from another site arrives without the cookie. The login page then
 /// finds the session, and returns at once.
 const TO_LOGIN: &str = r"location.replace('/#/webmail' + location.hash.replace(/^#\/?/, '/'))";
 
-const NEEDS_SCRIPTS: &str =
-    "<noscript>The webmail needs JavaScript. <span lang=\"zh\">网页邮箱需要 JavaScript。</span></noscript>";
-const NEEDS_HTTPS: &str = "<p>The webmail needs HTTPS. A reverse proxy must send <code>X-Forwarded-Proto: https</code>.</p>\
-    <p lang=\"zh\">网页邮箱需要 HTTPS。反向代理必须发送 <code>X-Forwarded-Proto: https</code>。</p>";
-const UNAVAILABLE: &str = "<p>The server is not responding. Reload this page in a moment.</p>\
-    <p lang=\"zh\">服务器没有响应，请稍后刷新此页面。</p>";
+/// Returns the beginning of a page, with an open `head`.
+fn head(language: Language) -> String {
+    let title = language.translate_html("Mail", &[]);
+    format!("<!doctype html><html {}><head>{META}<title>{title}</title>", language.html_attributes())
+}
+
+fn needs_scripts(language: Language) -> String {
+    format!("<noscript>{}</noscript>", language.translate_html("The webmail needs JavaScript.", &[]))
+}
 
 /// Returns the elements that load the client's files, with the versions in `files`.
 pub(crate) fn links(files: &[File]) -> String {
@@ -49,29 +53,48 @@ pub(crate) async fn page(
     user: Result<User, MailRefusal>,
     headers: &HeaderMap,
 ) -> Response {
+    let language = languages::automatic(headers, user.as_ref().ok().map(|User(login)| &*login.domain));
     let notice = |status: StatusCode, text: &str| {
-        (status, Html(format!("{HEAD}</head><body>{text}</body></html>"))).into_response()
+        (status, Html(format!("{}</head><body><p>{text}</p></body></html>", head(language)))).into_response()
     };
     if !is_secure_context(port.is_public, headers) {
-        return notice(StatusCode::FORBIDDEN, NEEDS_HTTPS);
+        let text = language.translate_html(
+            "The webmail needs HTTPS. A reverse proxy must send {field}.",
+            &[("field", "<code>X-Forwarded-Proto: https</code>")],
+        );
+        return notice(StatusCode::FORBIDDEN, &text);
     }
     let login = match user {
         Ok(User(login)) => login,
-        Err(MailRefusal::Unavailable) => return notice(StatusCode::SERVICE_UNAVAILABLE, UNAVAILABLE),
+        Err(MailRefusal::Unavailable) => {
+            let text =
+                language.translate_html("The server is not responding. Reload this page in a moment.", &[]);
+            return notice(StatusCode::SERVICE_UNAVAILABLE, &text);
+        }
         Err(MailRefusal::NoSession | MailRefusal::WrongToken) => {
             let policy = format!(
                 "default-src 'none'; script-src {}; frame-ancestors 'none'",
                 policy::script_hash(TO_LOGIN)
             );
-            let page = format!("{HEAD}<script>{TO_LOGIN}</script></head><body>{NEEDS_SCRIPTS}</body></html>");
+            let page = format!(
+                "{}<script>{TO_LOGIN}</script></head><body>{}</body></html>",
+                head(language),
+                needs_scripts(language)
+            );
             return (policy::fields(&policy), Html(page)).into_response();
         }
     };
-    let start = embedded(&session::start(port, &login).await);
+    let mut start = session::start(port, &login).await;
+    start["languages"] = Value::Array(Language::all().map(Language::description).collect());
+    start["automaticLanguage"] = Value::from(language.tag());
+    let language = start["preferences"]["language"].as_str().and_then(Language::named).unwrap_or(language);
+    let start = embedded(&start);
     // The inline script comes before the style sheet, for which it would wait.
     let page = format!(
-        "{HEAD}<script type=\"application/json\" id=\"start\">{start}</script><script>{BOOT_SCRIPT}</script>{links}\
-         </head><body><div id=\"app\"></div>{NEEDS_SCRIPTS}</body></html>"
+        "{}<script type=\"application/json\" id=\"start\">{start}</script><script>{BOOT_SCRIPT}</script>{links}\
+         </head><body><div id=\"app\"></div>{}</body></html>",
+        head(language),
+        needs_scripts(language)
     );
     (Origin::of(port.is_public, headers).page(BOOT_SCRIPT), Html(page)).into_response()
 }

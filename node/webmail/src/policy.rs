@@ -11,17 +11,26 @@ use sterna_node_driver::http_login::{is_secure, requested_host};
 /// For a response that is not meant to be a document.
 pub(crate) const INERT: &str = "sandbox; default-src 'none'; frame-ancestors 'none'";
 
+/// For the worker that starts the one that draws a PDF. That one has a `data:` URL, and so an opaque origin and this
+/// policy.
+pub(crate) const PDF_WORKER: &str =
+    "default-src 'none'; script-src data: 'wasm-unsafe-eval'; worker-src data:; frame-ancestors 'none'";
+
 /// The paths that the page and its worker may request. Each is whole: some proxies would resolve `/jmap/..%2Fv1`.
-const PATHS: [&str; 10] = [
+const PATHS: [&str; 14] = [
     "/jmap/session",
     "/jmap/api",
     "/jmap/upload",
     "/jmap/download",
     "/jmap/eventsource",
     "/mail/session",
+    "/mail/account",
+    "/mail/filter",
+    "/mail/senders",
     "/mail/preferences",
     "/mail/image",
     "/mail/unsubscribe",
+    "/mail/texts.json",
     "/mail/zh.json",
 ];
 
@@ -54,19 +63,20 @@ impl<'h> Origin<'h> {
 
     /// Returns the header fields with the policies of the page, which has one inline script.
     pub(crate) fn page(&self, inline_script: &str) -> HeaderMap {
-        let scripts = ["/mail/app.js", "/mail/grid.js"].map(|path| self.source(path)).join(" ");
+        let scripts =
+            ["/mail/app.js", "/mail/extras.js", "/mail/grid.js"].map(|path| self.source(path)).join(" ");
         let policy = [
             "default-src 'none'".to_owned(),
             format!("script-src {scripts} {}", script_hash(inline_script)),
             format!("style-src {} 'unsafe-inline'", self.source("/mail/app.css")),
             format!("img-src {} blob: data:", self.source("/mail/")),
-            self.connections(),
+            format!("{} {}", self.connections(), self.source("/mail/pdf.bin")),
             // Any URL can be made to return an error page without a policy, whose `fetch` would reach the admin API.
             "frame-src 'none'".to_owned(),
-            format!("worker-src {}", self.source("/mail/worker.js")),
+            format!("worker-src {} {}", self.source("/mail/worker.js"), self.source("/mail/pdf.js")),
             format!("manifest-src {}", self.source("/mail/manifest.webmanifest")),
             "media-src blob:; form-action 'none'; base-uri 'none'; frame-ancestors 'none'".to_owned(),
-            "require-trusted-types-for 'script'; trusted-types dompurify worker".to_owned(),
+            "require-trusted-types-for 'script'; trusted-types dompurify worker pdf".to_owned(),
         ];
         let mut fields = with_own_origin(&policy.join("; "));
         // Windows stay connected only if both have this field. No other response of this origin may have it.

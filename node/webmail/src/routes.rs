@@ -11,6 +11,7 @@ use axum::routing::{get, patch, post};
 use sterna_node_driver::browser::MailRefusal;
 
 use crate::context::{Port, User, Webmail};
+use crate::languages::Texts;
 use crate::policy::{self, Origin};
 use crate::preferences::WEBMAIL_PREFERENCES_OCTETS;
 use crate::{brand, files, page, preferences, remote, session};
@@ -22,6 +23,8 @@ pub fn routes(webmail: Arc<Webmail>, is_public: bool) -> Router {
     let show_page = move |State(port): State<Port>, user: Result<User, MailRefusal>, headers: HeaderMap| async move {
         page::page(&port, &links, user, &headers).await
     };
+    let texts = Arc::new(Texts::load());
+    let show_texts = move |uri: Uri, headers: HeaderMap| async move { texts.answer(&uri, &headers).await };
     let mut router = Router::new()
         .route("/mail", get(async || Redirect::temporary("/mail/")))
         .route("/mail/", get(show_page))
@@ -29,6 +32,8 @@ pub fn routes(webmail: Arc<Webmail>, is_public: bool) -> Router {
         .route("/mail/preferences", patch(preferences::change))
         .route("/mail/image", post(remote::image))
         .route("/mail/unsubscribe", post(remote::unsubscribe))
+        .route("/mail/texts.json", get(show_texts.clone()))
+        .route("/mail/zh.json", get(show_texts))
         .route("/mail/logo", get(brand::logo))
         .route("/mail/manifest.webmanifest", get(brand::manifest));
     for file in files {
@@ -38,6 +43,8 @@ pub fn routes(webmail: Arc<Webmail>, is_public: bool) -> Router {
             let mut response = file.answer(&uri, &headers).await;
             if file.name == "worker.js" {
                 response.headers_mut().extend(Origin::of(is_public, &headers).worker());
+            } else if file.name == "pdf.js" {
+                response.headers_mut().extend(policy::fields(policy::PDF_WORKER));
             }
             response
         };
@@ -47,6 +54,11 @@ pub fn routes(webmail: Arc<Webmail>, is_public: bool) -> Router {
         .route_layer(map_response(add_defaults))
         .route_layer(DefaultBodyLimit::max(WEBMAIL_PREFERENCES_OCTETS))
         .with_state(Port { webmail, is_public })
+}
+
+/// Gives the responses of further routes below `/mail/` the header fields that these have.
+pub fn with_default_fields(router: Router) -> Router {
+    router.route_layer(map_response(add_defaults))
 }
 
 /// Adds the header fields that a handler has not set itself.

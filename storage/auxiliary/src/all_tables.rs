@@ -63,6 +63,7 @@ mod tests {
             (SPAM_CONTRIBUTORS.key(HOME), b"nddomain_1c"),
             (SPAM_TASKS.key(TaskKind::Domain, HOME, ANN), b"nt\x02domain_1account1"),
             (LAST_ALLOWED_SENDERS.key(ANN), b"nlaccount1"),
+            (SPAM_RESETS.key(ANN), b"nfaccount1"),
         ]
     }
 

@@ -56,6 +56,7 @@ mod tests;
 
 pub use access::app_password::{AppPassword, Restrictions};
 pub use access::recovery::{RecoveryAddress, ResetLink};
+pub use access::restored::end_restored_sessions;
 pub use access::second_factor::{CodeMatch, CodeResult, SecondFactor};
 pub use access::web_session::WebSession;
 pub use accounts::account::{NewAccount, check_targets, held_error};
@@ -71,7 +72,7 @@ pub use addresses::occupants::{Holder, Occupant};
 pub use addresses::personal_alias::PersonalAlias;
 pub use addresses::prefix_search::{AddressKind, FoundAddresses};
 pub use addresses::references::{Reference, ReferenceKind};
-pub use addresses::resolve::{ExternalForwards, Resolution, is_role};
+pub use addresses::resolve::{Crossing, ExternalForwards, Resolution, is_role};
 pub use age_limit::AgeLimit;
 pub use domains::dkim_tasks::DkimWork;
 pub use domains::domain::{DKIM_KEYS, NewDomain};
@@ -87,7 +88,7 @@ pub use linked::{LinkKind, Linked};
 pub use links::{LINK_ID_OCTETS, SourceAge};
 pub use listing::{EntryKind, ListingEntry};
 pub use mail_rule::{MailRule, RuleAction, RuleTest, SenderPattern};
-pub use merge::{DIRECTORY_RANGE, DirectoryMerger};
+pub use merge::{DIRECTORY_RANGE, DirectoryMerger, SCRIPT_RANGES, ScriptsMerger};
 pub use model::account::{ACCOUNT_DETAIL_OCTETS, AccountDefaults, check_detail, check_display_name};
 pub use model::domain::{DomainDefaults, NEW_DOMAIN_TRASH_DAYS};
 pub use model::logo::{LOGO_OCTETS, Logo};
@@ -96,10 +97,12 @@ pub use model::{
     Account, Alias, AliasDomain, DEFAULT_QUARANTINE_DAYS, DeletedAccount, DkimAlgorithm, DkimKey, DkimOrigin,
     Domain, DomainPolicy, DomainRelay, DomainScripts, ExternalIdentity, FailureAction, FilterScript,
     FilterScriptEntry, ListedAction, MailGroup, MaybeStale, Page, PasswordOrigin, ScramKeys, ScramVerifier,
-    ScriptOwner, ScriptStage, Settings, StsMode, TemporaryPassword, may_send_mail_on,
+    ScriptOwner, ScriptStage, Settings, StsMode, TemporaryPassword, may_drop_mail, may_send_mail_on,
 };
 pub use model::{AddressGroup, AdminRole, GroupSenders, RoleParts, SendAs, SendersOrigin};
-pub use model::{DetailsChange, DigestLanguage, InactiveKey, InactiveState, QuarantineDigest, Tenths};
+pub use model::{
+    DetailsChange, DigestLanguage, InactiveKey, InactiveState, LanguageTag, QuarantineDigest, Tenths,
+};
 pub use records::{
     ApiToken, DkimTask, LastAccess, Link, ScimId, ScimKind, ScimResource, SingleSignOn, StoredRole,
 };
@@ -107,5 +110,5 @@ pub use revision::of_octets as revision_of;
 pub use revision::{Precondition, Revised};
 pub use scim::{Departure, HeldSuspensions, ScimStore, Suspension};
 pub use store::DIRECTORY_PAGE_ITEMS;
-pub use store::{Directory, DirectoryConfig, PAGE_ADDRESSES};
+pub use store::{Directory, DirectoryConfig, Generation, LeaseCheck, PAGE_ADDRESSES};
 pub use tables::{TABLES, is_account_key};

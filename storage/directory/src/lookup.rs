@@ -87,7 +87,7 @@ impl Directory {
         let lookup = self.lookup();
         let found = lookup.account_by_login(login).await?;
         lookup.check_trust()?;
-        lookup.reject_stale_absence(found)
+        if found.is_none() && !lookup.knows_all_addresses() { Err(cut_off()) } else { Ok(found) }
     }
 
     /// Returns the canonical form of a login name, which is the same for all its spellings. The account need
@@ -136,6 +136,11 @@ impl Lookup<'_> {
     /// Whether every result so far is current.
     pub(super) fn is_current(&self) -> bool {
         !self.used_replica.load(Ordering::Relaxed)
+    }
+
+    /// Returns whether an address that was not found exists nowhere, also not in a region that has taken over.
+    pub(super) fn knows_all_addresses(&self) -> bool {
+        self.is_current() && self.directory.shared.lease_check.get().is_none_or(|has_lease| has_lease())
     }
 
     /// Returns `found`. Fails with `Unavailable` instead if `found` is `None` and the local replica was read,

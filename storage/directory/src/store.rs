@@ -2,6 +2,7 @@
 //! in pages.
 
 use std::ops::Range;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -90,6 +91,16 @@ impl Default for DirectoryConfig {
     }
 }
 
+/// Returns whether no other region can have taken over from the one that has the directory's database.
+pub type LeaseCheck = Arc<dyn Fn() -> bool + Send + Sync>;
+
+/// Stands for the changes that lookups on this node reflect. See [`Directory::generation`].
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct Generation {
+    version: u64,
+    own_changes: u64,
+}
+
 pub(super) struct Shared {
     pub(super) config: DirectoryConfig,
     /// Key that encrypts DKIM keys, SCRAM keys and second factor secrets. Tests may leave it unset.
@@ -97,10 +108,14 @@ pub(super) struct Shared {
     pub(super) database: Database,
     /// Whether the database is in another region.
     pub(super) is_remote: bool,
+    /// See [`Directory::with_lease_check`].
+    pub(super) lease_check: OnceLock<LeaseCheck>,
     pub(super) cache: Cache,
     /// For a domain at a version of the directory: the hash of its listing, and whether that covers all entries.
     pub(super) listing_states: sterna_storage_types::Cache<(DomainId, u64), (String, bool)>,
     version: watch::Sender<u64>,
+    /// Number of changes made on this node. `version` includes each only some milliseconds later.
+    own_changes: AtomicU64,
     notifier: AccountNotifier,
     /// Ids reserved in the database and not used yet.
     ids: Mutex<Range<u64>>,
@@ -154,9 +169,11 @@ impl Directory {
                 cluster_key: OnceLock::new(),
                 database,
                 is_remote,
+                lease_check: OnceLock::new(),
                 cache,
                 listing_states: sterna_storage_types::Cache::new(CACHED_LISTING_STATES),
                 version,
+                own_changes: AtomicU64::new(0),
                 notifier,
                 ids,
                 _stop,
@@ -178,6 +195,16 @@ impl Directory {
     /// `Denied` if the session has ended, and records whether the credential ends with the password.
     pub fn in_session(&self, session: Option<[u8; 16]>) -> Self {
         Self { session, ..self.clone() }
+    }
+
+    /// Lets unknown addresses and login names count as in a local replica while `check` returns false. The database
+    /// of a former primary region still answers, but lacks what was created since (invariant I6).
+    #[must_use]
+    pub fn with_lease_check(self, check: Option<LeaseCheck>) -> Self {
+        if let Some(check) = check {
+            self.shared.lease_check.get_or_init(|| check);
+        }
+        self
     }
 
     /// Returns the version of the latest change in the local replica, or `None` if there is no readable
@@ -219,6 +246,12 @@ impl Directory {
         *self.shared.version.borrow()
     }
 
+    /// Returns a value that differs after each change, so that a caller can skip lookups while it is the same. Unlike
+    /// [`Directory::version`], it reflects a change made on this node before that change returns.
+    pub fn generation(&self) -> Generation {
+        Generation { version: self.version(), own_changes: self.shared.own_changes.load(Ordering::Acquire) }
+    }
+
     /// Returns the version of the latest change in the database, even if this node has not applied it yet.
     pub async fn latest_version(&self) -> Result<u64> {
         let stamp = change_log::latest(&mut self.shared.database.begin()).await?;
@@ -246,6 +279,7 @@ impl Directory {
     {
         let touched = self.shared.database.run_once(OperationId::random(), body).await?;
         self.shared.cache.forget(&touched);
+        self.shared.own_changes.fetch_add(1, Ordering::Release);
         Ok(())
     }
 

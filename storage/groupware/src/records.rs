@@ -102,11 +102,22 @@ pub(crate) struct CollectionRecord {
     pub(crate) is_purging: bool,
 }
 
-/// The name and properties of a collection, or a sharee's own properties. It is stored encrypted.
+/// The name and properties of a collection. It is stored encrypted.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct PropertiesRecord {
     pub(crate) name: String,
     pub(crate) properties: Properties,
+}
+
+/// A sharee's own properties. It is stored encrypted, and earlier releases read it as a [`PropertiesRecord`].
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct ShareeRecord {
+    /// Always empty.
+    pub(crate) name: String,
+    pub(crate) properties: Properties,
+    /// The number of the change that has written it; 0 if an earlier release has done so.
+    #[serde(default)]
+    pub(crate) sequence: u64,
 }
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -225,7 +236,7 @@ macro_rules! first_versions {
 }
 
 first_versions!(HomeRecord, CollectionRecord, PropertiesRecord, ObjectRecord, DetailsRecord, TombstoneRecord);
-first_versions!(VersionRecord, MemoryRecord, RememberedRecord, LaneRecord, TaskRecord);
+first_versions!(VersionRecord, MemoryRecord, RememberedRecord, LaneRecord, TaskRecord, ShareeRecord);
 
 /// How far the changes of a domain's own address book are numbered.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

@@ -1,6 +1,5 @@
 //! Restores an account's collections from a backup. It adds what is missing, and changes nothing that exists. It sends
-//! nothing, and no share, cancelled meeting or recalled invitation returns (invariant I13). What it adds gets no new
-//! readers.
+//! nothing, and no cancelled meeting or recalled invitation returns (invariant I13). What it adds gets no new readers.
 
 use bytes::Bytes;
 use sterna_storage_kv::record::Record;
@@ -51,7 +50,7 @@ struct Source<'a> {
 }
 
 /// Returns whether a list may let a user read more than it could before.
-fn is_wider(now: &Acl, before: &Acl) -> bool {
+pub(crate) fn is_wider(now: &Acl, before: &Acl) -> bool {
     let covers = |acl: &Acl, entry: &AclEntry| {
         let rights = entry.rights.minus(Rights::ALL.minus(Rights::READ.union(Rights::POST)));
         let is_same =
@@ -115,6 +114,49 @@ impl GroupwareStore {
             }
         }
         self.restore_memories(backup, old, account).await.map(|()| totals)
+    }
+
+    /// Creates the collections that the account `old` has in `backup`, without their objects. Returns the id of each
+    /// there and here. Leaves out those for which `account` has no room.
+    pub async fn restore_collections(
+        &self,
+        backup: &Self,
+        old: AccountId,
+        account: AccountId,
+    ) -> Result<Vec<(CollectionId, CollectionId)>> {
+        let mut ids = Vec::new();
+        for kind in [CollectionKind::Calendar, CollectionKind::AddressBook, CollectionKind::Inbox] {
+            let collections = backup.open(&mut backup.begin(), old).await?.collections(kind).await?;
+            for collection in &collections {
+                let edit = self.edit();
+                match edit.run(async |tx| edit.open(tx, account).await?.counterpart(collection)).await {
+                    Err(Error::TooLarge(_)) => {}
+                    target => ids.push((collection.id, target?)),
+                }
+            }
+        }
+        Ok(ids)
+    }
+
+    /// Copies the names and colours that the account `old` has given to the collections of `owners`.
+    pub async fn restore_sharee_properties(
+        &self,
+        backup: &Self,
+        old: AccountId,
+        account: AccountId,
+        owners: &[AccountId],
+    ) -> Result<()> {
+        let saved = backup.open(&mut backup.begin(), old).await?.sharee_properties().await?;
+        for (owner, collection, properties) in &saved {
+            if owners.contains(owner) {
+                let edit = self.edit();
+                let set = async |tx: &mut Transaction| {
+                    edit.open(tx, account).await?.set_sharee_properties(*owner, *collection, properties).await
+                };
+                edit.run(set).await?;
+            }
+        }
+        Ok(())
     }
 
     /// Returns the next objects of a collection. `live` knows the recalls.

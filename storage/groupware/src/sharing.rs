@@ -8,7 +8,7 @@ use sterna_storage_types::{AccountId, Error, Result, boxed};
 use crate::collections::check_properties;
 use crate::home::{Home, HomeEdit};
 use crate::model::{CollectionKind, Properties};
-use crate::records::PropertiesRecord;
+use crate::records::ShareeRecord;
 use crate::tables::SHAREE_PROPERTIES;
 
 /// Maximum collections of others for which a user has its own properties. They are read together.
@@ -42,11 +42,10 @@ impl Home<'_> {
         let mut found = Vec::new();
         for (key, value) in self.tx.range(all, RangeOptions::SNAPSHOT).collect().await? {
             let (_, owner, collection) = SHAREE_PROPERTIES.parse(&key)?;
-            found.push((
-                owner,
-                collection,
-                self.keys.unseal_record::<PropertiesRecord>(&key, &value)?.properties,
-            ));
+            let properties = self.keys.unseal_record::<ShareeRecord>(&key, &value)?.properties;
+            if !properties.is_empty() {
+                found.push((owner, collection, properties));
+            }
         }
         Ok(found)
     }
@@ -72,6 +71,7 @@ impl HomeEdit<'_> {
     }
 
     /// Replaces the properties that this account has set for a collection of `owner`. May fail with `TooLarge`.
+    /// Their removal leaves an empty record, so that a merge of regions sees that change.
     pub async fn set_sharee_properties(
         &mut self,
         owner: AccountId,
@@ -80,21 +80,29 @@ impl HomeEdit<'_> {
     ) -> Result<()> {
         check_properties(properties, SHAREE_PROPERTIES_OCTETS)?;
         let key = SHAREE_PROPERTIES.key(self.account.id, owner, collection);
-        if properties.is_empty() {
-            self.home.tx.clear(key);
-        } else {
-            if self.home.tx.get(&key).await?.is_none() {
-                let all = SHAREE_PROPERTIES.of(self.account.id).range();
-                let page = self.home.tx.page(&all, PageOptions::new(SHAREE_COLLECTIONS, usize::MAX)).await?;
-                if page.pairs.len() == SHAREE_COLLECTIONS {
+        if self.home.tx.get(&key).await?.is_none() {
+            if properties.is_empty() {
+                return Ok(());
+            }
+            let all = SHAREE_PROPERTIES.of(self.account.id).range();
+            let page = self.home.tx.page(&all, PageOptions::new(SHAREE_COLLECTIONS, usize::MAX)).await?;
+            if page.pairs.len() == SHAREE_COLLECTIONS {
+                let empty = page.pairs.into_iter().find(|(key, value)| {
+                    self.keys
+                        .unseal_record::<ShareeRecord>(key, value)
+                        .is_ok_and(|one| one.properties.is_empty())
+                });
+                let Some((empty, _)) = empty else {
                     let text = format!("properties for more than {SHAREE_COLLECTIONS} shared collections");
                     return Err(Error::TooLarge(text.into()));
-                }
+                };
+                self.home.tx.clear(empty);
             }
-            let record = PropertiesRecord { name: String::new(), properties: properties.clone() };
-            let value = self.keys.seal(&key, &record.encode());
-            self.home.tx.set(key, value);
         }
+        let sequence = self.next_sequence();
+        let record = ShareeRecord { name: String::new(), properties: properties.clone(), sequence };
+        let value = self.keys.seal(&key, &record.encode());
+        self.home.tx.set(key, value);
         self.save();
         Ok(())
     }

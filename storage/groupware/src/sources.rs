@@ -17,7 +17,7 @@ use crate::model::{Attributes, Memory, Object, leading};
 ///
 /// Past the limit: the oldest answer is forgotten, or else the oldest message after the first. A recall of it changes no
 /// calendar.
-/// No test: a comparison.
+/// Test: `full_record_forgets_answers_and_keeps_first_message`.
 const MEETING_SOURCES: usize = 100;
 
 /// Where a change of a meeting comes from.
@@ -75,6 +75,14 @@ impl Record for Sources {
 }
 
 impl Sources {
+    /// Removes the messages beyond [`MEETING_SOURCES`].
+    fn trim(&mut self) {
+        while self.entries.len() > MEETING_SOURCES {
+            let answer = self.entries.iter().position(|entry| entry.extent == Extent::Answer);
+            self.entries.remove(answer.unwrap_or(1));
+        }
+    }
+
     /// Returns the messages after a time that are not recalled.
     pub(crate) fn after(&self, time: Timestamp) -> impl Iterator<Item = &Entry> {
         self.entries.iter().filter(move |entry| entry.at > time && entry.recalled.is_none())
@@ -197,10 +205,7 @@ impl HomeEdit<'_> {
             sources.entries.push(Entry { message: Some(id), ..entry });
             Invited { id, domain: account.domain, account: account.id }.record(self.home.tx, meeting);
         }
-        while sources.entries.len() > MEETING_SOURCES {
-            let answer = sources.entries.iter().position(|entry| entry.extent == Extent::Answer);
-            sources.entries.remove(answer.unwrap_or(1));
-        }
+        sources.trim();
         sources.uid.clone_from(&new.uid);
         sources.is_behind &= extent != Extent::Whole;
         self.save_sources(&sources).await.map(|()| true)
@@ -226,5 +231,33 @@ impl HomeEdit<'_> {
         let revision = sources.entries.iter().filter(|entry| entry.recalled.is_some()).count() as u32;
         let note = Memory { revision, is_cancelled: false, details: sources.encode().to_vec() };
         self.remember(&note_name(meeting_of(&sources.uid)), &note).await
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn full_record_forgets_answers_and_keeps_first_message() {
+        let entry = |revision: u32| Entry {
+            message: None,
+            domain: DomainId(1),
+            colleague: None,
+            actor: None,
+            extent: if revision == 50 { Extent::Answer } else { Extent::Whole },
+            revision,
+            at: Timestamp::from_secs(1),
+            recalled: None,
+            undone: None,
+        };
+        let forgotten = |count: u32| -> Vec<u32> {
+            let mut sources = Sources { entries: (0..count).map(entry).collect(), ..Sources::default() };
+            sources.trim();
+            (0..count).filter(|number| sources.entries.iter().all(|kept| kept.revision != *number)).collect()
+        };
+        assert!(forgotten(100).is_empty());
+        assert_eq!(forgotten(101), [50]);
+        assert_eq!(forgotten(103), [1, 2, 50]);
     }
 }

@@ -63,12 +63,12 @@ tables! {
         database: Mail, stripe: Part("account"), owner: Account,
         ..GIVEN
     }
-    /// The encrypted `PropertiesRecord` that a user has set for another account's collection.
+    /// The encrypted `ShareeRecord` that a user has set for another account's collection.
     pub(crate) SHAREE_PROPERTIES: Bytes {
         key: [b"m", account: AccountId, b"gf", sharer: AccountId, collection: CollectionId],
         database: Mail, stripe: Part("account"), owner: Account,
-        restore: Dropped("the shares do not return"), merge: Dropped("the user chooses name and colour again"),
-        export: Dropped("no file format has shares"),
+        restore: By("GroupwareStore::restore_sharee_properties"), merge: By("HomeEdit::merge_sharee_properties"),
+        export: Reported("the collections belong to other accounts"),
         ..GIVEN
     }
     /// An object.

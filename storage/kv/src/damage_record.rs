@@ -27,6 +27,8 @@ const EXTENT_BODIES: usize = 50;
 const ALL_FINDINGS: usize = 50 * FINDINGS_PER_PLACE;
 /// Stands for the place in the key of a completed [`ScrubKind::Replicas`], whose node has another scrub too.
 const REPLICAS_SCRUB: u8 = b'r';
+/// Stands for the place in the keys of [`DamageRecord::leave_bucket`]. It is no [`Place`], so no release lists them.
+const FORMER_BUCKET: u8 = b'f';
 
 /// The keys are in the subspace of the backups' own state, which every release leaves out of its backups.
 const OF_COPIES: Fates = fates! {
@@ -36,7 +38,7 @@ const OF_COPIES: Fates = fates! {
 };
 
 tables! {
-    /// The findings. `place` and `node` are those of [`Place::parts`].
+    /// The findings. `place` and `node` are those of [`Place::parts`], or name the bucket of a former primary region.
     pub(crate) DAMAGE_FINDINGS: StoredFinding {
         key: [b"kDf", place: u8, node: u64, name: Text],
         database: Mail, stripe: Subspace, owner: Installation,
@@ -369,6 +371,25 @@ impl DamageRecord {
         kind.row().clear(tx);
     }
 
+    /// Records that the findings of [`Place::Bodies`] are about the bucket with the owner id `former`, since the bodies
+    /// are in `next` from now on. The record lasts until that bucket has the bodies again.
+    pub async fn leave_bucket(tx: &mut Transaction, former: [u8; 16], next: [u8; 16]) -> Result<()> {
+        let all = PageOptions::new(FINDINGS_PER_PLACE + 1, usize::MAX).conflicting();
+        let findings = tx.page(&Place::Bodies.range(), all).await?;
+        tx.clear_range(DAMAGE_FINDINGS.of(FORMER_BUCKET).and(bucket_number(next)).range());
+        let found = Timestamp::from_millis(0);
+        let mark = StoredFinding { what: String::new(), found, is_accepted: false, is_recent: false };
+        for (_, _, name) in DAMAGE_FINDINGS.keys(&findings.pairs)? {
+            former_row(former, &name).set(tx, &mark);
+        }
+        Ok(())
+    }
+
+    /// Returns whether this path had a finding at [`Self::leave_bucket`], or may have had no room for one.
+    pub async fn was_left_damaged(tx: &mut Transaction, bucket: [u8; 16], name: &str) -> Result<bool> {
+        Ok(former_row(bucket, name).exists(tx).await? || former_row(bucket, OVERFLOW_NAME).exists(tx).await?)
+    }
+
     /// Returns the nodes that have completed a scrub of their metadata.
     pub async fn scrubbed_nodes(&self) -> Result<Vec<u64>> {
         let range = COMPLETED_SCRUBS.of(Place::Node(0).parts().0).range();
@@ -406,6 +427,15 @@ async fn is_full(tx: &mut Transaction, place: Place, has_overflow: bool) -> Resu
     let limit = FINDINGS_PER_PLACE + usize::from(has_overflow);
     let known = tx.page(&place.range(), PageOptions::new(limit, usize::MAX).conflicting()).await?;
     Ok(known.pairs.len() == limit)
+}
+
+fn former_row(bucket: [u8; 16], name: &str) -> Row<StoredFinding> {
+    DAMAGE_FINDINGS.at(FORMER_BUCKET, bucket_number(bucket), cut(name))
+}
+
+/// Returns the first half of an owner id, which is random.
+fn bucket_number(owner: [u8; 16]) -> u64 {
+    owner[..8].iter().fold(0, |number, octet| (number << 8) | u64::from(*octet))
 }
 
 fn log_finding(place: Place, name: &str, what: &str) {

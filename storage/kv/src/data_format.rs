@@ -124,8 +124,10 @@ impl DataFormat {
     pub const SHARED_CONTENT: Self = Self(19);
     /// An account can be on the old server, and a job moves a domain's mail from there.
     pub const MOVING_IN: Self = Self(19);
+    /// Mail can be snoozed, and a language is named by its tag.
+    pub const DAILY_TOOLS: Self = Self(20);
     /// Highest format that this release reads.
-    pub const CURRENT: Self = Self::MOVING_IN;
+    pub const CURRENT: Self = Self::DAILY_TOOLS;
 
     /// Encodes this format as one octet. A node announces its format by appending this octet to other data.
     pub fn octet(self) -> u8 {

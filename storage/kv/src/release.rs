@@ -17,6 +17,7 @@ const RELEASES: &[(DataFormat, &str)] = &[
     (DataFormat::LEGAL_HOLD, "Sterna 0.2"),
     (DataFormat::LOGIN_NETWORKS, "Sterna 0.3"),
     (DataFormat::BRANDS, "Sterna 1.0"),
+    (DataFormat::DAILY_TOOLS, "Sterna 1.1"),
 ];
 
 /// Names the first release whose highest data format is `format`.
@@ -74,9 +75,9 @@ mod tests {
 
     #[test]
     fn formats_name_their_releases() {
-        let names = [1, 5, 10, 16, 7, u8::MAX].map(|octet| of_format(DataFormat::stated(Some(&octet))));
-        assert_eq!(names[..4], ["Sterna 0.1", "Sterna 0.2", "Sterna 0.3", "Sterna 1.0"]);
-        assert_eq!(names[4..], ["a development build", "a later release"]);
+        let names = [1, 5, 10, 16, 20, 7, u8::MAX].map(|octet| of_format(DataFormat::stated(Some(&octet))));
+        assert_eq!(names[..5], ["Sterna 0.1", "Sterna 0.2", "Sterna 0.3", "Sterna 1.0", "Sterna 1.1"]);
+        assert_eq!(names[5..], ["a development build", "a later release"]);
     }
 
     #[test]

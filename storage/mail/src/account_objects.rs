@@ -25,12 +25,12 @@ tables! {
         deletion: Cleared,
         ..presets::follows("IDENTITIES")
     }
-    /// What users have set for their identities. A merge only reports how many differ.
+    /// What users have set for their identities.
     pub(crate) IDENTITIES: StoredIdentity {
         key: [b"m", account: AccountId, b"\x02", id: IdentityId],
         database: Mail, stripe: Part("account"), owner: Account,
-        backup: Copied, migration: Copied, restore: By("restore_identities"), merge: By("MailStore::identities_left_in"),
-        deletion: Cleared, undelete: Kept, rename: Kept, export: Dropped("its formats have no place for signatures"),
+        backup: Copied, migration: Copied, restore: By("restore_identities"), merge: By("IdentityMerge::merge_identities"),
+        deletion: Cleared, undelete: Kept, rename: Kept, export: Mail,
         rotation: Plain,
     }
     /// The recent states of an account's lists.

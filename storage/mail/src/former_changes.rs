@@ -1,28 +1,38 @@
-//! Merges what a former primary region has changed apart from mail. Changes that took access away are applied
-//! (invariant I13). All others are reported.
+//! Merges what a former primary region has changed apart from new mail. Changes that took access away are applied
+//! (invariant I13). So are those that users have made to their mail and settings, unless they conflict with one made
+//! here. All others are reported.
 
-use sterna_storage_auxiliary::spam::{CONFIG_RANGE, ConfigMerger};
+use sterna_storage_auxiliary::spam::{CONFIG_RANGE, ConfigMerger, SpamStore};
 use sterna_storage_auxiliary::webhooks::{WEBHOOK_RANGE, WebhookStore};
-use sterna_storage_directory::{Directory, DirectoryMerger};
+use sterna_storage_directory::{Directory, DirectoryMerger, SCRIPT_RANGES, ScriptsMerger};
 use sterna_storage_kv::merge::ComparedRange;
 use sterna_storage_kv::merge::baseline;
 use sterna_storage_kv::merge::baseline::Baseline;
-use sterna_storage_kv::merge::compare::{Comparison, Merger};
+use sterna_storage_kv::merge::compare::Comparison;
 use sterna_storage_kv::merge::position;
 use sterna_storage_kv::merge::position::Treatment;
 use sterna_storage_kv::merge::{EraVersion, Unmerged};
 use sterna_storage_kv::moving::DatabaseRole;
 use sterna_storage_kv::shards::ShardSet;
 use sterna_storage_kv::{Database, data_loss};
-use sterna_storage_types::{Result, boxed};
+use sterna_storage_types::{ClusterKey, Result, boxed};
 
-use crate::mailstore::{ACCOUNT_RANGE, ACL_RANGE, MailStore, RightsMerger};
+use crate::mailstore::{
+    ACCOUNT_RANGE, ACL_RANGE, ACL_REVISION_RANGE, CopiedAcls, FOLDER_RANGE, FolderMerger, LeftOfAccount,
+    MailStore, OlderMail, RightsMerger, SETTING_RANGES, SettingsMerger,
+};
+
+/// The ranges of every baseline.
+const RANGES: [ComparedRange; 4] = [CONFIG_RANGE, ACCOUNT_RANGE, ACL_RANGE, WEBHOOK_RANGE];
+/// The ranges that a baseline of Sterna 1.0 lacks. Their positions are stored.
+const USER_RANGES: [ComparedRange; 5] =
+    [ACL_REVISION_RANGE, FOLDER_RANGE, SETTING_RANGES[0], SETTING_RANGES[1], SETTING_RANGES[2]];
 
 /// Records the state that later merges compare with, if the stores have yet to recover from a data loss. Must be
 /// called before that recovery.
 #[boxed]
 pub async fn record_baseline(config: &Database, mail: &Database) -> Result<()> {
-    baseline::record(config, mail, &[CONFIG_RANGE, ACCOUNT_RANGE, ACL_RANGE, WEBHOOK_RANGE]).await
+    baseline::record(config, mail, &RANGES, &USER_RANGES).await
 }
 
 /// One of the two databases, in both regions.
@@ -33,6 +43,42 @@ pub struct DatabasePair<'a> {
     pub former_version: EraVersion,
     /// The database of this installation.
     pub here: &'a Database,
+}
+
+/// The lines of a report.
+#[derive(Debug, Default)]
+pub struct LeftChanges {
+    /// The changes that an operator must see.
+    pub changes: Vec<Unmerged>,
+    /// One line for each account in which older messages have other flags. These need no operator.
+    pub flags: Vec<Unmerged>,
+}
+
+impl LeftChanges {
+    fn add(&mut self, account: &str, left: LeftOfAccount) {
+        let places = [
+            (left.displaced, "moved, copied or deleted"),
+            (left.conflicts, "changed in both regions, and left where they are here"),
+        ];
+        let flags = [(left.flagged, "with other flags"), (left.united, "with the flags of both regions")];
+        self.changes.extend(line("older messages", account, &places));
+        self.changes.extend(line("JMAP identities", account, &[(left.identities, "changed")]));
+        self.flags.extend(line("older messages", account, &flags));
+    }
+}
+
+/// Returns `None` if all counts are 0.
+fn line(objects: &str, account: &str, counts: &[(u64, &str)]) -> Option<Unmerged> {
+    let counts = counts.iter().filter(|(count, _)| *count > 0);
+    let texts: Vec<_> = counts.map(|(count, what)| format!("{count} {what}")).collect();
+    (!texts.is_empty()).then(|| Unmerged::change(format!("{objects} of {account}"), texts.join("; ")))
+}
+
+/// Returns the comparison for [`USER_RANGES`].
+fn of_users(comparison: Comparison<'_>) -> Comparison<'_> {
+    let baseline =
+        comparison.baseline.filter(|baseline| baseline.ranges() >= RANGES.len() + USER_RANGES.len());
+    Comparison { baseline, ..comparison }
 }
 
 /// The merge of one former node's changes.
@@ -47,6 +93,10 @@ pub struct FormerChanges<'a> {
     pub mail: &'a MailStore,
     /// Webhooks of this installation.
     pub webhooks: &'a WebhookStore,
+    /// Cluster key of this installation.
+    pub cluster_key: &'a ClusterKey,
+    /// A key that decrypts the former node's data.
+    pub former_key: &'a ClusterKey,
     /// Whether to report all changes, and apply none.
     pub is_dry_run: bool,
 }
@@ -55,48 +105,137 @@ pub struct FormerChanges<'a> {
 impl FormerChanges<'_> {
     /// Returns the changes that stay unmerged. Safe to repeat: what was changed here after a change was applied
     /// is not undone.
-    pub async fn run(&self) -> Result<Vec<Unmerged>> {
+    pub async fn run(&self) -> Result<LeftChanges> {
+        let mut left = LeftChanges::default();
         let losses = data_loss::count(&mut self.mail_db.former.begin()).await?;
-        let baseline = match self.mail.next_recorded_loss(losses).await? {
-            Some(loss) => Baseline::open(self.config_db.here, loss).await?,
-            None => None,
-        };
+        let Some(loss) = self.mail.next_recorded_loss(losses).await? else { return Ok(left) };
+        let baseline = Baseline::open(self.config_db.here, loss).await?;
         let directory = DirectoryMerger { directory: self.directory, former: self.config_db.former };
-        let rights = RightsMerger { mail: self.mail, directory: &directory, former: self.mail_db.former };
-        // Legal holds come first, so that they protect their accounts from the changes of the directory.
-        let ranges: [(ComparedRange, &dyn Merger); 3] =
-            [(ACCOUNT_RANGE, &rights), (ACL_RANGE, &rights), (WEBHOOK_RANGE, self.webhooks)];
-        let mut unmerged = self.merge(DatabaseRole::Mail, baseline.as_ref(), &ranges).await?;
-        let config = ConfigMerger(&directory);
-        let ranges: [(ComparedRange, &dyn Merger); 1] = [(CONFIG_RANGE, &config)];
-        unmerged.extend(self.merge(DatabaseRole::Config, baseline.as_ref(), &ranges).await?);
+        let mail = self.begin(DatabaseRole::Mail, baseline.as_ref()).await?;
+        // Legal holds come first, so that they protect their accounts from the other changes. What takes access away
+        // precedes the messages, which take longer.
+        if let Some(mail) = mail {
+            left.changes.extend(self.merge_rights(mail, &directory).await?);
+        }
+        if let Some(config) = self.begin(DatabaseRole::Config, baseline.as_ref()).await? {
+            left.changes.extend(self.merge_directory(config, &directory).await?);
+            self.finish(DatabaseRole::Config, config).await?;
+        }
         if !self.is_dry_run {
             Box::pin(self.mail.settle_accounts(self.directory, ShardSet::ALL)).await?;
         }
+        if let Some(mail) = mail {
+            let Comparison { former, applies, .. } = mail;
+            let baseline = of_users(mail).baseline;
+            let older = OlderMail { mail: self.mail, directory: &directory, former, baseline, loss, applies };
+            self.merge_accounts(&older, &mut left).await?;
+            left.changes.extend(self.merge_settings(mail, &directory).await?);
+            self.finish(DatabaseRole::Mail, mail).await?;
+        }
+        Ok(left)
+    }
+}
+
+impl FormerChanges<'_> {
+    fn pair(&self, role: DatabaseRole) -> &DatabasePair<'_> {
+        if role == DatabaseRole::Mail { &self.mail_db } else { &self.config_db }
+    }
+
+    /// Returns `None` if the former database has nothing that this installation lacks.
+    async fn begin<'c>(
+        &'c self,
+        role: DatabaseRole,
+        baseline: Option<&'c Baseline>,
+    ) -> Result<Option<Comparison<'c>>> {
+        let pair = self.pair(role);
+        let may_apply = !self.is_dry_run && baseline.is_some();
+        let treatment = position::begin(self.config_db.here, role, pair.former_version, may_apply).await?;
+        let applies = treatment == Treatment::Apply;
+        let comparison = Comparison { former: pair.former, here: pair.here, baseline, applies };
+        Ok((treatment != Treatment::Skip).then_some(comparison))
+    }
+
+    async fn finish(&self, role: DatabaseRole, comparison: Comparison<'_>) -> Result<()> {
+        match comparison.applies {
+            true => position::finish(self.config_db.here, role, self.pair(role).former_version).await,
+            false => Ok(()),
+        }
+    }
+
+    /// Also creates and renames the mailboxes, which shares need. [`Self::merge_settings`] reports those two kinds.
+    async fn merge_rights(
+        &self,
+        comparison: Comparison<'_>,
+        directory: &DirectoryMerger<'_>,
+    ) -> Result<Vec<Unmerged>> {
+        let Comparison { former, .. } = comparison;
+        let users = of_users(comparison);
+        let rights = RightsMerger { mail: self.mail, directory, former, baseline: users.baseline };
+        let mut unmerged = comparison.run(ACCOUNT_RANGE, &rights).await?;
+        if comparison.applies {
+            if let Some(baseline) = comparison.baseline {
+                let has_folders = users.baseline.is_some();
+                CopiedAcls { mail: self.mail, former, baseline, has_folders }.restrict_copies().await?;
+            }
+            let folders = FolderMerger { mail: self.mail, directory, former, deletes: false };
+            users.run(FOLDER_RANGE, &folders).await?;
+            comparison.run(ACL_RANGE, &rights).await?;
+        }
+        unmerged.extend(comparison.run(WEBHOOK_RANGE, self.webhooks).await?);
         Ok(unmerged)
     }
 
-    async fn merge(
+    async fn merge_directory(
         &self,
-        role: DatabaseRole,
-        baseline: Option<&Baseline>,
-        ranges: &[(ComparedRange, &dyn Merger)],
+        comparison: Comparison<'_>,
+        directory: &DirectoryMerger<'_>,
     ) -> Result<Vec<Unmerged>> {
-        let config = self.config_db.here;
-        let pair = if role == DatabaseRole::Mail { &self.mail_db } else { &self.config_db };
-        let may_apply = !self.is_dry_run && baseline.is_some();
-        let treatment = position::begin(config, role, pair.former_version, may_apply).await?;
-        let mut unmerged = Vec::new();
-        if treatment == Treatment::Skip {
-            return Ok(unmerged);
+        if comparison.applies {
+            for range in SCRIPT_RANGES {
+                comparison.run(range, &ScriptsMerger(directory)).await?;
+            }
         }
-        let applies = treatment == Treatment::Apply;
-        let comparison = Comparison { former: pair.former, here: pair.here, baseline, applies };
-        for (range, merger) in ranges {
-            unmerged.extend(comparison.run(*range, *merger).await?);
+        let Self { mail_db, config_db, .. } = self;
+        let here = SpamStore::new(mail_db.here.clone(), config_db.here.clone(), self.cluster_key.clone());
+        let former =
+            SpamStore::new(mail_db.former.clone(), config_db.former.clone(), self.former_key.clone());
+        comparison.run(CONFIG_RANGE, &ConfigMerger { directory, here: &here, former: &former }).await
+    }
+
+    /// Damage in one account holds up no other.
+    async fn merge_accounts(&self, older: &OlderMail<'_>, left: &mut LeftChanges) -> Result<()> {
+        for (account, _) in self.mail.retained_accounts().await? {
+            match older.merge_older(account).await {
+                Ok(counts) if counts == LeftOfAccount::default() => {}
+                Ok(counts) => left.add(&older.directory.owner(account).await?, counts),
+                Err(error) if error.is_temporary() => return Err(error),
+                Err(error) => {
+                    // Meaning: the merge goes on with other accounts, and its report names this one.
+                    // Remedy: see `error`, and ask the user to repeat the changes of the gap.
+                    tracing::error!(%account, %error, "cannot merge the older messages of an account");
+                    let object = format!("older messages of {}", older.directory.owner(account).await?);
+                    left.changes.push(Unmerged::change(object, "cannot be compared: the log says why"));
+                }
+            }
         }
-        if applies {
-            position::finish(config, role, pair.former_version).await?;
+        Ok(())
+    }
+
+    /// Deletes the mailboxes that have become empty, and merges what depends on mailboxes.
+    async fn merge_settings(
+        &self,
+        comparison: Comparison<'_>,
+        directory: &DirectoryMerger<'_>,
+    ) -> Result<Vec<Unmerged>> {
+        let Comparison { former, .. } = comparison;
+        let mail = self.mail;
+        let users = of_users(comparison);
+        let folders = FolderMerger { mail, directory, former, deletes: true };
+        let mut unmerged = users.run(FOLDER_RANGE, &folders).await?;
+        let rights = RightsMerger { mail, directory, former, baseline: users.baseline };
+        unmerged.extend(comparison.run(ACL_RANGE, &rights).await?);
+        for range in SETTING_RANGES {
+            unmerged.extend(users.run(range, &SettingsMerger { mail, directory, former }).await?);
         }
         Ok(unmerged)
     }
@@ -104,22 +243,32 @@ impl FormerChanges<'_> {
 
 #[cfg(test)]
 mod tests {
-    use sterna_storage_auxiliary::spam::{Learner, Mark, Owner, Reputation, SpamStore};
+    use futures::TryStreamExt as _;
+    use sterna_storage_auxiliary::spam::{Learner, Mark, Owner, Reputation};
     use sterna_storage_bodies::{BodyStore, BodyStoreConfig};
-    use sterna_storage_directory::{Account, NewAccount, NewDomain, NewGroup};
+    use sterna_storage_directory::{Account, NewAccount, NewDomain, NewGroup, ScriptSet, StoredScript};
     use sterna_storage_kv::merge::note_promotion;
     use sterna_storage_kv::table::Merge;
     use sterna_storage_kv::{KeyRange, MemoryEngine, RangeOptions, record_data_loss};
-    use sterna_storage_types::{AccountId, Address, ClusterKey, Secret, Timestamp};
+    use sterna_storage_types::{
+        AccountId, Address, Flags, MailboxId, Secret, SystemFlag, Timestamp, Uid, UidSet,
+    };
 
     use super::*;
-    use crate::mailstore::MailStoreConfig;
+    use crate::mailstore::{
+        AclChange, FlagChange, Grantee, MailStoreConfig, MailboxName, NewMessage, Quota, Rights, RightsChange,
+    };
 
     /// The last version that the promoted region has received.
     const PROMOTED: u64 = 10;
 
+    fn cluster_key() -> ClusterKey {
+        Secret::new([7_u8; 32]).into()
+    }
+
     struct Region {
         database: Database,
+        bodies: BodyStore,
         directory: Directory,
         mail: MailStore,
         _folder: tempfile::TempDir,
@@ -135,10 +284,10 @@ mod tests {
                 Secret::new([7_u8; 32]),
                 BodyStoreConfig::default(),
             );
-            let mail =
-                MailStore::new(database.clone(), bodies.await.expect("opens"), MailStoreConfig::default());
+            let bodies = bodies.await.expect("opens");
+            let mail = MailStore::new(database.clone(), bodies.clone(), MailStoreConfig::default());
             let directory = Directory::open(database.clone()).await.expect("opens");
-            Self { database, directory, mail, _folder: folder }
+            Self { database, bodies, directory, mail, _folder: folder }
         }
 
         async fn with_account() -> (Self, AccountId) {
@@ -190,10 +339,73 @@ mod tests {
                 directory: &self.directory,
                 mail: &self.mail,
                 webhooks: &WebhookStore::new(self.database.clone(), ClusterKey::random()),
+                cluster_key: &cluster_key(),
+                former_key: &cluster_key(),
                 is_dry_run: false,
             };
-            let lines = Box::pin(changes.run()).await.expect("merges");
-            lines.iter().map(|line| format!("{}: {}", line.object, line.change)).collect()
+            let LeftChanges { changes, flags } = Box::pin(changes.run()).await.expect("merges");
+            changes.iter().chain(&flags).map(|line| format!("{}: {}", line.object, line.change)).collect()
+        }
+
+        fn spam(&self) -> SpamStore {
+            SpamStore::new(self.database.clone(), self.database.clone(), cluster_key())
+        }
+
+        async fn mailbox(&self, id: AccountId, name: &str) -> MailboxId {
+            self.mail.mailbox_id(id, &name.parse().expect("a name")).await.expect("exists")
+        }
+
+        /// Fills INBOX with messages that have their UIDs as dates.
+        async fn fill(&self, id: AccountId, count: i64) {
+            let domain = self.directory.account(id).await.expect("reads").expect("exists").domain;
+            let mut messages = Vec::new();
+            for number in 1..=count {
+                messages.push(NewMessage {
+                    body: self.bodies.write(domain, b"text").await.expect("stages").into(),
+                    local_header: "".into(),
+                    summary: "summary".into(),
+                    flags: Flags::default(),
+                    internal_date: Timestamp::from_secs(number),
+                });
+            }
+            let inbox = self.mailbox(id, "INBOX").await;
+            self.mail.append(id, inbox, messages, Quota::default()).await.expect("appends");
+        }
+
+        async fn flag(&self, id: AccountId, uids: &UidSet, flag: SystemFlag) {
+            let inbox = self.mailbox(id, "INBOX").await;
+            let change = FlagChange::Add(Flags::system(&[flag]));
+            self.mail.store_flags(id, inbox, uids, &change, None).await.expect("stores");
+            self.mail.expunge(id, inbox, None).await.expect("expunges");
+        }
+
+        async fn file(&self, id: AccountId, uids: &UidSet, from: &str, to: &str) {
+            let [from, to] = [self.mailbox(id, from).await, self.mailbox(id, to).await];
+            self.mail.move_messages(id, from, to, uids).await.expect("moves");
+        }
+
+        /// Returns the dates of a mailbox's messages, each followed by `s` if it is seen and `f` if it is flagged.
+        async fn listed(&self, id: AccountId, name: &str) -> Vec<String> {
+            let records = self.mail.records(id, self.mailbox(id, name).await, Uid::MIN..=Uid::MAX);
+            let records: Vec<_> = records.try_collect().await.expect("lists");
+            let shown = records.iter().map(|(_, record)| {
+                let letter =
+                    |flag, letter: &'static str| if record.flags.contains(flag) { letter } else { "" };
+                let number = record.internal_date.as_secs();
+                format!("{number}{}{}", letter(SystemFlag::Seen, "s"), letter(SystemFlag::Flagged, "f"))
+            });
+            shown.collect()
+        }
+
+        /// Leaves the account with only this script, by name and text, which is active.
+        async fn replace_script(&self, id: AccountId, script: Option<(&str, &str)>) {
+            let before = self.directory.script_set(id).await.expect("reads");
+            let mut after = ScriptSet::default();
+            if let Some((name, text)) = script {
+                after.scripts.insert(name.to_owned(), StoredScript { id: [1; 8], text: text.to_owned() });
+                after.active = Some(name.to_owned());
+            }
+            self.directory.replace_scripts(id, &before, &after).await.expect("stored");
         }
 
         async fn set(&self, id: AccountId, password: &str, enabled: bool) {
@@ -208,6 +420,201 @@ mod tests {
         async fn state(&self, id: AccountId) -> (String, bool) {
             let account = self.directory.account(id).await.expect("reads").expect("exists");
             (account.password_hash.as_ref().expect("a password").expose().clone(), account.enabled)
+        }
+    }
+
+    fn uids(numbers: impl IntoIterator<Item = u32>) -> UidSet {
+        numbers.into_iter().filter_map(Uid::new).collect()
+    }
+
+    #[tokio::test]
+    async fn older_messages_follow_unless_changed_here() {
+        let (south, ann) = Region::with_account().await;
+        south.fill(ann, 8).await;
+        let north = south.promoted(true).await;
+        // Equal times of two removals would mean that they are one.
+        south.database.advance_clock(std::time::Duration::from_secs(60)).await.expect("commits");
+        south.flag(ann, &uids([1, 2, 3, 7]), SystemFlag::Seen).await;
+        south.file(ann, &uids([3, 4, 8]), "INBOX", "Archive").await;
+        south.flag(ann, &uids([5, 6]), SystemFlag::Deleted).await;
+        north.flag(ann, &uids([2, 6]), SystemFlag::Flagged).await;
+        north.flag(ann, &uids([3]), SystemFlag::Seen).await;
+        north.file(ann, &uids([4, 7]), "INBOX", "Sent").await;
+        north.file(ann, &uids([8]), "INBOX", "Archive").await;
+        let expected = [
+            "older messages of ann@a.example: 2 changed in both regions, and left where they are here",
+            "older messages of ann@a.example: 2 with the flags of both regions",
+        ];
+        for version in [PROMOTED + 1, PROMOTED + 1, PROMOTED + 2] {
+            assert_eq!(north.merge(&south, version).await, expected);
+            assert_eq!(north.listed(ann, "INBOX").await, ["1s", "2sf", "6f"]);
+            assert_eq!(north.listed(ann, "Archive").await, ["8", "3s"]);
+            assert_eq!(north.listed(ann, "Sent").await, ["4", "7s"]);
+        }
+        let deleted = north.mail.deleted_mail(ann).await.expect("lists");
+        assert_eq!(deleted.iter().map(|mailbox| mailbox.messages).sum::<u64>(), 1);
+    }
+
+    #[tokio::test]
+    async fn later_state_moves_only_messages_left_alone() {
+        let (south, ann) = Region::with_account().await;
+        // More than one commit changes.
+        south.fill(ann, 250).await;
+        let north = south.promoted(true).await;
+        south.database.advance_clock(std::time::Duration::from_secs(60)).await.expect("commits");
+        south.file(ann, &UidSet::all(), "INBOX", "Archive").await;
+        let earlier = south.copy().await;
+        south.file(ann, &uids(2..=250), "Archive", "Sent").await;
+
+        assert_eq!(north.merge(&earlier, PROMOTED + 1).await, [""; 0]);
+        assert_eq!(north.listed(ann, "Archive").await.len(), 250);
+        // The user moves the first message back.
+        let archive = north.mailbox(ann, "Archive").await;
+        let first = north.mail.status(ann, archive).await.expect("exists").uid_next - 250;
+        north.file(ann, &uids([first]), "Archive", "INBOX").await;
+        for (former, version) in [(&south, PROMOTED + 2), (&earlier, PROMOTED + 1)] {
+            assert_eq!(north.merge(former, version).await, [""; 0]);
+            assert_eq!(north.listed(ann, "INBOX").await, ["1"]);
+            assert_eq!(north.listed(ann, "Sent").await.len(), 249);
+        }
+    }
+
+    #[tokio::test]
+    async fn folder_that_stays_keeps_its_older_messages() {
+        let (south, ann) = Region::with_account().await;
+        let name = |text: &str| text.parse::<MailboxName>().expect("a name");
+        let folders = ["Renamed", "Filled", "Alone"];
+        south.fill(ann, 5).await;
+        for (folder, uid) in folders.into_iter().zip(1..) {
+            south.mail.create_mailbox(ann, &name(folder), None).await.expect("created");
+            south.file(ann, &uids([uid]), "INBOX", folder).await;
+        }
+        south.file(ann, &uids([4]), "INBOX", "Filled").await;
+        let north = south.promoted(true).await;
+        south.database.advance_clock(std::time::Duration::from_secs(60)).await.expect("commits");
+        south.file(ann, &uids([2]), "Filled", "Archive").await;
+        for folder in folders {
+            south.mail.delete_mailbox(ann, &name(folder)).await.expect("deleted");
+        }
+        north.mail.rename_mailbox(ann, &name("Renamed"), &name("Kept")).await.expect("renamed");
+        north.file(ann, &uids([5]), "INBOX", "Filled").await;
+        let conflicts =
+            "older messages of ann@a.example: 2 changed in both regions, and left where they are here";
+        for version in [PROMOTED + 1, PROMOTED + 2] {
+            let lines = north.merge(&south, version).await;
+            assert!(lines.iter().any(|line| line == conflicts), "{lines:?}");
+            assert_eq!(north.listed(ann, "Kept").await, ["1"]);
+            assert_eq!(north.listed(ann, "Filled").await, ["2", "5"]);
+            assert_eq!(north.listed(ann, "Archive").await, ["4"]);
+            assert!(north.mail.mailbox_id(ann, &name("Alone")).await.is_err());
+        }
+    }
+
+    #[tokio::test]
+    async fn withdrawal_reaches_lists_copied_here() {
+        let name = |text: &str| text.parse::<MailboxName>().expect("a name");
+        let change = |grantee, is_negative, rights| AclChange { grantee, is_negative, rights };
+        let grant = change(Grantee::Domain, false, RightsChange::Add(Rights::READ));
+        let withdrawal = change(Grantee::Domain, false, RightsChange::Remove(Rights::READ));
+        let denial = change(Grantee::Domain, true, RightsChange::Add(Rights::READ));
+        for (is_whole_account, ending) in [(false, withdrawal), (false, denial), (true, withdrawal)] {
+            let (south, ann) = Region::with_account().await;
+            let eve = NewAccount::at("eve@a.example".parse().expect("an address"));
+            let eve = south.directory.create_account(eve, |id, domain| south.mail.init_account(id, domain));
+            let eve = Grantee::Account(eve.await.expect("made").id);
+            for folder in ["P", "P/Shared", "P/Moved", "P/Twice", "Q", "Q/Orphan", "Other"] {
+                south.mail.create_mailbox(ann, &name(folder), None).await.expect("created");
+            }
+            let change_parents = async |change| {
+                if is_whole_account {
+                    return south.mail.change_all_acls(ann, change).await.expect("changed");
+                }
+                for parent in ["P", "Q", "INBOX"] {
+                    south.mail.change_acl(ann, &name(parent), change).await.expect("changed");
+                }
+            };
+            change_parents(grant).await;
+            let north = south.promoted(true).await;
+            change_parents(ending).await;
+            south.mail.rename_mailbox(ann, &name("P/Twice"), &name("P/There")).await.expect("renamed");
+
+            let mail = &north.mail;
+            for folder in ["P/New", "P/NewMoved", "Fresh"] {
+                mail.create_mailbox(ann, &name(folder), None).await.expect("created");
+            }
+            for folder in ["P/Shared", "P/New"] {
+                let share = change(eve, false, RightsChange::Add(Rights::READ));
+                mail.change_acl(ann, &name(folder), share).await.expect("shared");
+            }
+            for folder in ["Moved", "NewMoved", "Twice"] {
+                mail.rename_mailbox(ann, &name(&format!("P/{folder}")), &name(folder))
+                    .await
+                    .expect("renamed");
+            }
+            mail.rename_mailbox(ann, &name("INBOX"), &name("Read")).await.expect("renamed");
+            mail.delete_mailbox(ann, &name("Q")).await.expect("deleted");
+            for folder in ["Other", "Fresh"] {
+                mail.change_acl(ann, &name(folder), grant).await.expect("shared");
+            }
+            let reads = async |folder: &str, grantee| {
+                let acl = mail.acl(ann, Some(&name(folder))).await.expect("reads");
+                let entries = acl.entries().iter().filter(|entry| entry.grantee == grantee);
+                entries.map(|entry| entry.is_negative).eq([false])
+            };
+            for version in [PROMOTED + 1, PROMOTED + 2] {
+                north.merge(&south, version).await;
+                for folder in ["P", "P/Shared", "P/New", "Moved", "NewMoved", "Twice", "Q/Orphan", "INBOX"] {
+                    assert!(!reads(folder, Grantee::Domain).await, "{folder} after {ending:?}");
+                }
+                assert!(reads("P/Shared", eve).await && reads("P/New", eve).await);
+                for folder in ["Other", "Fresh"] {
+                    assert_eq!(reads(folder, Grantee::Domain).await, !is_whole_account, "{folder}");
+                }
+            }
+        }
+    }
+
+    #[tokio::test]
+    async fn folder_discarded_here_gets_no_older_message() {
+        let name = |text: &str| text.parse::<MailboxName>().expect("a name");
+        for discarded in ["Trash/X", "Junk/X"] {
+            let (south, ann) = Region::with_account().await;
+            south.fill(ann, 1).await;
+            south.mail.create_mailbox(ann, &name("X"), None).await.expect("created");
+            let north = south.promoted(true).await;
+            south.file(ann, &uids([1]), "INBOX", "X").await;
+            north.mail.rename_mailbox(ann, &name("X"), &name(discarded)).await.expect("renamed");
+            let lines = north.merge(&south, PROMOTED + 1).await;
+            assert_eq!(north.listed(ann, "INBOX").await, ["1"]);
+            assert!(lines.len() == 1 && lines[0].contains("1 changed in both regions"), "{lines:?}");
+        }
+    }
+
+    #[tokio::test]
+    async fn renamed_script_brings_back_no_forwarding() {
+        const FORWARD: &str = "redirect \"eve@b.example\";";
+        let (south, ann) = Region::with_account().await;
+        south.replace_script(ann, Some(("main", FORWARD))).await;
+        let north = south.promoted(true).await;
+        south.replace_script(ann, Some(("renamed", FORWARD))).await;
+        north.replace_script(ann, Some(("main", "keep;"))).await;
+        let lines = north.merge(&south, PROMOTED + 1).await;
+        assert_eq!(north.directory.script_set(ann).await.expect("reads").active.as_deref(), Some("main"));
+        assert!(lines.iter().any(|line| line.contains("active script of ann@")), "{lines:?}");
+    }
+
+    #[tokio::test]
+    async fn edit_of_deleted_script_is_reported() {
+        let (south, ann) = Region::with_account().await;
+        south.replace_script(ann, Some(("main", "keep;"))).await;
+        let north = south.promoted(true).await;
+        north.replace_script(ann, None).await;
+        assert_eq!(north.merge(&south, PROMOTED + 1).await, [""; 0]);
+        south.replace_script(ann, Some(("main", "discard;"))).await;
+        for _ in 0..2 {
+            let lines = north.merge(&south, PROMOTED + 2).await;
+            assert_eq!(lines, ["script \"main\" of ann@a.example: changed: content"]);
+            assert_eq!(north.directory.script_set(ann).await.expect("reads"), ScriptSet::default());
         }
     }
 
@@ -257,11 +664,11 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn spam_filter_reports_only_lists_of_senders() {
+    async fn spam_filter_merges_only_lists_of_senders() {
         let (south, ann) = Region::with_account().await;
         let domain = south.directory.account(ann).await.expect("reads").expect("exists").domain;
         let learner = Learner { account: ann, domain };
-        let spam = SpamStore::new(south.database.clone(), south.database.clone(), ClusterKey::random());
+        let spam = south.spam();
         let north = south.promoted(true).await;
         spam.add_contacts(learner, &[Mark([1; 8])]).await.expect("stored");
         for owner in [Owner::Account(ann), Owner::Domain(domain)] {
@@ -270,9 +677,15 @@ mod tests {
         assert_eq!(north.merge(&south, PROMOTED + 1).await, [""; 0]);
 
         spam.change_sender_lists(learner, &[("b.example".to_owned(), Some(false))]).await.expect("stored");
-        assert_eq!(north.merge(&south, PROMOTED + 2).await, ["lists of senders of ann@a.example: created"]);
+        assert_eq!(north.merge(&south, PROMOTED + 2).await, [""; 0]);
+        assert_eq!(
+            north.spam().sender_lists(ann).await.expect("reads").senders.get("b.example"),
+            Some(&false)
+        );
 
         let north = south.promoted(true).await;
+        let blocked = [("c.example".to_owned(), Some(false))];
+        north.spam().change_sender_lists(learner, &blocked).await.expect("stored");
         spam.change_sender_lists(learner, &[("b.example".to_owned(), None)]).await.expect("stored");
         let lines = north.merge(&south, PROMOTED + 1).await;
         assert_eq!(lines, ["lists of senders of ann@a.example: changed: content"]);

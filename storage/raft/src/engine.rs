@@ -113,6 +113,16 @@ impl Group {
         Ok(Some(Answers { at, answers }))
     }
 
+    /// Begins a scan on this member only. Returns `None` if it does not serve, lags, or has damage.
+    pub(super) async fn scan_local(&self) -> Result<Option<PairScan>> {
+        let is_usable = self.is_serving() && !self.lags() && !self.avoids_own_files();
+        if !is_usable || self.read_version_local().await?.is_none() {
+            return Ok(None);
+        }
+        let reserve = self.state.trees.reserve_octets;
+        Ok(Some(Box::new(self.state.store().full_scan()?.with_reserve(reserve))))
+    }
+
     /// Waits for changes after a version, and returns the response of the change feed. Returns `None` if this
     /// member lags, so that the reader moves to another one.
     pub(super) async fn changes_local(&self, after: Version) -> Result<Option<Response>> {
@@ -259,12 +269,10 @@ impl Engine for Group {
 
     async fn full_scan(&self) -> Result<Option<PairScan>> {
         self.check_open()?;
-        let is_usable = self.is_serving() && !self.lags() && !self.avoids_own_files();
-        if !is_usable || self.read_version_local().await?.is_none() {
-            return Ok(None);
+        if let Some(scan) = self.scan_local().await? {
+            return Ok(Some(scan));
         }
-        let reserve = self.state.trees.reserve_octets;
-        Ok(Some(Box::new(self.state.store().full_scan()?.with_reserve(reserve))))
+        self.remote.full_scan().await
     }
 
     fn files(&self) -> Option<Arc<dyn StoreFiles>> {

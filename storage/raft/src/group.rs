@@ -14,10 +14,12 @@ use tokio::runtime::Handle;
 use tokio::task::JoinHandle as Task;
 
 use super::config::GroupConfig;
+use super::held_scans::HeldScans;
 use super::remote::RemoteEngine;
 use super::rpc::coalescer::Coalescer;
 use super::rpc::commit_notices::AwaitedCommits;
 use super::rpc::router::Router;
+use super::rpc::vote_guard::VoteGuard;
 use super::storage::identity::{ReplicaIdentity, has_replaced};
 use super::storage::log_store::LogStore;
 use super::storage::open_folder::OpenFolder;
@@ -54,9 +56,11 @@ pub struct Group {
     /// Sends requests to the other voters while this member cannot serve.
     pub(super) remote: Arc<RemoteEngine>,
     pub(super) reads: Arc<Coalescer<u64>>,
+    pub(super) scans: Arc<HeldScans>,
     /// The voter that this leader asks to confirm reads, and when it was chosen.
     pub(super) partner: Mutex<Option<(NodeId, Instant)>>,
     pub(super) awaited: Arc<AwaitedCommits>,
+    pub(super) vote_guard: Arc<VoteGuard>,
     pub(super) reception: SnapshotReceiver,
     /// Set if the group has registered this node's id with the incarnation of a different folder.
     pub(super) is_superseded: AtomicBool,
@@ -170,6 +174,7 @@ impl Group {
         if self.ending.lock().is_none() {
             return;
         }
+        self.scans.end_all();
         self.transfer_to_best().await;
         self.state.inbox.close();
         let thread = self.pipeline.lock().take();

@@ -21,7 +21,7 @@
 //! - If a node has acknowledged data that its folder no longer contains, the folder is called an old copy.
 //!   [`ReplicaFolder`] replaces an old copy with an empty folder before the group is opened.
 //!   [`Group::add_voter`] then removes the node from the group and adds it again. A damaged folder is replaced in
-//!   the same way, after [`Group::withdraw`].
+//!   the same way, after [`Group::withdraw`]. `VoteGuard` limits the harm of an old copy that goes unnoticed.
 //! - [`Group::compare`] finds a replica whose content is wrong although its checksums are sound.
 //!
 //! # Reading order
@@ -34,7 +34,7 @@
 //! - Leader: `Proposer`, leader changes, the leader's health, and the loss of a leader. Then `LogRetention`,
 //!   which runs on every member.
 //! - The engines of `Group` and `RemoteEngine`, the read index, membership changes, status and quorum loss.
-//! - Watches without a replica: `RecentChanges`, `ChangeFeed`.
+//! - Watches without a replica: `RecentChanges`, `ChangeFeed`. Scans without one: `HeldScans`, `RemoteScan`.
 //! - `Group`, which combines all of these and is closed through `Gate` and `OpenFolder`.
 
 mod change_feed;
@@ -46,6 +46,7 @@ mod engine;
 #[cfg(any(test, fuzzing, feature = "testing"))]
 pub mod fuzzing;
 mod group;
+mod held_scans;
 mod leader;
 mod leader_contact;
 mod lease;
@@ -55,6 +56,7 @@ mod open;
 mod read_index;
 mod recent_changes;
 mod remote;
+mod remote_scan;
 mod rpc;
 mod server;
 mod status;

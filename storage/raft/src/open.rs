@@ -22,6 +22,7 @@ use super::rpc::client::GroupClient;
 use super::rpc::commit_notices::AwaitedCommits;
 use super::rpc::openraft_network::PeerFactory;
 use super::rpc::router::Router;
+use super::rpc::vote_guard::VoteGuard;
 use super::storage::folder_check;
 use super::storage::identity::{self, ReplicaIdentity};
 use super::storage::log_retention::LogRetention;
@@ -87,14 +88,18 @@ impl Group {
         let machine = StateMachine::new(state.clone(), log.clone());
         let sending = Arc::<SnapshotTransfers>::default();
         let awaited = Arc::<AwaitedCommits>::default();
+        let vote_guard = Arc::<VoteGuard>::default();
         let links = PeerFactory {
             exchange: exchange.clone(),
             sending: sending.clone(),
             awaited: awaited.clone(),
+            vote_guard: vote_guard.clone(),
             notice_delay: config.commit_notice_delay,
         };
         let raft = Raft::new(config.node.0, config.consensus()?, links, log.clone(), machine).await;
         let raft = raft.map_err(|error| Error::Corrupt(format!("group {}: {error}", config.name).into()))?;
+        // A learner counts too: its folder may be an old copy from before it became a voter.
+        let has_restarted = raft.is_initialized().await.unwrap_or(false);
         let runtime = Handle::current();
         let pipeline = match Proposer::start(state.clone(), raft.clone(), runtime.clone()) {
             Ok(pipeline) => pipeline,
@@ -110,8 +115,14 @@ impl Group {
             sending,
             kept_octets: config.log_retention_octets,
         };
-        let tasks =
+        let mut tasks =
             vec![tokio::spawn(watch_leadership(raft.clone(), state.clone())), tokio::spawn(tending.run())];
+        if has_restarted {
+            let interval = config.timing.election_min / 2;
+            tasks.push(tokio::spawn(vote_guard.clone().follow(exchange.clone(), raft.clone(), interval)));
+        } else {
+            vote_guard.end();
+        }
         let group = Arc::new_cyclic(|this| Self {
             this: this.clone(),
             route: Arc::new(Router::new(exchange.clone(), Vec::new())),
@@ -124,6 +135,7 @@ impl Group {
             reads: Arc::default(),
             partner: Mutex::default(),
             awaited,
+            vote_guard,
             is_superseded: AtomicBool::new(false),
             is_absent: AtomicBool::new(false),
             has_withdrawn: AtomicBool::new(false),
@@ -132,6 +144,7 @@ impl Group {
             leader_heard: tokio::sync::watch::Sender::new(tokio::time::Instant::now()),
             lease: Mutex::default(),
             is_closed: AtomicBool::new(false),
+            scans: Arc::default(),
             membership_lock: Arc::default(),
             closing: tokio::sync::Mutex::default(),
             pipeline: Mutex::new(Some(pipeline)),

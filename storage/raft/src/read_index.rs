@@ -96,8 +96,12 @@ pub(crate) async fn ask_leader(group: Weak<Group>, route: Arc<Router>) -> Result
 }
 
 impl Group {
-    /// Returns the vote in this folder, unless the member takes no part in the group.
+    /// Returns the vote in this folder, unless the member takes no part in the group, or has restarted and
+    /// is still asking the other voters.
     pub(crate) fn stored_vote(&self) -> Option<StoredVote> {
+        if self.vote_guard.is_asking() {
+            return None;
+        }
         let vote = self.log.held().vote.filter(|_| self.takes_part())?;
         Some(StoredVote { node: self.config.node.0, incarnation: self.identity.incarnation, vote })
     }

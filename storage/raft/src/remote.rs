@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use sterna_storage_kv::engine::{
-    Answers, Chunk, ChunkLimit, CommitRequest, Committed, Distance, Engine, Read, Version, WATCHED_KEYS,
-    Watch, read_each,
+    Answers, Chunk, ChunkLimit, CommitRequest, Committed, Distance, Engine, PairScan, Read, Version,
+    WATCHED_KEYS, Watch, read_each,
 };
 use sterna_storage_kv::range::KeyRange;
 use sterna_storage_types::{Error, Result, boxed};
@@ -18,6 +18,7 @@ use super::rpc::message::{Get, GetRange, ReadBatch, Request, Response, unexpecte
 use super::rpc::router::Router;
 use crate::change_feed::{ChangeFeed, FAILURE_PAUSE};
 use crate::config::COMMIT_TIMEOUT;
+use crate::remote_scan;
 use crate::rpc::router::WATCH_POLL_TIMEOUT;
 use crate::transport::{NodeId, Transport};
 
@@ -171,6 +172,11 @@ impl Engine for RemoteEngine {
 
     fn transaction_lifetime(&self) -> Duration {
         self.life
+    }
+
+    async fn full_scan(&self) -> Result<Option<PairScan>> {
+        self.check_open()?;
+        Ok(remote_scan::begin(&self.route).await)
     }
 
     async fn close(&self) {

@@ -19,8 +19,9 @@ use super::transport::{Channel, NodeId, RequestHandler};
 use crate::config::COMMIT_TIMEOUT;
 use crate::group::Group;
 use crate::rpc::client::CALL_OCTETS;
-use crate::rpc::message::{Get, GetRange, GroupRequest, ReadBatch, Request, Response};
+use crate::rpc::message::{Get, GetRange, GroupRequest, ReadBatch, Request, Response, ScanRequest, ScanStep};
 use crate::rpc::router::{LocalMember, WATCH_POLL_TIMEOUT};
+use crate::rpc::vote_guard::REFUSAL;
 use crate::storage::identity::has_replaced;
 use crate::storage::member_history::MemberHistory;
 use crate::storage::snapshot::message::{PartReply, SnapshotPart};
@@ -99,12 +100,13 @@ impl GroupRegistry {
             | Request::Get(_)
             | Request::Range(_)
             | Request::Read(_)
+            | Request::Scan(_)
             | Request::Digest(_)
             | Request::Commit(_) => &self.calls,
             _ => return group.answer_member(from, envelope).await,
         };
         let given = match &envelope.call {
-            Request::Range(_) => RANGE_CHUNK_OCTETS,
+            Request::Range(_) | Request::Scan(_) => RANGE_CHUNK_OCTETS,
             Request::Read(batch) => {
                 batch.reads.iter().map(usual_answer_octets).sum::<usize>().min(READ_BATCH_OCTETS)
             }
@@ -244,6 +246,10 @@ impl Group {
 
     /// Handles a request for this group on this node.
     pub(crate) async fn answer_local(&self, call: Request) -> Response {
+        if matches!(call, Request::Append(_) | Request::Part(_)) && !self.vote_guard.wait_for_answers().await
+        {
+            return unavailable("this replica has restarted, and is still asking the other voters");
+        }
         // A stopped openraft logs an error for each call.
         if is_consensus(&call)
             && let Err(error) = self.check_running()
@@ -258,12 +264,17 @@ impl Group {
                 Ok(appended) => Response::Appended(appended),
                 Err(error) => unavailable(error),
             },
+            Request::Vote(request) if !self.vote_guard.allows(&request) => unavailable(REFUSAL),
             Request::Vote(request) => match self.raft.vote(request).await {
                 Ok(balloted) => Response::Balloted(balloted),
                 Err(error) => unavailable(error),
             },
-            Request::PreVote(request) => match self.raft.pre_vote(request).await {
-                Ok(balloted) => Response::Balloted(balloted),
+            Request::PreVote(request) => match self.raft.pre_vote(request.clone()).await {
+                // A refusal must still say where this log ends, because other restarted voters ask for that.
+                Ok(mut balloted) => {
+                    balloted.vote_granted = balloted.vote_granted && self.vote_guard.allows(&request);
+                    Response::Balloted(balloted)
+                }
                 Err(error) => unavailable(error),
             },
             Request::Lead(succession) => match self.raft.handle_transfer_leader(succession.request()).await {
@@ -282,6 +293,7 @@ impl Group {
             | Request::Get(_)
             | Request::Range(_)
             | Request::Read(_)
+            | Request::Scan(_)
             | Request::Changes(_)
             | Request::Watch(_)
                 if !self.is_serving() || self.is_closed.load(Ordering::Acquire) =>
@@ -300,12 +312,28 @@ impl Group {
             Request::Read(batch) => {
                 answer(here(self.read_local(batch.at, &batch.reads).await), Response::Answers)
             }
+            Request::Scan(request) => self.answer_scan(request).await.unwrap_or_else(Response::Failed),
             Request::Changes(after) => here(self.changes_local(after).await).unwrap_or_else(Response::Failed),
             Request::Watch(Get { at, key }) => {
                 match tokio::time::timeout(WATCH_POLL_TIMEOUT, self.watch(key, at)).await {
                     Ok(outcome) => answer(outcome, |()| Response::Watched(true)),
                     Err(_) => Response::Watched(false),
                 }
+            }
+        }
+    }
+
+    async fn answer_scan(&self, ScanRequest { id, step }: ScanRequest) -> Result<Response> {
+        match step {
+            ScanStep::Begin(()) => {
+                let scan = here(self.scan_local().await)?;
+                let trees = &self.state.trees;
+                self.scans.hold(id, scan, trees.folder.clone(), trees.reserve_octets).map(Response::Version)
+            }
+            ScanStep::Read(range) => self.scans.read(id, range).await.map(Response::Chunk),
+            ScanStep::End(()) => {
+                self.scans.end(id);
+                Ok(Response::Managed(()))
             }
         }
     }

@@ -22,7 +22,6 @@ static TABLES: Tables = Tables::Joined(&[
 
 #[cfg(test)]
 mod tests {
-    use std::collections::HashSet;
     use std::fs;
     use std::path::Path;
 
@@ -129,9 +128,17 @@ mod tests {
     #[test]
     fn fates_name_existing_functions_and_tables() {
         let sources = sources();
-        let declarations = sources.iter().flat_map(|(_, text)| text.split("fn ").skip(1));
-        let functions: HashSet<&str> =
-            declarations.filter_map(|rest| rest.split(['(', '<']).next()).collect();
+        // A method must be in a file that implements its type.
+        let exists = |name: &str| {
+            let (owner, function) = name.rsplit_once("::").unwrap_or(("", name));
+            let starts = [format!("fn {function}("), format!("fn {function}<")];
+            let implements =
+                |line: &str| line.starts_with("impl") && line.split([' ', '<']).any(|word| word == owner);
+            sources.iter().any(|(_, text)| {
+                starts.iter().any(|start| text.contains(start))
+                    && (owner.is_empty() || text.lines().any(implements))
+            })
+        };
         let tables = ALL_TABLES.to_vec();
         let mut unknown = Vec::new();
         for table in &tables {
@@ -150,10 +157,7 @@ mod tests {
                     .flatten()
                 };
             }
-            unknown.extend(
-                names!(By)
-                    .filter(|name| name.rsplit("::").next().is_none_or(|last| !functions.contains(last))),
-            );
+            unknown.extend(names!(By).filter(|name| !exists(name)));
             unknown.extend(names!(Derived).filter(|name| tables.iter().all(|other| other.name != *name)));
         }
         assert_eq!(unknown, [""; 0]);

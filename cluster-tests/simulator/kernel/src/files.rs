@@ -185,7 +185,11 @@ impl Kernel {
         let has_folder = call.number() == libc::SYS_unlinkat;
         let path = self.path(call, has_folder.into(), has_folder);
         let kept = self.keep(&path.text);
-        call.pass_with(&[(path.index, &path.real)])?;
+        let removed = call.pass_with(&[(path.index, &path.real)]);
+        if matches!(removed, Err(Stop::Error(libc::ENOENT))) {
+            self.link.emit(Output::RemoveMissing(path.text.clone()));
+        }
+        removed?;
         self.record(match kept {
             Some(kept) => FileEvent::Renamed(path.text, kept),
             None => FileEvent::FolderRemoved(path.text),

@@ -7,7 +7,7 @@ use anyhow::Result;
 use serde_json::json;
 
 use super::mailboxes::{Held, Mail, read_all};
-use crate::installation::{History, Node};
+use crate::installation::{Attempt, History, Node};
 use crate::load::{ACCOUNTS, Company, Edit, Ledger, Message, Route, number_in};
 use crate::plan::Kind;
 use crate::services::remote::Delivery;
@@ -92,15 +92,22 @@ impl Audit<'_> {
         }
     }
 
+    /// Returns whether a user's change of a message must be in force. A merge applies that of a gap if both regions had
+    /// the message. One that has arrived in the gap may have been handed over again, and that copy stays as it is.
+    fn is_in_force(&self, message: &Message, edit: Attempt) -> bool {
+        let is_older = message.seen.is_some_and(|seen| self.history.is_firm(seen));
+        self.history.is_firm(edit) || is_older && self.history.survives_merges(edit)
+    }
+
     /// Returns how many copies an account may have.
     fn expected(&self, message: &Message, account: &str) -> RangeInclusive<usize> {
         let has_account =
             self.ledger.newcomers.get(account).is_none_or(|created| self.history.survives_merges(*created));
         let least = usize::from(message.is_safe(self.history) && has_account);
         match message.edit.as_ref().filter(|(_, edited, _)| edited == account) {
-            Some((Edit::Expunge, _, attempt)) => 0..=usize::from(!self.history.is_firm(*attempt)),
+            Some((Edit::Expunge, _, attempt)) => 0..=usize::from(!self.is_in_force(message, *attempt)),
             Some((Edit::Recall, _, attempt)) => 0..=usize::from(!self.history.survives_merges(*attempt)),
-            Some((Edit::Copy, _, attempt)) if self.history.is_firm(*attempt) => 2 * least..=2,
+            Some((Edit::Copy, _, attempt)) if self.is_in_force(message, *attempt) => 2 * least..=2,
             Some((Edit::Copy, ..)) => least..=2,
             _ => least..=1,
         }
@@ -134,7 +141,7 @@ impl Audit<'_> {
         let edit = message
             .edit
             .as_ref()
-            .filter(|(_, edited, attempt)| edited == account && self.history.is_firm(*attempt));
+            .filter(|(_, edited, attempt)| edited == account && self.is_in_force(message, *attempt));
         let is_undone = match edit {
             Some((Edit::Flag, ..)) => copies.iter().any(|held| !held.is_flagged),
             Some((Edit::Move, ..)) => copies.iter().any(|held| held.mailbox != "Junk"),

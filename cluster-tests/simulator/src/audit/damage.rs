@@ -70,9 +70,7 @@ fn outcome(it: &Installation, damage: &DamagedObject) -> Option<&'static str> {
         Some(content) => is_sound(&content).then_some("repaired"),
         None if is_key => None,
         None => {
-            let was_asked = |index: usize| it.buckets[index].was_asked_to_delete(&replica.key, *at);
-            let is_deleted =
-                damaged.is_some() || matches!(replica.place, Place::Bucket(index) if was_asked(index));
+            let is_deleted = damaged.is_some() || it.was_asked_to_delete(replica, *at);
             // A backup may still have what the server and its standby have deleted.
             let original = Replica { place: it.places()[0], key: replica.key.clone() };
             let is_lost = |other: &DamagedObject| {
@@ -143,4 +141,39 @@ async fn check_record(it: &Installation, node: &Node) -> Result<()> {
         }
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::installation::{Binaries, DATA};
+    use crate::plan::Plan;
+    use crate::world::World;
+
+    #[test]
+    fn missing_file_is_garbage_after_attempted_removal() {
+        let folder = tempfile::tempdir().unwrap();
+        let mut plan = Plan::draw(1, None);
+        plan.shape.has_bucket = false;
+        plan.shape.has_standby_bucket = false;
+        plan.shape.has_backups = true;
+        let [sterna, simulator, kernel, foundationdb_client] = ["unused"; 4].map(Into::into);
+        let binaries = Binaries { sterna, simulator, kernel, foundationdb_client };
+        World::run(plan.seed, plan.physics.clone(), |world| {
+            let it = Installation::create(&world, &plan, &binaries, folder.path());
+            let replica = Replica { place: Place::Folder, key: "segments/1".into() };
+            // The backup keeps its copy until the daily expiry.
+            it.buckets[2].insert(&replica.key, b"sound");
+            let at = Duration::from_secs(10);
+            let damage = DamagedObject { replica, original: b"sound".into(), damaged: None, at, ended: None };
+            for (name, seconds, expected) in
+                [(2, 11, None), (1, 9, None), (1, 11, Some("deleted as garbage"))]
+            {
+                let path = format!("{DATA}/bodies/segments/{name}");
+                world.machine(it.nodes[0].machine).missed_removals.insert(path, Duration::from_secs(seconds));
+                assert_eq!(outcome(&it, &damage), expected, "segment {name} at {seconds} s");
+            }
+            async {}
+        });
+    }
 }

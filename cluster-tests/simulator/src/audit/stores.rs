@@ -87,8 +87,8 @@ pub(super) async fn check_features(company: &Company, node: &Node) -> Result<()>
         for stored in
             ledger.stored.iter().filter(|stored| stored.feature == index && !present.contains(&stored.name))
         {
-            let word = feature.report.map(|word| word.replace("NAME", &stored.name));
-            let is_reported = word.is_none_or(|word| ledger.reported.iter().any(|line| line.contains(&word)));
+            let word = feature.report.replace("NAME", &stored.name);
+            let is_reported = ledger.reported.iter().any(|line| line.contains(&word));
             let evidence = format!("the {} {} is gone", feature.title, stored.name);
             if history.is_firm(stored.attempt) {
                 company.it.world.fail("I12: stored data is lost", &stored.name, evidence);

@@ -241,7 +241,7 @@ impl Strike {
         };
         if !it.shape.has_witness || it.retry(FAILOVER_TIME, serves).await.is_err() {
             ensure!(!is_automatic, "no failover within {FAILOVER_TIME:?}");
-            // Without a witness, the manual allows the command on one node only.
+            // Without a witness, the operator repeats the command on the same node.
             let first = self.one_of(&nodes);
             let console = || if it.shape.has_witness { self.one_of(&nodes) } else { first };
             let by_hand = async || {

@@ -86,6 +86,18 @@ impl Installation {
         }
     }
 
+    /// Returns whether a node has tried to delete an object that is missing since a time.
+    pub(crate) fn was_asked_to_delete(&self, Replica { place, key }: &Replica, since: Duration) -> bool {
+        let Place::Bucket(index) = place else {
+            let machine = self.world.machine(self.nodes[0].machine);
+            return machine
+                .missed_removals
+                .get(&format!("{DATA}/bodies/{key}"))
+                .is_some_and(|at| *at >= since);
+        };
+        self.buckets[*index].was_asked_to_delete(key, since)
+    }
+
     /// Changes or deletes an object without a request.
     pub(crate) fn overwrite_object(&self, Replica { place, key }: &Replica, content: Option<&[u8]>) {
         let Place::Bucket(index) = place else {

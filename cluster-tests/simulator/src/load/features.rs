@@ -21,8 +21,8 @@ pub(crate) struct Feature {
     pub(crate) title: &'static str,
     write: &'static str,
     read: &'static str,
-    /// A word of the line that a merge reports if it leaves this behind; `None` if the manual says that it reports none.
-    pub(crate) report: Option<&'static str>,
+    /// A word of the line that a merge reports if it leaves this behind.
+    pub(crate) report: &'static str,
 }
 
 pub(crate) const FEATURES: [Feature; 13] = [
@@ -30,74 +30,74 @@ pub(crate) const FEATURES: [Feature; 13] = [
         title: "alias",
         write: r#"POST /aliases {"address": "NAME@one.example", "targets": ["ann@one.example"]}"#,
         read: "GET /domains/one.example/aliases",
-        report: Some("NAME"),
+        report: "NAME",
     },
     Feature {
         title: "group",
         write: r#"POST /groups {"address": "NAME@two.example", "owners": ["cat@two.example"]}"#,
         read: "GET /domains/two.example/groups",
-        report: Some("NAME"),
+        report: "NAME",
     },
     Feature {
         title: "domain alias",
         write: r#"POST /alias-domains {"name": "NAME.example", "target": "one.example"}"#,
         read: "GET /alias-domains",
-        report: Some("NAME"),
+        report: "NAME",
     },
     Feature {
         title: "script",
         write: r#"PUT /accounts/ann@one.example/scripts/NAME {"text": "keep;"}"#,
         read: "GET /accounts/ann@one.example/scripts",
-        report: Some("ann@one.example"),
+        report: "NAME",
     },
     Feature {
         title: "domain's script",
         write: r#"PUT /domains/two.example/scripts/NAME {"text": "keep;"}"#,
         read: "GET /domains/two.example/scripts",
-        report: Some("two.example"),
+        report: "two.example",
     },
     Feature {
         title: "app password",
         write: r#"POST /accounts/ann@one.example/app-passwords {"name": "NAME"}"#,
         read: "GET /accounts/ann@one.example/app-passwords",
-        report: Some("ann@one.example"),
+        report: "ann@one.example",
     },
     Feature {
         title: "blocked sender",
         write: r#"PATCH /accounts/ann@one.example/senders {"block": ["NAME@remote.example"]}"#,
         read: "GET /accounts/ann@one.example/senders",
-        report: Some("ann@one.example"),
+        report: "ann@one.example",
     },
     Feature {
         title: "webhook",
         write: r#"POST /webhooks {"url": "https://NAME.remote.example/", "events": ["trace.failed"]}"#,
         read: "GET /webhooks",
-        report: Some("webhook"),
+        report: "webhook",
     },
+    Feature { title: "folder", write: "IMAP CREATE NAME", read: r#"IMAP LIST "" *"#, report: "NAME" },
     Feature {
-        title: "folder",
-        write: "IMAP CREATE NAME",
-        read: r#"IMAP LIST "" *"#,
-        report: Some("ann@one.example"),
+        title: "subscription",
+        write: "IMAP SUBSCRIBE NAME",
+        read: r#"IMAP LSUB "" *"#,
+        report: "NAME",
     },
-    Feature { title: "subscription", write: "IMAP SUBSCRIBE NAME", read: r#"IMAP LSUB "" *"#, report: None },
     Feature {
         title: "annotation",
         write: r#"IMAP SETMETADATA INBOX (/private/vendor/test/NAME "value")"#,
         read: "IMAP GETMETADATA (DEPTH infinity) INBOX /private/vendor/test",
-        report: None,
+        report: "annotations",
     },
     Feature {
         title: "share",
         write: "IMAP CREATE NAME\nSETACL NAME bob@one.example lr",
         read: "GET /accounts/ann@one.example/shares",
-        report: Some("ann@one.example"),
+        report: "ann@one.example",
     },
     Feature {
         title: "identity",
         write: r#"JMAP ["Identity/set", {"accountId": "ACCOUNT", "create": {"a": {"name": "NAME", "email": "ann@one.example"}}}, "0"]"#,
         read: r#"JMAP ["Identity/get", {"accountId": "ACCOUNT"}, "0"]"#,
-        report: Some("ann@one.example"),
+        report: "ann@one.example",
     },
 ];
 

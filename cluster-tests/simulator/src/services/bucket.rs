@@ -113,6 +113,14 @@ impl Bucket {
         }
     }
 
+    /// Creates an object without a request.
+    #[cfg(test)]
+    pub(crate) fn insert(&self, key: &str, content: &[u8]) {
+        let object =
+            Object { content: content.into(), tag: 0, created: self.world.now(), was_read: false.into() };
+        self.objects.borrow_mut().insert(key.into(), object);
+    }
+
     pub(crate) fn was_asked_to_delete(&self, key: &str, since: Duration) -> bool {
         self.delete_requests.borrow().get(key).is_some_and(|at| *at >= since)
     }

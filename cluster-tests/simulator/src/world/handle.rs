@@ -1,6 +1,7 @@
 //! What the simulator's tasks use: time, machines, processes, faults of the network, and the record of the run.
 
 use std::cell::{RefCell, RefMut};
+use std::collections::BTreeMap;
 use std::future::poll_fn;
 use std::io;
 use std::net::Ipv4Addr;
@@ -147,6 +148,7 @@ impl World {
             folder,
             has_power: true,
             clock: Clock::new(),
+            missed_removals: BTreeMap::new(),
             disk,
             unsynced: Unsynced::default(),
         });

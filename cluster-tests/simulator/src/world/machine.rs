@@ -1,5 +1,6 @@
 //! A machine: its address, clocks and disk.
 
+use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 use std::path::PathBuf;
 use std::time::Duration;
@@ -25,6 +26,8 @@ pub(crate) struct Machine {
     pub(crate) folder: PathBuf,
     pub(crate) has_power: bool,
     pub(crate) clock: Clock,
+    /// When a process has last tried to remove each file that did not exist, by the path below `folder`.
+    pub(crate) missed_removals: BTreeMap<String, Duration>,
     pub(super) disk: Disk,
     pub(super) unsynced: Unsynced,
 }

@@ -160,6 +160,10 @@ impl State {
                 let machine = &mut self.network.machines[machine.0];
                 machine.unsynced.record(&machine.folder, event);
             }
+            Output::RemoveMissing(path) => {
+                let now = self.now();
+                self.network.machines[machine.0].missed_removals.insert(path, now);
+            }
             Output::Exec => {
                 self.close_sockets(id);
                 self.begin_program(id);

@@ -112,6 +112,8 @@ pub enum Output {
     Exit(i32),
     /// Has made a system call that is not simulated, and ends.
     Unsupported(String),
+    /// Has tried to remove a file that does not exist. The path is relative to the machine's folder.
+    RemoveMissing(String),
 }
 
 /// A change of the disk, with what is needed to undo it. Paths are relative to the machine's folder. Inodes are those

@@ -61,6 +61,88 @@ fn journal_names_final_recipients() {
 }
 
 #[test]
+fn archive_copy_names_nothing_of_other_customer() {
+    require!(needs::program("smtp-sink"));
+    let customers = Customers::start(&["ann", "archive", "bob", "cy"], "");
+    let server = &customers.server;
+    let [ann, bob, team] = ["ann", "bob", "team"].map(address);
+    add_group(server, "team", &[address("cy")]);
+    server.cli(&["account", "set", EVE, "--forward", "private@away.test", "--keep-copy"]);
+    for domain in [DOMAIN, "other.test"] {
+        server.cli(&["domain", "set", domain, "--journal", &address("archive")]);
+    }
+    // Returns the given and the final recipients in the copy that would bounce to this domain.
+    let named_for = |copies: &[String], domain: &str| {
+        let sender = format!("Return-Path: <postmaster@{domain}>");
+        let copy = copies.iter().find(|copy| copy.contains(&sender)).expect("a copy for each customer");
+        ["X-Envelope-To", "X-Envelope-Final-To"].map(|field| named(copy, field).join(" "))
+    };
+
+    customers.submit(EVE, &[&team, "blind@away.test", EVE], "offer");
+    let copies = mail::messages(server, "archive");
+    assert_eq!(copies.len(), 2);
+    assert_eq!(named_for(&copies, DOMAIN), [team.clone(), address("cy")]);
+    let given = format!("blind@away.test {EVE} {team}");
+    let reached = format!("blind@away.test {EVE} private@away.test {team}");
+    assert_eq!(named_for(&copies, "other.test"), [given, reached]);
+
+    // An archive of its own shows a customer no more than a shared one.
+    server.cli(&["domain", "set", DOMAIN, "--no-journal"]);
+    customers.submit(&ann, &[EVE, &bob], "answer");
+    let copies = mail::messages(server, "archive");
+    assert_eq!(copies.len(), 3);
+    assert_eq!(named_for(&copies[2..], "other.test"), [EVE.to_owned(), format!("{EVE} private@away.test")]);
+}
+
+#[test]
+fn archive_gets_mail_that_others_pass_on() {
+    require!(needs::program("smtp-sink"));
+    let customers = Customers::start(&["ann", "archive", "bob", "cy"], "");
+    let server = &customers.server;
+    let [bob, cy, info, team] = ["bob", "cy", "info", "team"].map(address);
+    server.cli(&["account", "set", EVE, "--forward", "private@away.test", "--keep-copy"]);
+    server.cli(&["domain", "set", "other.test", "--journal", &address("archive")]);
+    server.cli(&["alias", "add", &info, EVE]);
+    server.cli(&["account", "set", &cy, "--forward", EVE, "--no-copy"]);
+    activate(server, "bob", &format!("redirect \"{EVE}\";"));
+    add_group(server, "team", &[address("ann"), cy.clone()]);
+
+    let mut count = 0;
+    // With the second setting both customers have the archive, and each gets a copy.
+    for each in [1, 2] {
+        if each == 2 {
+            server.cli(&["domain", "set", DOMAIN, "--journal", &address("archive")]);
+        }
+        for to in [&info, &cy, &bob, &team] {
+            customers.deliver("friend@far.test", to, "order");
+            let copies = mail::wait_for_messages(server, "archive", count + each).split_off(count);
+            count += each;
+            assert_eq!(copies.len(), each, "{to}");
+            let is_others = |copy: &&String| copy.contains("Return-Path: <postmaster@other.test>");
+            let copy = copies.iter().find(is_others).expect("a copy for the other customer");
+            assert_eq!(named(copy, "X-Envelope-To"), [EVE], "{to}");
+            assert_eq!(named(copy, "X-Envelope-Final-To"), [EVE, "private@away.test"], "{to}");
+            assert_eq!(copies.iter().filter(|copy| copy.contains("private@")).count(), 1, "{to}");
+        }
+    }
+
+    // The domain of an alias gets a copy, also if that of its first account has no archive.
+    server.cli(&["domain", "set", "other.test", "--no-journal"]);
+    customers.deliver("friend@far.test", &info, "shared");
+    let copies = mail::wait_for_messages(server, "archive", count + 1).split_off(count);
+    count += 1;
+    assert_eq!(named(&copies.concat(), "X-Envelope-To"), [info]);
+    server.cli(&["domain", "set", "other.test", "--journal", &address("archive")]);
+
+    // A copy for an archive is not copied again when a group passes it on.
+    server.cli(&["domain", "set", DOMAIN, "--journal", &team]);
+    customers.deliver("friend@far.test", &address("ann"), "once");
+    mail::wait_for_messages(server, "ann", 4);
+    customers.settle();
+    assert_eq!(mail::count(server, "archive"), count);
+}
+
+#[test]
 fn journal_names_large_group_as_unexpanded() {
     let server = TestServer::start(&["ann", "archive", "bob"]);
     add_group(&server, "news", &outsiders(5001));
@@ -78,7 +160,7 @@ fn journal_names_large_group_as_unexpanded() {
         &address("news"),
     ]);
     for domain in [DOMAIN, "other.test"] {
-        server.cli(&["domain", "set", domain, "--journal", &address("archive")]);
+        server.cli(&["domain", "set", domain, "--company", "acme", "--journal", &address("archive")]);
     }
     mail::submit(&server, "ann", &["outer@other.test", &address("bob")], "Subject: news\r\n\r\nHello.\r\n");
     let copy = mail::wait_for_messages(&server, "archive", 1).remove(0);

@@ -6,6 +6,7 @@ use std::net::TcpListener;
 use serde_json::json;
 use sterna_cluster_tests::admin_api::ApiCaller;
 use sterna_cluster_tests::host::wait_for;
+use sterna_cluster_tests::programs::run;
 use sterna_cluster_tests::server::{DOMAIN, Options, TestServer, address};
 use sterna_cluster_tests::{binary, needs, require};
 
@@ -53,17 +54,70 @@ fn assert_leaving(customers: &Customers, local: &str, count: usize) {
 
 /// Schedules a message from Ann, and puts it on hold. Returns its queue id.
 fn schedule(server: &TestServer, recipients: &[String]) -> String {
-    let ann = address("ann");
+    schedule_as(server, &address("ann"), recipients)
+}
+
+/// As [`schedule`], with another address that Ann may use.
+fn schedule_as(server: &TestServer, sender: &str, recipients: &[String]) -> String {
     let mut wire = mail::log_in_to_submit(server, "ann");
-    wire.ask(&format!("MAIL FROM:<{ann}> HOLDFOR=15"), "250");
+    wire.ask(&format!("MAIL FROM:<{sender}> HOLDFOR=15"), "250");
     for recipient in recipients {
         wire.ask(&format!("RCPT TO:<{recipient}>"), "250");
     }
     wire.ask("DATA", "354");
-    let reply = wire.ask(&format!("From: {ann}\r\nSubject: later\r\n\r\nHello.\r\n."), "250");
+    let reply = wire.ask(&format!("From: {sender}\r\nSubject: later\r\n\r\nHello.\r\n."), "250");
     let id = reply[0].rsplit(' ').next().expect("a queue id");
     server.cli(&["queue", "hold", id]);
     id.to_owned()
+}
+
+/// Schedules mail from a shared mailbox to Hal and to Ida, and then changes both forwards to that mailbox. Hal's
+/// address cannot be resolved at the release. Another shared mailbox writes to itself, and is full by then.
+fn assert_changed_forwards_reach_sender(customers: &Customers) {
+    let server = &customers.server;
+    let team = address("team");
+    server.cli(&["account", "add", &team, "--shared"]);
+    server.cli(&["account", "share", &team, "--with", &address("ann")]);
+    activate(customers, "team", "main", "keep;");
+    let ids = ["hal", "ida"].map(|account| {
+        set(customers, account, &["--forward", PRIVATE, "--no-copy"]);
+        schedule_as(server, &team, &[address(account)])
+    });
+    let full = address("full");
+    server.cli(&["account", "add", &full, "--shared"]);
+    server.cli(&["account", "share", &full, "--with", &address("ann")]);
+    let to_full = schedule_as(server, &full, std::slice::from_ref(&full));
+    set(customers, "full", &["--quota", "1B"]);
+    server.cli(&["queue", "release", &to_full]);
+    let link = |number: u32| address(&format!("link{number}"));
+    server.cli(&["alias", "add", &link(0), &link(1)]);
+    set(customers, "hal", &["--forward", &link(0)]);
+    set(customers, "ida", &["--forward", &team]);
+    // More levels than an expansion may have.
+    for number in 1..18 {
+        server.cli(&["alias", "add", &link(number), &link(number + 1)]);
+    }
+    for id in &ids {
+        server.cli(&["queue", "release", id]);
+    }
+    let has = |count: u64| (json(server, &["account", "show", &team])["messages"] == count).then_some(());
+    wait_for("two copies in Sent, and the one for Ida", || has(3));
+    server.cli(&["alias", "set", &link(0), &team]);
+    wait_for("the copy for Hal", || has(4));
+    let status = format!("STATUS Shared/{team}/INBOX (MESSAGES)");
+    let status = mail::command(&mut mail::log_in(server, "ann"), &status);
+    assert!(status.iter().any(|line| line.ends_with("(MESSAGES 2)")), "{status:?}");
+    assert_eq!(customers.reached(), 0);
+
+    let in_full = || json(server, &["account", "show", &full])["messages"].as_u64();
+    wait_for("the copy in Sent of the full mailbox", || (in_full() == Some(1)).then_some(()));
+    set(customers, "full", &["--no-quota"]);
+    wait_for("the end of its delivery", || {
+        // This fails if the message has just left the queue.
+        drop(run(&mut server.command(&["queue", "retry", &to_full])));
+        (!mail::queue(server).contains(&to_full)).then_some(())
+    });
+    assert_eq!(in_full(), Some(2));
 }
 
 #[test]
@@ -108,7 +162,7 @@ fn ban_on_forwarding_covers_notifications() {
 #[test]
 fn scheduled_mail_follows_no_ended_forward() {
     require!(needs::program("smtp-sink"));
-    let customers = Customers::start(&["ann", "bob", "cy", "dora", "ed", "fay", "gus"], "");
+    let customers = Customers::start(&["ann", "bob", "cy", "dora", "ed", "fay", "gus", "hal", "ida"], "");
     let server = &customers.server;
     let desk = "desk@away.test";
     let forwards = [
@@ -123,6 +177,7 @@ fn scheduled_mail_follows_no_ended_forward() {
         set(&customers, account, &["--forward", target, "--no-copy"]);
     }
     let id = schedule(server, &forwards.map(|(account, _)| address(account)));
+    assert_changed_forwards_reach_sender(&customers);
     set(&customers, "bob", &["--disable"]);
     set(&customers, "cy", &["--no-forward"]);
     set(&customers, "dora", &["--disable"]);

@@ -182,7 +182,7 @@ fn restore_omits_bcc_that_user_has_ended() {
         let phone = admin.ok("POST", &at(name, "/app-passwords"), &json!({ "name": "Phone" }));
         JmapClient::log_in_with(&server, &address(name), &text(&phone["password"])).expect("a login")
     };
-    let names = ["closed-given", "closed-own", "purged-given", "purged-same"];
+    let names = ["closed-given", "closed-own", "purged-given", "purged-own", "purged-same"];
     for name in names {
         add_account(&admin, name);
         let jmap = log_in(name);

@@ -249,6 +249,12 @@ fn user_removed_from_ldap_loses_app_passwords() {
     assert_forbidden(&session, &creations(&json!({ "password": "ldap word" })));
     assert_forbidden(&session, &[("PUT", at("bob", "/role"), json!({ "server": true }))]);
 
+    // The restarted node has not seen the login of this session.
+    assert_eq!(session.call("GET", "/domains", &Value::Null).0, 200);
+    server.kill();
+    server.run();
+    assert_eq!(session.call("GET", "/domains", &Value::Null).0, 401);
+
     server.kill();
     let settings = std::fs::read_to_string(server.configuration()).expect("readable");
     let settings =

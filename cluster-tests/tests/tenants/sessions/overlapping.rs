@@ -76,7 +76,15 @@ fn scram_login_under_way_ends_with_sessions() {
     wait_for("SCRAM to be offered", || {
         LineClient::connect(server.port(Service::Imap)).expect("* OK").contains("SCRAM").then_some(())
     });
-    let end = || drop(ApiCaller::token(&server).ok("DELETE", &at("ann", "/sessions"), &Value::Null));
+    let end = || {
+        let mut earlier = LineClient::connect(server.port(Service::Imap));
+        earlier.expect("* OK");
+        earlier.send_line(&format!("a LOGIN {} \"{PASSWORD}\"", address("ann")));
+        earlier.expect_after("a OK");
+        ApiCaller::token(&server).ok("DELETE", &at("ann", "/sessions"), &Value::Null);
+        let reply = earlier.try_send(b"b NOOP\r\n").and_then(|()| earlier.try_line());
+        assert!(!reply.is_ok_and(|line| line.starts_with("b OK")), "an earlier session has run a command");
+    };
     let services = [Service::Imap, Service::Pop3, Service::ManageSieve, Service::Submission];
     assert_eq!(services.map(|service| works_after_scram(&server, service, &|| {})), [true; 4]);
     assert_eq!(services.map(|service| works_after_scram(&server, service, &end)), [false; 4]);

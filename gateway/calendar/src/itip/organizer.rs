@@ -37,7 +37,7 @@ pub(super) fn change(
     write: &Write<'_>,
     lowest: u32,
 ) -> Result<Option<Dispatch>, Forbidden> {
-    let forced = take_forced(new);
+    let mut forced = take_forced(new);
     if let Some(old) = old.filter(|_| write.merges_answers) {
         restore_answered(old, new)?;
     }
@@ -46,6 +46,7 @@ pub(super) fn change(
         old.iter().flat_map(|old| &old.parts).map(|(id, part)| (*id, attendees(part))).collect();
     for (id, part) in &mut new.parts {
         let before = old.and_then(|old| old_answers.get(&old.source(*id)?));
+        forced.extend(with_new_role(part, before));
         settle_answers(part, before, changes.get(id) == Some(&Change::Time), write);
     }
     let before = Audience::of(old, write);
@@ -104,6 +105,16 @@ fn take_forced(new: &mut Meeting) -> BTreeSet<String> {
         user.remove_parameter("SCHEDULE-FORCE-SEND");
     }
     forced
+}
+
+/// Returns the attendees that have become optional, or are so no longer.
+fn with_new_role(part: &Component, before: Option<&Answers<'_>>) -> Vec<String> {
+    let is_optional = |attendee: &Property| attendee.has_parameter("ROLE", "OPT-PARTICIPANT");
+    let differs = |(address, attendee): (String, &Property)| {
+        let old = before?.get(&address)?;
+        (is_optional(old) != is_optional(attendee)).then_some(address)
+    };
+    attendees(part).into_iter().filter_map(differs).collect()
 }
 
 /// Adds what replies have added since the client has read the meeting: occurrences, and members of groups.

@@ -749,3 +749,11 @@ fn recounted_answer_counts_with_start_written_otherwise() {
         assert_eq!(world.answers("ann", "eve"), ["ACCEPTED"], "{start}");
     }
 }
+
+#[test]
+fn new_role_is_sent_to_that_attendee() {
+    let mut world = World::with(&[&format!("{BOB}{EVE}")]);
+    let optional = calendar(&[&format!("{BOB}ATTENDEE;ROLE=OPT-PARTICIPANT:mailto:eve@b.test\n")]);
+    assert_eq!(world.put("ann", Some(optional)).unwrap(), "REQUEST eve");
+    assert!(text(&world.sent[0].1).contains("ROLE=OPT-PARTICIPANT"));
+}

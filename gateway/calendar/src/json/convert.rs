@@ -15,7 +15,7 @@ use super::error::Error;
 use super::lines::{self, is_converted};
 use super::patch::{Json, entries_mut, members, text};
 use super::schema::{has_reserved_id, is_extension, is_id, is_own};
-use super::{masking, typed};
+use super::{masking, notes, typed};
 use crate::content::{Component, Property, unescape};
 use crate::library::cost::{self, CONVERSION_OCTETS};
 use crate::library::extension::Extension;
@@ -57,7 +57,17 @@ fn lines_for_calcard(component: &Component) -> Component {
             _ => line.value.clone(),
         };
         let parameters = lines::parameters(line).cloned().collect();
-        let mut line = Property { parameters, ..Property::new(&line.name, value) };
+        let mut line = Property { parameters, ..Property::new(lines::standard_name(line), value) };
+        for name in lines::FILE_NAMES {
+            let file_name = line.parameter(name).map(str::to_owned);
+            line.remove_parameter(name);
+            if let Some(file_name) = file_name
+                && line.is("ATTACH")
+                && line.parameter("FILENAME").is_none()
+            {
+                line.set_parameter("FILENAME", file_name);
+            }
+        }
         masking::mask_line(&mut line);
         view.push(line);
     }
@@ -129,6 +139,7 @@ pub(super) fn to_json(component: &Component) -> Option<Json> {
         entries_mut(&mut event, name).for_each(|entry| drop(entry.remove("iCalendar")));
     }
     masking::unmask_json(&mut event);
+    notes::read(component, &mut event);
     correct_addresses(&mut event);
     entries_mut(&mut event, "participants").for_each(correct_addresses);
     Some(event)
@@ -208,6 +219,7 @@ pub(super) fn to_lines(mut event: Json) -> Result<Lines, Error> {
     if let Some((name, _)) = event.iter().find(|(name, value)| has_reserved_id(name, value)) {
         return Err(Error::Property(name.clone(), "has an entry with a reserved id"));
     }
+    let own_lines = notes::take_lines(&mut event);
     prepare(&mut event);
     masking::mask_json(&mut event);
     event.insert("@type".into(), "Event".into());
@@ -237,5 +249,6 @@ pub(super) fn to_lines(mut event: Json) -> Result<Lines, Error> {
         let parent = if part.is("VALARM") { "alerts" } else { "locations" };
         sift(part, Some(parent));
     }
+    component.properties.extend(own_lines);
     Ok(Lines { component, wrong })
 }

@@ -39,8 +39,20 @@ const LINES: [&str; 24] = [
     "URL",
 ];
 
+/// The lines in which Google Meet, Teams and Skype for Business name an online meeting. They count as `CONFERENCE`.
+const CONFERENCES: [&str; 3] =
+    ["X-GOOGLE-CONFERENCE", "X-MICROSOFT-SKYPETEAMSMEETINGURL", "X-MICROSOFT-ONLINEMEETINGEXTERNALLINK"];
+
+/// The parameters in which Outlook, Apple and KDE name an attached file. They count as `FILENAME`.
+pub(super) const FILE_NAMES: [&str; 3] = ["X-FILENAME", "X-APPLE-FILENAME", "X-LABEL"];
+
+/// Returns the name of the standard line that a line counts as.
+pub(super) fn standard_name(line: &Property) -> &str {
+    if CONFERENCES.contains(&line.name.as_str()) { "CONFERENCE" } else { &line.name }
+}
+
 pub(super) fn is_converted(line: &Property, is_in_event: bool) -> bool {
-    match line.name.as_str() {
+    match standard_name(line) {
         "JSPROP" => extension::pointer(line).is_some_and(|path| is_extension(&path, is_in_event)),
         // Snoozing refers to the UID of an alarm.
         "UID" => !is_in_event,
@@ -72,7 +84,7 @@ pub(super) fn converted(component: &Component) -> impl Iterator<Item = &Property
             name if name == "ORGANIZER" || TEXTS.contains(&name) => 1,
             _ => MAX_JSON_ENTRIES,
         };
-        let count: &mut usize = counts.entry(line.name.as_str()).or_default();
+        let count: &mut usize = counts.entry(standard_name(line)).or_default();
         *count += 1;
         *count <= most
     })
@@ -83,7 +95,7 @@ pub(super) fn parameters(line: &Property) -> impl Iterator<Item = &Parameter> {
     let is_shown = |it: &&Parameter| {
         it.values.len() <= MAX_JSON_ENTRIES
             && !it.is("ALTREP")
-            && !it.name.starts_with("X-")
+            && (!it.name.starts_with("X-") || FILE_NAMES.contains(&it.name.as_str()))
             && (!it.is("JSID") || it.values.iter().all(|id| is_id(id)))
     };
     line.parameters.iter().filter(is_shown).take(MAX_JSON_ENTRIES)

@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::convert::address;
+use super::lines::standard_name;
 use crate::content::{Component, Property};
 
 /// Lines of other programs that repeat a standard line, and would contradict its new value.
@@ -19,14 +20,14 @@ const DEPENDENT: [(&str, &str); 5] = [
 type Identity = (String, String);
 
 fn line_identity(line: &Property) -> Identity {
-    match line.name.as_str() {
+    match standard_name(line) {
         "ATTENDEE" => (line.name.clone(), address(&line.text())),
         "ATTACH" | "IMAGE" | "LINK" | "URL" => {
             let uri = line.text();
             let inline = uri.split_once(";base64,").filter(|_| uri.starts_with("data:"));
             ("LINK".into(), inline.map_or(&*uri, |(_, content)| content).trim().to_owned())
         }
-        "CONFERENCE" | "CONCEPT" | "RELATED-TO" => (line.name.clone(), line.text().trim().to_owned()),
+        name @ ("CONFERENCE" | "CONCEPT" | "RELATED-TO") => (name.to_owned(), line.text().trim().to_owned()),
         _ => (line.name.clone(), line.parameter("JSPTR").unwrap_or_default().to_owned()),
     }
 }

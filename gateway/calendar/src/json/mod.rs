@@ -4,8 +4,8 @@
 //! calcard converts what an event is about, one component at a time (`convert`). Times and recurrence are converted
 //! here, because calcard ignores the zones that an object defines, and drops times that the clocks skip or repeat.
 //!
-//! In reading order: `error`, `patch`, `schema`, `clocks`, `times`, `rule`, `lines`, `size`, `masking`, `typed`,
-//! `convert`, `brief`, `merge`, `read`, `dates`, `edit`, `write`.
+//! In reading order: `error`, `patch`, `schema`, `clocks`, `times`, `rule`, `lines`, `notes`, `size`, `masking`,
+//! `typed`, `convert`, `brief`, `merge`, `read`, `dates`, `edit`, `write`, `revive`.
 
 mod brief;
 mod clocks;
@@ -16,8 +16,10 @@ mod error;
 mod lines;
 mod masking;
 mod merge;
+mod notes;
 pub mod patch;
 mod read;
+mod revive;
 mod rule;
 mod schema;
 mod size;

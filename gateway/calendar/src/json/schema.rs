@@ -16,10 +16,16 @@ pub(super) const MAX_JSON_ENTRIES: usize = 100;
 /// Octets of the name of an unknown property, or of its path.
 pub(super) const PATH_OCTETS: usize = 255;
 
-/// What calcard converts. The properties of a group share their lines.
-pub(super) const GROUPS: [&[&str]; 16] = [
+/// Sterna's own property for the formatted copy of a plain description.
+pub(super) const HTML_DESCRIPTION: &str = "htmlDescription";
+
+/// What calcard and `notes` convert. The properties of a group share their lines.
+pub(super) const GROUPS: [&[&str]; 19] = [
     &["title", "locale"],
-    &["description", "descriptionContentType"],
+    &["description", "descriptionContentType", HTML_DESCRIPTION],
+    &["comment"],
+    &["contact"],
+    &["resources"],
     &["locations", "mainLocationId"],
     &["participants", "organizerCalendarAddress", "sentBy"],
     &["virtualLocations"],
@@ -125,6 +131,7 @@ pub(super) fn check(name: &str, value: &Value) -> Result<(), Error> {
         "priority" => value.as_u64().is_some_and(|number| number <= 9),
         "organizerCalendarAddress" => is_uri(value),
         "locale" | "descriptionContentType" | "mainLocationId" | "sentBy" => value.is_string(),
+        HTML_DESCRIPTION | "comment" | "contact" | "resources" => value.is_string(),
         "participants" => all(&|entry| is_uri(&entry["calendarAddress"])),
         "links" => all(&|entry| is_uri(&entry["href"])),
         "virtualLocations" => all(&|entry| is_uri(&entry["uri"])),

@@ -1,6 +1,7 @@
 //! Counts the memory and the work for the JSON of an object, on the lines that the conversion takes.
 
 use super::lines::{self, TEXTS};
+use super::notes;
 use super::rule::LIST_ITEMS;
 use crate::Object;
 use crate::content::Component;
@@ -57,7 +58,7 @@ impl Size {
 
     /// Returns the memory for one `VEVENT`, and adds its comparisons.
     fn count(&mut self, event: &Component) -> usize {
-        let mut octets = FIXED_OCTETS;
+        let mut octets = FIXED_OCTETS + TEXT_COPIES * notes::octets(event);
         for keyword in lines::keywords(event) {
             octets += ITEM_OCTETS / 2 + TEXT_COPIES * keyword.len();
         }

@@ -63,6 +63,7 @@ ORGANIZER;CN=Ann:mailto:ann@example.test
 UID:7kq@google.example
 ATTENDEE;CUTYPE=INDIVIDUAL;ROLE=REQ-PARTICIPANT;PARTSTAT=ACCEPTED;CN=Ann;X-NUM-GUESTS=0:mailto:ann@example.test
 ATTENDEE;CUTYPE=INDIVIDUAL;PARTSTAT=DECLINED;CN=Bob;X-NUM-GUESTS=0:mailto:bob@example.test
+X-GOOGLE-CONFERENCE:https://meet.example/abc
 SUMMARY:Standup
 END:VEVENT";
 
@@ -313,6 +314,36 @@ fn alerts_and_links_are_edited_singly() {
 }
 
 #[test]
+fn lines_of_other_programs_survive_copy() {
+    let lines = "X-MICROSOFT-SKYPETEAMSMEETINGURL:https://teams.example/l/1
+ATTACH;ENCODING=BASE64;VALUE=BINARY;X-FILENAME=Agenda.txt:aGVsbG8=
+COMMENT:Bring a badge
+COMMENT:Gate 2\\, left
+END:VEVENT";
+    let event = shown(&object(&OUTLOOK.replace("END:VEVENT", lines)));
+    let copy = shown(&by("bob", |author| create(map(event.clone()), author)).expect("valid"));
+    for one in [event, copy] {
+        assert_eq!(one["htmlDescription"], "<p>Figures</p>");
+        assert_eq!(one["comment"], "Bring a badge\nGate 2, left");
+        assert_eq!(one["links"][id_of(&one, "links", "rel", "enclosure")]["title"], "Agenda.txt");
+        assert!(!id_of(&one, "virtualLocations", "uri", "https://teams.example/l/1").is_empty());
+    }
+    assert_eq!(shown(&object(THUNDERBIRD))["htmlDescription"], "<b>Tapes</b>");
+}
+
+#[test]
+fn removed_call_removes_line_of_google() {
+    let changes = edit(GOOGLE, "bob", json!({"virtualLocations": null}));
+    assert_eq!(changes, ["-X-GOOGLE-CONFERENCE:https://meet.example/abc"; 2]);
+}
+
+#[test]
+fn long_html_leaves_plain_description() {
+    let event = shown(&object(&OUTLOOK.replace("<p>Figures</p>", &"x".repeat((256 << 10) + 1))));
+    assert!(event["htmlDescription"].is_null() && event["description"].is_string());
+}
+
+#[test]
 fn occurrence_is_moved_and_removed_alone() {
     let old = object(OUTLOOK);
     let view = View::of(&old);
@@ -371,6 +402,46 @@ fn first_occurrence_of_range_is_edited_alone() {
     let starts = crate::test_samples::starts(&new, "20270101/20280101");
     assert_eq!(starts, "0101T0900 0102T1500 0103T1100 0104T1100");
     assert_eq!(new.to_string().matches("THISANDFUTURE").count(), 1);
+}
+
+#[test]
+fn range_cannot_change_while_its_series_moves() {
+    let old = crate::test_samples::event(
+        "DTSTART:20270101T090000Z|RRULE:FREQ=DAILY;COUNT=4||\
+         RECURRENCE-ID;RANGE=THISANDFUTURE:20270102T090000Z|DTSTART:20270102T110000Z",
+    );
+    let changed = json!({"2027-01-02T09:00:00": {"start": "2027-01-02T15:00:00"}});
+    let with_new_key = json!({"2027-01-02T10:00:00": {"start": "2027-01-02T11:00:00"}});
+    for changes in [
+        json!({"start": "2026-12-31T09:00:00", "recurrenceOverrides": changed}),
+        json!({"timeZone": "Europe/Berlin", "recurrenceOverrides": changed}),
+        json!({"start": "2027-01-01T10:00:00", "recurrenceOverrides": with_new_key}),
+    ] {
+        let error = patched(&old, "ann", changes).err();
+        assert!(
+            matches!(&error, Some(Error::Property(name, _)) if name == "recurrenceOverrides"),
+            "{error:?}"
+        );
+    }
+    let new = patched(&old, "ann", json!({"start": "2026-12-31T09:00:00"})).expect("valid");
+    assert_eq!(new.to_string().matches("THISANDFUTURE").count(), 1);
+}
+
+#[test]
+fn removed_override_of_range_resets_one_date() {
+    let old = crate::test_samples::event(
+        "DTSTART:20270101T090000Z|RRULE:FREQ=DAILY;COUNT=4||\
+         RECURRENCE-ID;RANGE=THISANDFUTURE:20270102T090000Z|DTSTART:20270102T110000Z",
+    );
+    let first = "recurrenceOverrides/2027-01-02T09:00:00";
+    for (changes, expected) in [
+        (json!({first: null}), "0101T0900 0102T0900 0103T1100 0104T1100"),
+        (json!({first: null, "recurrenceRule/count": 1}), "0101T0900"),
+        (json!({"recurrenceOverrides": null}), "0101T0900 0102T0900 0103T0900 0104T0900"),
+    ] {
+        let new = patched(&old, "ann", changes).expect("valid");
+        assert_eq!(crate::test_samples::starts(&new, "20270101/20280101"), expected);
+    }
 }
 
 #[test]

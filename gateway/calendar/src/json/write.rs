@@ -76,7 +76,7 @@ pub fn create(mut event: Json, author: Author<'_>) -> Result<Object, Error> {
 
 impl View<'_> {
     /// Returns the object for `new`. `old` is the result of [`Self::event`]. An override stands for one occurrence, so
-    /// a `RANGE=THISANDFUTURE` that begins with a changed one moves on to the next.
+    /// a `RANGE=THISANDFUTURE` that begins with a changed or removed one moves on to the next.
     pub fn update(&self, old: &Json, mut new: Json, author: Author<'_>) -> Result<Object, Error> {
         if self.is_brief() {
             return Err(Error::TooLarge);
@@ -114,24 +114,34 @@ impl View<'_> {
             .run(new, author)
     }
 
-    /// Finds a range that begins with a changed override, and returns the object in which it begins one occurrence later.
+    /// Finds a range that begins with a changed or removed override, and returns the object in which it begins one
+    /// occurrence later. Fails if the series moves too.
     fn with_range_moved_on(&self, old: &Json, new: &Json) -> Result<Option<Object>, Error> {
         let Some(anchor) = self.anchor() else { return Ok(None) };
         // After such a change the keys mean other occurrences.
-        if patch::changed(old, new).any(|name| ["start", "timeZone", "showWithoutTime"].contains(&name)) {
-            return Ok(None);
-        }
+        let is_moved =
+            patch::changed(old, new).any(|name| ["start", "timeZone", "showWithoutTime"].contains(&name));
+        // An override that is gone may then have another key, under which it would lose its range.
+        let may_have_new_key = is_moved && members(new, OVERRIDES).next().is_some();
+        // Under another rule the next occurrence may be gone, and an override would bring it back.
+        let outlives_removal = !is_moved
+            && new.get(OVERRIDES).is_some_and(Value::is_object)
+            && old.get("recurrenceRule") == new.get("recurrenceRule");
         let too_many = |_| Invalid::TooManyOccurrences(MAX_YEARLY_OCCURRENCES);
         let mut context = Context::default();
         let ids = self.object.components().filter_map(|component| component.property("RECURRENCE-ID"));
         for id in ids.filter(|id| id.has_parameter("RANGE", "THISANDFUTURE")).filter_map(Time::of) {
             let key = self.clocks.key(&id, &anchor);
             let patch = override_of(new, &key);
-            if patch.is_object()
+            if (patch.is_object() || may_have_new_key || outlives_removal)
                 && patch != override_of(old, &key)
                 && let Some(first) = self.object.occurrence(&id, &mut context).map_err(too_many)?
                 && let Some(rest) = self.object.rest_of_range(&first, &mut context).map_err(too_many)?
             {
+                if is_moved {
+                    let reason = "has a range of occurrences that cannot change with the series' start";
+                    return Err(Error::Property(OVERRIDES.to_owned(), reason));
+                }
                 let mut calendar = self.object.calendar().clone();
                 for component in calendar.components.iter_mut().filter(|it| **it == *first.component) {
                     component.all_mut("RECURRENCE-ID").for_each(|id| _ = id.remove_parameter("RANGE"));

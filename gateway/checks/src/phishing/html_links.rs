@@ -1,14 +1,19 @@
-//! Finds the links of an HTML text, with the text that a reader sees of each. Reads the input once.
+//! Finds the links of an HTML text, with the text that a reader sees of each. Reads the input at most twice.
+
+use std::cell::LazyCell;
 
 use sterna_gateway_message::html::{self, Appearance, Token, Visibility};
 use sterna_gateway_message::search::displayed_text;
 
 /// Maximum length of a link's text that is kept, in octets. A longer text is no host name.
 const LINK_TEXT_OCTETS: usize = 2_000;
+/// A longer address in `base` is ignored, as in the webmail. Each relative link gets a copy.
+const BASE_OCTETS: usize = 2_000;
 
 /// A link of an HTML text.
 #[derive(Default)]
 pub(super) struct Anchor {
+    /// For a relative link, the address in `base`, which has its host.
     pub(super) target: String,
     /// The text without hidden elements.
     shown: String,
@@ -37,6 +42,7 @@ impl Anchor {
 
 /// Calls `found` for each link, in order.
 pub(super) fn each_anchor(document: &str, mut found: impl FnMut(Anchor)) {
+    let base = LazyCell::new(|| base_of(document));
     let mut visibility = Visibility::default();
     let mut open: Option<Anchor> = None;
     for token in html::tokens(document) {
@@ -54,10 +60,33 @@ pub(super) fn each_anchor(document: &str, mut found: impl FnMut(Anchor)) {
         // Browsers use the first.
         let href = tag.attributes().find(|(name, _)| name.eq_ignore_ascii_case("href"));
         if let Some((_, href)) = href.filter(|_| !tag.is_end) {
-            open = Some(Anchor { target: displayed_text(href), ..Anchor::default() });
+            let given = displayed_text(href);
+            let target = if is_relative(&given) { String::clone(&base) } else { given };
+            open = Some(Anchor { target, ..Anchor::default() });
             // A style sheet may show a link that is hidden as a whole, so only the markup within it counts.
             visibility.reveal();
         }
     }
     open.into_iter().for_each(found);
+}
+
+/// Returns the address in the first `base` that has one, wherever it stands, or else the empty text.
+fn base_of(document: &str) -> String {
+    let found = html::tokens(document).find_map(|token| {
+        let Token::Tag(tag) = token else { return None };
+        if !tag.is("base") || tag.is_end {
+            return None;
+        }
+        let (_, href) = tag.attributes().find(|(name, _)| name.eq_ignore_ascii_case("href"))?;
+        Some(displayed_text(href))
+    });
+    found.filter(|address| address.len() <= BASE_OCTETS).unwrap_or_default()
+}
+
+/// Returns whether a link has neither a scheme nor a host, and leaves the message.
+fn is_relative(target: &str) -> bool {
+    let target = target.trim();
+    let has_scheme = target.split(['/', '?', '#']).next().is_some_and(|first| first.contains(':'));
+    let is_other = ["#", "//", "www."].iter().any(|start| target.starts_with(*start));
+    !(target.is_empty() || has_scheme || is_other)
 }

@@ -1,7 +1,7 @@
 //! Finds the hosts to which the links of a message lead, and links whose text names another host.
 
 use sterna_gateway_message::search::folded;
-use sterna_gateway_message::{Kind, charset, outline, transfer_encoding};
+use sterna_gateway_message::{Kind, Structure, charset, files, outline, transfer_encoding, unwrap};
 use sterna_storage_types::{CompactSort, DomainName};
 
 use super::html_links::{Anchor, each_anchor};
@@ -13,6 +13,11 @@ use super::web_address::{after_scheme, final_host};
 /// Past the limit: links in further text of a message are not checked for phishing.
 /// Test: `costly_messages_are_still_checked`.
 const LINKED_TEXT_OCTETS: usize = 1 << 20;
+/// Maximum size of a message in which opaque signatures and `winmail.dat` are searched for links, in octets.
+///
+/// Past the limit: the links within these are not checked for phishing.
+/// No test: a comparison.
+const LINKED_WRAPPER_OCTETS: usize = 1 << 20;
 /// Maximum links of a message that are examined.
 ///
 /// Past the limit: further links of a message are not checked for phishing.
@@ -37,10 +42,21 @@ pub(super) struct Links {
 }
 
 impl Links {
-    /// Reads the text parts of a message, those in HTML first.
+    /// Reads the texts of a message, and those that the webmail unwraps.
     pub(super) fn of(message: &[u8]) -> Self {
         let mut links = Self::default();
         let Some(structure) = outline(message, 8, &|_| true) else { return links };
+        links.add_texts(message, &structure);
+        if message.len() <= LINKED_WRAPPER_OCTETS && files::wrappers(&structure).next().is_some() {
+            let entity = unwrap::within(message, LINKED_TEXT_OCTETS);
+            let Some(inner) = outline(&entity, 8, &|_| true) else { return links };
+            links.add_texts(&entity, &inner);
+        }
+        links
+    }
+
+    /// Reads the text parts of a message, those in HTML first.
+    fn add_texts(&mut self, message: &[u8], structure: &Structure<'_>) {
         let mut parts: Vec<_> = structure.parts().iter().filter(|part| part.kind == Kind::Text).collect();
         parts.compact_sort_by_key(|part| !part.is_type("text", "html"));
         let mut left = LINKED_TEXT_OCTETS;
@@ -51,14 +67,13 @@ impl Links {
             let Some(octets) = transfer_encoding::decode_part(&part.encoding, body) else { continue };
             let text = charset::decode(part.parameter("charset").unwrap_or_default(), &octets);
             match part.is_type("text", "html") {
-                true => each_anchor(&text, |anchor| links.add_anchor(&anchor)),
-                false => links.add_plain(&text),
+                true => each_anchor(&text, |anchor| self.add_anchor(&anchor)),
+                false => self.add_plain(&text),
             }
             if left == 0 {
                 break;
             }
         }
-        links
     }
 
     fn add_anchor(&mut self, anchor: &Anchor) {
@@ -99,4 +114,35 @@ fn named_host(text: &str) -> Option<DomainName> {
     let host = final_host(rest).filter(|_| is_address || !text.contains('@'))?;
     let (_, top) = host.as_str().rsplit_once('.')?;
     (is_address || COMMON_TOP_LEVELS.contains(&top)).then_some(host)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const HEADER: &str = "Content-Type: text/html\r\n\r\n";
+
+    fn misleading_host(message: &[u8]) -> Option<String> {
+        Links::of(message).mismatch.map(|(_, host)| host.as_str().to_owned())
+    }
+
+    #[test]
+    fn relative_links_lead_to_base() {
+        let message = format!("{HEADER}<a href=login>bank.com</a><base href=https://evil.test/>");
+        assert_eq!(misleading_host(message.as_bytes()).as_deref(), Some("evil.test"));
+        let message = format!("{HEADER}<base href=https://b.test/><a href=mailto:a@bank.com>bank.com</a>");
+        assert_eq!(misleading_host(message.as_bytes()), None);
+    }
+
+    #[test]
+    fn links_within_opaque_signatures_are_read() {
+        let entity = format!("{HEADER}<a href=https://evil.test/>bank.com</a>");
+        let mut message = b"Content-Type: application/pkcs7-mime\r\n\r\n".to_vec();
+        // SignedData, up to the length of its content.
+        message.extend(b"\x30\x80\x06\x09\x2a\x86\x48\x86\xf7\x0d\x01\x07\x02\xa0\x80\x30\x80\x02\x01\x01");
+        message.extend(b"\x31\x00\x30\x80\x06\x09\x2a\x86\x48\x86\xf7\x0d\x01\x07\x01\xa0\x80\x04");
+        message.push(entity.len() as u8);
+        message.extend(entity.bytes());
+        assert_eq!(misleading_host(&message).as_deref(), Some("evil.test"));
+    }
 }

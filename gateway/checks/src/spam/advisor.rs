@@ -24,7 +24,8 @@ const KNOWLEDGE_LIFETIME: Duration = Duration::from_secs(5);
 const KNOWLEDGE_CACHE_OCTETS: u64 = 64 << 20;
 /// How long a message waits for the spam filter's records of all its recipients.
 ///
-/// Past the limit: the message is judged without them. If their read fails earlier, it is deferred.
+/// Past the limit: the message is judged without them, so that a node without a quorum still accepts mail. If
+/// their read fails earlier, it is deferred.
 /// Test: `damaged_model_or_missing_key_gives_no_advice`.
 const ADVICE_TIMEOUT: Duration = Duration::from_secs(1);
 /// Number of recipients whose knowledge is read at the same time.

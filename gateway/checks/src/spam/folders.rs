@@ -23,7 +23,7 @@ fn stated_kind(mailbox: &Mailbox) -> Option<FolderKind> {
         SpecialUse::Trash => Some(FolderKind::Trash),
         SpecialUse::Sent => Some(FolderKind::Sent),
         SpecialUse::Drafts => Some(FolderKind::Drafts),
-        SpecialUse::All | SpecialUse::Archive | SpecialUse::Flagged => None,
+        SpecialUse::All | SpecialUse::Archive | SpecialUse::Flagged | SpecialUse::Snoozed => None,
     }
 }
 

@@ -39,7 +39,12 @@ impl BackupMx {
             }
             Request::Read { body, offset } => {
                 let _memory = self.reserve(2 * COPY_PART_OCTETS).await?;
-                let part = store.read(body, offset..offset.saturating_add(COPY_PART_OCTETS)).await?;
+                let end = offset.saturating_add(COPY_PART_OCTETS);
+                let part = match store.copy_of(body).await? {
+                    // The envelope follows the message.
+                    Some(copy) => store.read(copy.body, offset..end.min(copy.original.body_size)).await?,
+                    None => store.read(body, offset..end).await?,
+                };
                 Ok(peers::encode(Response::Ok(()), &[&part]))
             }
             Request::Missing(originals) => {

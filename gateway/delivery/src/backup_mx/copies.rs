@@ -1,7 +1,9 @@
 //! Records of the copies that the holding store keeps for other nodes of the region. A copy has no queue
 //! entry, so only the accepting node lists and counts a message.
 
+use bytes::Bytes;
 use sterna_storage_bodies::StagedBody;
+use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{PageOptions, Pager, idempotency};
 use sterna_storage_mail::queue::{Entry, Queue};
 use sterna_storage_transfer::standby::{HELD_COPIES, HeldCopy, Original, Receipt};
@@ -22,24 +24,39 @@ fn withdrawal(body: BodyId) -> OperationId {
 
 #[boxed]
 impl HoldingStore {
-    /// Stores a copy durably, unless there is one already.
+    /// Stores a copy durably. It replaces an earlier one, which may be damaged.
     pub(super) async fn put_copy(&self, node: u64, original: Original, staged: &StagedBody) -> Result<()> {
-        let copy = HeldCopy { node, original, body: staged.id, receipt: None };
         let put = self.database().run_idempotent(async |tx| {
-            if !HELD_COPIES.at(original.body).exists(tx).await? {
-                staged.commit_into(tx, owner(staged.id)).await?;
-                HELD_COPIES.at(original.body).set(tx, &copy);
+            let earlier = HELD_COPIES.at(original.body).get(tx).await?;
+            match earlier {
+                Some(copy) if copy.body == staged.id => return Ok(()),
+                Some(copy) => self.bodies().drop_reference(tx, copy.body, owner(copy.body)),
+                None => {}
             }
+            staged.commit_into(tx, owner(staged.id)).await?;
+            let receipt = earlier.and_then(|copy| copy.receipt);
+            HELD_COPIES.at(original.body).set(tx, &HeldCopy { node, original, body: staged.id, receipt });
             Ok(())
         });
         put.await
     }
 
-    /// Returns those of the originals that have no copy here.
+    /// Returns the copy of the message with this body on the accepting node.
+    pub(super) async fn copy_of(&self, original: BodyId) -> Result<Option<HeldCopy>> {
+        HELD_COPIES.at(original).get(&mut self.database().begin()).await
+    }
+
+    /// Returns those of the originals that have no copy here, or one with a finding.
     pub(super) async fn missing_copies(&self, originals: Vec<BodyId>) -> Result<Vec<BodyId>> {
         let keys: Vec<_> = originals.iter().map(|original| HELD_COPIES.key(*original)).collect();
         let found = self.database().begin().get_many(&keys, true).await?;
-        Ok(originals.into_iter().zip(found).filter(|(_, copy)| copy.is_none()).map(|(id, _)| id).collect())
+        // Unreadable findings must not keep this node from taking copies.
+        let damaged = self.reported_bodies().await.unwrap_or_default();
+        let is_sound =
+            |value: &Bytes| HeldCopy::decode(value).is_ok_and(|copy| !damaged.contains(&copy.body));
+        let missing =
+            originals.into_iter().zip(found).filter(|(_, copy)| !copy.as_ref().is_some_and(is_sound));
+        Ok(missing.map(|(id, _)| id).collect())
     }
 
     /// Returns the copies whose originals' body ids follow `after`, in the order of these ids.
@@ -98,10 +115,16 @@ impl HoldingStore {
     }
 
     /// Deletes a message without delivery. If this node has accepted it, the other nodes then drop their
-    /// copies. Otherwise only this node's copy is deleted. Fails with `NotFound` if there is neither.
+    /// copies, unless it is damaged here: then they hand it over. If another node has accepted it, only this node's
+    /// copy is deleted. Fails with `NotFound` if there is neither.
     pub async fn cancel(&self, id: QueueId) -> Result<()> {
         let missing = match self.queue().entry(id).await {
-            Ok(listed) => return self.withdraw(&listed.entry).await,
+            Ok(listed) => {
+                return match self.is_damaged(listed.entry.body).await? {
+                    true => self.remove(id).await,
+                    false => self.withdraw(&listed.entry).await,
+                };
+            }
             Err(Error::Corrupt(_)) => return self.queue().cancel(id).await,
             Err(error @ Error::NotFound(_)) => error,
             Err(error) => return Err(error),

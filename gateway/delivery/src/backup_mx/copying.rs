@@ -106,11 +106,15 @@ impl BackupMx {
     }
 
     /// Sends the other nodes the copies that they lack, at intervals, and never returns. A node lacks the
-    /// messages that arrived while it was down, before it joined, or before the upgrade.
+    /// messages that arrived while it was down, before it joined, or before the upgrade. Also repairs this node's
+    /// damaged messages.
     pub(super) async fn repair_forever(&self) {
         loop {
             let begun = Instant::now();
             let nodes = self.inner.peers.nodes().await.unwrap_or_default();
+            if let Err(error) = self.repair_damaged(&nodes).await {
+                tracing::debug!(%error, "cannot repair damaged held mail, retrying");
+            }
             let repairs = nodes.into_iter().map(|node| async move {
                 if let Err(error) = self.repair(node).await {
                     tracing::debug!(node, %error, "cannot copy held mail to another node, retrying");

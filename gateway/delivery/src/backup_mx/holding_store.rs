@@ -1,6 +1,7 @@
 //! Messages that a backup region has accepted, and that are not safe in other places yet. They are kept in
 //! a separate database, in the form of a queue that no queue worker reads.
 
+use std::collections::HashSet;
 use std::ops::Range;
 use std::time::Duration;
 
@@ -85,6 +86,25 @@ impl HoldingStore {
     /// Reads a range of a body, up to its end. A message lacks the fields in `Envelope::added_header`.
     pub(super) async fn read(&self, body: BodyId, range: Range<u64>) -> Result<Bytes> {
         self.bodies.open_body(body).await?.read_all(range).await
+    }
+
+    /// Returns the bodies that the findings of this store name.
+    pub(super) async fn reported_bodies(&self) -> Result<HashSet<BodyId>> {
+        let mut reported = HashSet::new();
+        let record = self.bodies.damage_record();
+        for finding in record.all().await? {
+            reported.extend(self.bodies.touched_bodies(&finding).await?.0);
+        }
+        Ok(reported)
+    }
+
+    /// Returns whether a read finds the body damaged. A finding counts only if the read fails, because it can name
+    /// sound bodies too, and can outlast a repair.
+    pub(super) async fn is_damaged(&self, body: BodyId) -> Result<bool> {
+        match self.bodies.is_damaged(body).await {
+            Ok(is_damaged) => Ok(is_damaged),
+            Err(_) => Ok(self.reported_bodies().await?.contains(&body)),
+        }
     }
 
     /// Returns whether the message still has its queue entry.

@@ -7,14 +7,15 @@
 //! Reading order: [`HoldingStore`], [`Primary`] (access to the stores of the primary region), [`BackupMx`]
 //! (accepts a message), `hand_over` (passes held messages to the primary region), `kept` and `release` (keep
 //! them for the standbys), [`Peers`] (calls to the region's other nodes), `copying` (sends them copies),
-//! `answer` and `copies` (store the copies), `take_over` (drops them or hands them over). The merge of a former
-//! primary region: `former_mail` (its steps), `former_progress` (entries that both regions have), `former_queue`
-//! (entries that only that region has).
+//! `answer` and `copies` (store the copies), `take_over` (drops them or hands them over), `damaged` (repairs from
+//! them). The merge of a former primary region: `former_mail` (its steps), `former_progress` (entries that both
+//! regions have), `former_queue` (entries that only that region has).
 
 mod accept;
 mod answer;
 mod copies;
 mod copying;
+mod damaged;
 mod former_mail;
 mod former_progress;
 mod former_queue;

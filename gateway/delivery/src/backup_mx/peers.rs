@@ -56,9 +56,9 @@ pub(super) enum Request {
     /// Stores a copy durably; `()`. The request's data is the encoded envelope, then any first octets of the
     /// message. The called node reads the rest from the caller.
     Store { original: Original, envelope_octets: usize },
-    /// Reads one part of a held message; `()`, with the part as data.
+    /// Reads one part of a held message, or of its copy; `()`, with the part as data.
     Read { body: BodyId, offset: u64 },
-    /// Asks for which of these originals the called node has no copy; `Vec<BodyId>`.
+    /// Asks for which of these originals the called node has no sound copy; `Vec<BodyId>`.
     Missing(Vec<BodyId>),
     /// Asks the accepting node about its messages; `Vec<OriginalState>`, in the same order.
     States(Vec<(QueueId, BodyId)>),

@@ -14,10 +14,13 @@ use sterna_storage_kv::{Database, Transaction, idempotency};
 use sterna_storage_mail::mailstore::{MailStore, Quota};
 use sterna_storage_mail::queue::{Entry, Queue};
 use sterna_storage_transfer::standby::{Protection, Receipt, Standbys};
-use sterna_storage_types::{AccountId, BodyId, Error, OperationId, QueueId, Result, Timestamp, boxed};
+use sterna_storage_types::{
+    AccountId, BodyId, DomainId, Error, OperationId, QueueId, Result, Timestamp, boxed,
+};
 use tokio::sync::watch;
 use tokio::time::timeout;
 
+use crate::deliver::envelope::DeliveryTarget;
 use crate::deliver::{Envelope, journal, reserve_queue_id};
 use crate::scripts::return_path;
 use crate::trace::Trace;
@@ -66,6 +69,25 @@ impl<'de> Deserialize<'de> for StoredReceipt {
 /// while two messages can have the same queue id.
 fn operation(held: BodyId) -> OperationId {
     OperationId::derived(&[b"hand over", &held.0])
+}
+
+/// Returns an existing domain of one of the recipients, other than [`Envelope::body_domain`].
+async fn other_domain(directory: &Directory, envelope: &Envelope) -> Result<Option<DomainId>> {
+    for recipient in &envelope.recipients {
+        let mut found = match recipient.target {
+            DeliveryTarget::Local { domain, .. } => directory.domain_by_id(domain).await?,
+            DeliveryTarget::Remote => None,
+        };
+        if found.is_none()
+            && let Some(address) = recipient.directory_address()
+        {
+            found = directory.receiving_domain(address.domain()).await?;
+        }
+        if let Some(domain) = found.filter(|domain| domain.id != envelope.body_domain) {
+            return Ok(Some(domain.id));
+        }
+    }
+    Ok(None)
 }
 
 /// The stores of the primary region.
@@ -202,7 +224,14 @@ impl Primary {
         envelope.is_handed_over = true;
         // Mail that is handed over before its sender has the reply cannot be known to a former region.
         let may_be_merged = envelope.holds_on_failure;
-        let staged = bodies.write(envelope.body_domain, message).await?;
+        let staged = match bodies.write(envelope.body_domain, message).await {
+            // The key was erased with its domain. A new domain of the same name has another id.
+            Err(erased @ Error::NotFound(_)) => {
+                envelope.body_domain = other_domain(directory, &envelope).await?.ok_or(erased)?;
+                bodies.write(envelope.body_domain, message).await?
+            }
+            written => written?,
+        };
         // Use the primary region's clock, which may differ from the clock of the holding store.
         let now = queue.now();
         envelope.recipients.iter_mut().for_each(|recipient| recipient.next_attempt = now);

@@ -29,7 +29,7 @@ const TAKE_OVER_SILENCE: Duration = Duration::from_secs(15);
 struct History {
     /// For each node that does not answer, the time of the first question that it has left unanswered.
     silent: BTreeMap<u64, Instant>,
-    /// The originals of copies that the primary region has refused.
+    /// The bodies of copies that are damaged, or that the primary region has refused. A repaired copy has a new body.
     refused: Mutex<HashSet<BodyId>>,
 }
 
@@ -154,7 +154,7 @@ impl BackupMx {
         }
         let receipt = match self.note_outage(primary.receipt(original).await)? {
             Some(receipt) => receipt,
-            None if state == OriginalState::Held || refused.lock().contains(&original) => return Ok(()),
+            None if state == OriginalState::Held || refused.lock().contains(&copy.body) => return Ok(()),
             None => match self.hand_over_copy(&copy).await {
                 Ok(receipt) => receipt,
                 Err(error) if error.is_temporary() => return Err(error),
@@ -162,7 +162,7 @@ impl BackupMx {
                     // Meaning: the primary region refuses the message, or the copy is damaged.
                     // Remedy: see [undeliverable messages](docs/operate/regions.md#undeliverable-messages).
                     tracing::error!(%id, %error, "cannot hand over the copy of a held message, keeping it here");
-                    refused.lock().insert(original);
+                    refused.lock().insert(copy.body);
                     return Ok(());
                 }
             },

@@ -1,5 +1,6 @@
 //! Tests how a backup region holds messages and hands them over. Each region has its own in-memory database.
 
+mod damage;
 mod merge;
 
 use std::sync::Arc;
@@ -10,7 +11,7 @@ use futures::future::BoxFuture;
 use sterna_gateway_net::Drain;
 use sterna_gateway_net::budget::Budget;
 use sterna_storage_bodies::{BodyStore, BodyStoreConfig};
-use sterna_storage_directory::Directory;
+use sterna_storage_directory::{Directory, NewDomain};
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{Database, MemoryEngine, record_data_loss};
 use sterna_storage_mail::mailstore::{MailStore, MailStoreConfig};
@@ -203,6 +204,26 @@ async fn repeated_hand_over_adds_archive_copy_once() {
     let (_, copy, _) = queued.iter().find(|(other, ..)| *other != id).expect("a copy");
     assert_eq!(copy.logged_recipients(), "all@far.test");
     assert!(copy.added_header.contains("X-Envelope-To: <x@us.test>"), "{}", copy.added_header);
+}
+
+#[tokio::test]
+async fn refused_message_is_handed_over_to_recreated_domain() {
+    let here = Region::new().await;
+    let primary = Region::new().await;
+    let mx = backup_of(&here, &Drain::new()).await;
+    let id = some_id();
+    accept(&mx, id, "one").await;
+    primary.bodies.erase_domain_key(DOMAIN).await.expect("erased");
+    mx.primary().opened(primary.stores());
+    assert_eq!(mx.hand_over_held().await.expect("tried"), 0);
+    assert_eq!(mx.store().counts().await.expect("counts").refused, 1);
+
+    let new = NewDomain::named("us.test".parse().expect("a name"));
+    let domain = primary.directory.create_domain(new).await.expect("made");
+    mx.retry(id).await.expect("released");
+    assert_eq!(mx.hand_over_held().await.expect("handed over"), 1);
+    let queued = primary.queued().await;
+    assert_eq!((queued[0].1.body_domain, &queued[0].2[..]), (domain.id, &b"one"[..]));
 }
 
 const STANDBY: u64 = 4;

@@ -159,12 +159,12 @@ pub enum AuthorCheck {
     Calendar(DomainId),
 }
 
-/// The archives that get a copy of a message, and the message's original recipients. The copies list these
-/// recipients in their header.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+/// The archives that get a copy of a message, and the message's original recipients. Each copy lists those that its
+/// customer may know. Further customers and their archives are found when the copies are made.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Journal {
     /// Maps each archive's address to the envelope sender for that archive's copy. The sender is a postmaster
-    /// address. Never empty.
+    /// address. Empty if only a domain that the recipients lead to can have an archive.
     pub archives: BTreeMap<Address, Address>,
     /// The addresses given in RCPT.
     pub recipients: Vec<SmtpAddress>,

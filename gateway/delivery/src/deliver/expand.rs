@@ -64,6 +64,12 @@ impl ResolvedRecipient {
         !self.groups.is_empty() || self.remote_addresses.iter().any(|address| *address != self.address)
     }
 
+    /// Returns whether the address is that of the only account that gets the message.
+    pub fn is_plain_account(&self) -> bool {
+        self.remote_addresses.is_empty()
+            && self.accounts.iter().all(|account| SmtpAddress::from(&account.address) == self.address)
+    }
+
     /// Returns whether the address only forwards to other systems, and its mail passes through no local
     /// account.
     pub fn has_no_mailbox(&self) -> bool {

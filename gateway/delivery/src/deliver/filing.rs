@@ -86,6 +86,11 @@ fn edit_octets(edits: &[HeaderChange]) -> usize {
 }
 
 impl FiledCopy {
+    /// Returns the copy of sent mail for this mailbox.
+    pub(crate) fn sent(mailbox: MailboxId) -> Self {
+        Self { mailbox: Some(mailbox), flags: vec!["\\Seen".to_owned()], edits: 0 }
+    }
+
     /// Returns a copy for the default mailbox, without flags, after this many changes of the header.
     pub(crate) fn usual(edits: usize) -> Self {
         Self { mailbox: None, flags: Vec::new(), edits: u32::try_from(edits).unwrap_or(u32::MAX) }

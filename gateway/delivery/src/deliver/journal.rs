@@ -1,7 +1,7 @@
-//! Copies messages to the archive addresses of the sender's and recipients' domains (journaling). Each copy
-//! is a separate queue entry. It is committed together with the original message's entry, and shares that
-//! entry's body. The original envelope and the final recipients are recorded in header fields that are
-//! prepended to the copy.
+//! Copies messages to the archive addresses of the sender's domain and of those that they reach (journaling). Each
+//! copy is a separate queue entry that shares the message's body. It is committed together with the message's entry,
+//! or with those for a group's members. The original envelope and the final recipients are recorded in header fields
+//! that are prepended to the copy.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
@@ -11,9 +11,11 @@ use sterna_gateway_smtp::codec::SmtpAddress;
 use sterna_storage_directory::{Directory, Domain, Resolution};
 use sterna_storage_mail::queue::Entry;
 use sterna_storage_types::{Address, DomainId, Error, QueueId, Result, Timestamp, boxed};
+use tokio::time::Instant;
 
 use super::envelope::{Envelope, Journal, Recipient};
 use super::expand::{self, ResolvedRecipient};
+use super::journal_customers::{Customer, Entrances, Participants, postmaster_of};
 use super::paths::DeliveryPath;
 use super::reach::Reach;
 use super::routes::{Route, Routes};
@@ -22,11 +24,14 @@ use crate::trace::{Trace, steps};
 /// Maximum length of the envelope fields in one journal copy for an archive, in octets. Recipients that do
 /// not fit are listed in further copies.
 const JOURNAL_HEADER_OCTETS: usize = 32 * 1024;
-/// Maximum number of members of groups and targets of aliases that an archive's copies of a message name.
+/// Maximum number of members of groups and targets of aliases that one customer's archive copies of a message name.
 ///
 /// Past the limit: the copies name the group or address in `X-Envelope-Unexpanded` instead.
 /// Test: `journal_names_large_group_as_unexpanded`.
 const JOURNAL_MEMBERS: usize = 5000;
+/// Length of the added headers, in octets, from which further copies in the same transaction name no final recipients.
+/// A group can reach the large groups of hundreds of customers, and a transaction takes only 10 MB.
+const JOURNAL_COMMIT_OCTETS: usize = 2 << 20;
 /// Timeout for finding the final recipients for one archive, while the sender waits for its reply.
 const JOURNAL_TIMEOUT: Duration = Duration::from_secs(10);
 const FINAL_TO: &str = "X-Envelope-Final-To";
@@ -62,33 +67,39 @@ impl JournalCopy {
 
 impl Journal {
     /// Looks up the archives of `domains`, which are the domains of the sender and the recipients.
-    /// `recipients` are the addresses given in RCPT; they are cloned only if there is an archive. Returns
-    /// `None` if there is no archive.
+    /// `recipients` are the addresses given in RCPT; `leads_on` is set if one of them may lead to another
+    /// domain. Returns `None` if the message cannot need a copy.
     pub async fn find<'a>(
         directory: &Directory,
         domains: impl Iterator<Item = DomainId>,
         recipients: impl Iterator<Item = &'a SmtpAddress>,
+        leads_on: bool,
     ) -> Result<Option<Box<Self>>> {
         let mut archives = BTreeMap::new();
         for id in domains.collect::<BTreeSet<_>>() {
             let Some(domain) = directory.domain_by_id(id).await? else { continue };
-            if let (Some(archive), Ok(postmaster)) =
-                (&domain.journal, format!("postmaster@{}", domain.name).parse())
-            {
+            if let (Some(archive), Some(postmaster)) = (&domain.journal, postmaster_of(&domain)) {
                 archives.entry(archive.clone()).or_insert(postmaster);
             }
         }
-        Ok((!archives.is_empty()).then(|| {
+        Ok((leads_on || !archives.is_empty()).then(|| {
             Box::new(Self { archives, recipients: recipients.cloned().collect(), redirects: Vec::new() })
         }))
     }
 
-    /// Follows the recipients and the redirects through the domains that have this archive. It must not learn the
-    /// members and forwards in other domains, which may be another customer's.
-    async fn reach(&self, directory: &Directory, archive: &Address) -> Result<Reach> {
-        let has_archive = |domain: &Domain| domain.journal.as_ref() == Some(archive);
+    /// Follows the `given` recipients and the redirects through the customer's domains that have this archive. The copy
+    /// must not name the members and forwards in other domains. Without a `deadline`, all stay unexpanded.
+    async fn reach(
+        &self,
+        directory: &Directory,
+        customer: &Customer,
+        given: &[SmtpAddress],
+        deadline: Option<Instant>,
+    ) -> Result<Reach> {
+        let archive = &customer.archive;
+        let has_archive = |domain: &Domain| customer.follows(domain);
         let mut reach = Reach::default();
-        for address in self.recipients.iter().filter_map(SmtpAddress::address) {
+        for address in given.iter().filter_map(SmtpAddress::address) {
             reach.add(address);
         }
         for (domain, target) in &self.redirects {
@@ -96,8 +107,9 @@ impl Journal {
                 reach.add(target.clone());
             }
         }
+        let Some(deadline) = deadline else { return Ok(reach) };
         let follow = reach.follow(directory, &has_archive, JOURNAL_MEMBERS);
-        let followed = tokio::time::timeout(JOURNAL_TIMEOUT, follow).await;
+        let followed = tokio::time::timeout_at(deadline, follow).await;
         let too_slow = |_| Err(Error::Unavailable("the directory answers too slowly".into()));
         if let Err(error) = followed.unwrap_or_else(too_slow) {
             // Meaning: the message is accepted, and the archive's copy has `X-Envelope-Unexpanded` fields.
@@ -108,20 +120,74 @@ impl Journal {
     }
 }
 
-/// Takes the journal out of a message's envelope. Returns one copy of the message for each archive. An
-/// archive gets several copies if one copy cannot list all recipients.
+/// Takes the journal out of a message's envelope. Returns one copy of the message for each archive and
+/// customer, or several if one copy cannot list all recipients.
 #[boxed]
 pub async fn take_copies(
     directory: &Directory,
     message: &mut Envelope,
     now: Timestamp,
 ) -> Result<Vec<JournalCopy>> {
+    let Some(journal) = message.journal.take() else { return Ok(Vec::new()) };
+    let mut entrances = Entrances::default();
+    for recipient in &journal.recipients {
+        if let Some(address) = recipient.address() {
+            entrances.add(directory, None, &address).await?;
+        }
+    }
+    for (domain, target) in &journal.redirects {
+        entrances.add(directory, Some(*domain), target).await?;
+    }
+    if journal.archives.is_empty() && entrances.is_empty() {
+        return Ok(Vec::new());
+    }
+    let participants =
+        Participants::find(directory, message.origin.account, &journal.recipients, entrances).await?;
+    make_copies(directory, message, &journal, &participants, now).await
+}
+
+/// Returns the copies for the archives of further customers that a group in `domain` reaches through these members.
+#[boxed]
+pub(crate) async fn copies_for_members(
+    directory: &Directory,
+    message: &Envelope,
+    domain: DomainId,
+    members: &BTreeSet<Address>,
+    now: Timestamp,
+) -> Result<Vec<JournalCopy>> {
+    // What this server writes is not copied. Two archives that are groups could otherwise copy a message for ever.
+    if message.origin.protocol.is_empty() || is_archive_copy(message.added_header.as_bytes()) {
+        return Ok(Vec::new());
+    }
+    let mut entrances = Entrances::default();
+    for member in members {
+        entrances.add(directory, Some(domain), member).await?;
+    }
+    let participants = Participants::find(directory, None, &[], entrances).await?;
+    make_copies(directory, message, &Journal::default(), &participants, now).await
+}
+
+#[boxed]
+async fn make_copies(
+    directory: &Directory,
+    message: &Envelope,
+    journal: &Journal,
+    participants: &Participants<'_>,
+    now: Timestamp,
+) -> Result<Vec<JournalCopy>> {
     let mut copies = Vec::new();
-    let Some(journal) = message.journal.take() else { return Ok(copies) };
-    for (archive, postmaster) in &journal.archives {
+    let mut octets = 0;
+    let mut deadlines = BTreeMap::new();
+    let customers = participants.customers(directory, &journal.archives).await?;
+    for customer in &customers {
+        let Customer { archive, postmaster, .. } = customer;
+        let deadline = *deadlines.entry(archive.clone()).or_insert_with(|| Instant::now() + JOURNAL_TIMEOUT);
+        let deadline = (octets < JOURNAL_COMMIT_OCTETS).then_some(deadline);
         let (to, routes) = recipients(directory, archive, postmaster, now).await?;
-        let reach = Box::pin(journal.reach(directory, archive)).await?;
-        for header in headers(message.logged_sender(), &journal.recipients, &reach) {
+        let given = participants.known_to(customer);
+        let reach = Box::pin(journal.reach(directory, customer, &given, deadline)).await?;
+        for header in headers(message.logged_sender(), &given, &reach) {
+            octets += header.len() + message.added_header.len();
             copies.push(JournalCopy {
                 id: QueueId::new(message.origin.received),
                 envelope: Envelope {
@@ -174,8 +240,8 @@ pub fn is_archive_copy(local_header: &[u8]) -> bool {
     local_header.split(|octet| *octet == b'\n').any(|line| line.starts_with(b"X-Envelope-From:"))
 }
 
-/// Returns the added header of a message as a report may quote it: without the final recipients. Several customers can
-/// share an archive, and the report about a copy goes to the postmaster of one of them.
+/// Returns the added header of a message as a report may quote it: without the final recipients. A copy can name those of
+/// all domains of a company, and the report goes to the postmaster of one of them.
 pub(crate) fn without_final_recipients(added_header: &str) -> String {
     let is_kept = |line: &&str| !line.starts_with(FINAL_TO) && !line.starts_with(UNEXPANDED);
     added_header.split_inclusive('\n').filter(is_kept).collect()

@@ -33,7 +33,7 @@ use super::failure::RecipientFailure;
 use super::invitations::{HasCalendars, Invitation, calendar_parts};
 use super::marking::is_marked_redirect;
 use super::marks::{EXTERNAL_FIELD, EXTERNAL_KEYWORD, remove_forged};
-use super::{metrics, quarantine, served_targets};
+use super::{metrics, muting, quarantine, served_targets};
 use crate::tally::{Party, Tally};
 use crate::trace::{Trace, arrival, steps};
 
@@ -72,6 +72,8 @@ struct Place {
     reason: &'static str,
     /// The note for the recipient's calendar.
     invitation: Option<Bytes>,
+    /// The quota that this copy must fit into.
+    limits: Quota,
 }
 
 #[boxed]
@@ -264,7 +266,7 @@ impl LocalDelivery {
     }
 
     /// Stores the message for one recipient: either one copy in the default mailbox, or the copies that the
-    /// recipient's script has filed.
+    /// recipient's script has filed. The copy in Sent is stored over quota too, because the message has left.
     async fn deliver_copy(
         &self,
         operation: OperationId,
@@ -274,9 +276,10 @@ impl LocalDelivery {
     ) -> Result<()> {
         let redirected = envelope.edits_for(copy.recipient).map(|edits| edits.filing(copy.account));
         let Some(filing) = envelope.filing(copy.account).or(redirected.as_ref()) else {
-            let (target, reason) = usual_mailbox(envelope, copy);
+            let (target, reason) = self.usual_mailbox(envelope, message, copy).await;
             let invitation = self.invitation_note(envelope, message, copy).await?;
-            let place = Place { operation, target, flags: Flags::default(), reason, invitation };
+            let place =
+                Place { operation, target, flags: Flags::default(), reason, invitation, limits: copy.limits };
             return self.store(envelope, message, copy, place).await;
         };
         if filing.copies.is_empty() {
@@ -286,29 +289,29 @@ impl LocalDelivery {
         }
         let is_sent_copy = |mailbox| envelope.sent_copy == Some((copy.account, mailbox));
         let first_received = filing.copies.iter().position(|filed| !filed.mailbox.is_some_and(is_sent_copy));
+        let mut over_quota = None;
         for (number, filed) in filing.copies.iter().enumerate() {
+            let is_sent = filed.mailbox.is_some_and(is_sent_copy);
+            if over_quota.is_some() && !is_sent {
+                continue;
+            }
             // The first copy uses the operation id that it would have without a script.
             let operation = match number {
                 0 => operation,
                 _ => OperationId::derived(&[&operation.0, &(number as u64).to_be_bytes()]),
             };
             let (target, reason) = match filed.mailbox {
-                Some(mailbox) if is_sent_copy(mailbox) => {
-                    (MailboxTarget::Mailbox(mailbox), "copy of sent mail")
-                }
+                Some(mailbox) if is_sent => (MailboxTarget::Mailbox(mailbox), "copy of sent mail"),
                 Some(mailbox) => (MailboxTarget::Mailbox(mailbox), MAIL_FILTER),
-                None => usual_mailbox(envelope, copy),
+                None => self.usual_mailbox(envelope, message, copy).await,
             };
             let invitation = match first_received == Some(number) {
                 true => self.invitation_note(envelope, message, copy).await?,
                 false => None,
             };
-            let place = Place { operation, target, flags: filed.stored_flags(), reason, invitation };
-            if filed.edits == 0 {
-                self.store_or_keep(envelope, message, copy, place).await?;
-                continue;
-            }
-            let store_edited = async {
+            let limits = if is_sent { Quota::default() } else { copy.limits };
+            let place = Place { operation, target, flags: filed.stored_flags(), reason, invitation, limits };
+            let store_edited = |place: Place| async move {
                 let edits = filing.edits.iter().take(filed.edits as usize).map(Into::into).collect();
                 let domain = envelope.header_domain(copy.recipient, copy.domain);
                 let mut added_header = envelope.added_header_for(copy.account, domain).into_owned();
@@ -322,9 +325,36 @@ impl LocalDelivery {
                 let edited = edited(&added_header, message, edits, is_marked).await?;
                 self.store_or_keep(envelope, &edited, copy, place).await
             };
-            copying(message.octets.len() + filing.octets(), Box::pin(store_edited)).await?;
+            let stored = match filed.edits {
+                0 => self.store_or_keep(envelope, message, copy, place).await,
+                _ => copying(message.octets.len() + filing.octets(), Box::pin(store_edited(place))).await,
+            };
+            match stored {
+                Err(error @ Error::OverQuota(_)) => over_quota = Some(error),
+                stored => stored?,
+            }
         }
-        Ok(())
+        over_quota.map_or(Ok(()), Err)
+    }
+
+    /// Returns the default mailbox, and the reason that the message trace shows for this choice. The default
+    /// mailbox is used unless a script names another mailbox.
+    async fn usual_mailbox(
+        &self,
+        envelope: &Envelope,
+        message: &LocalMessage,
+        copy: &LocalCopy,
+    ) -> (MailboxTarget, &'static str) {
+        if envelope.is_junk_for(copy.account, copy.domain) {
+            return (MailboxTarget::SpecialUse(SpecialUse::Junk), "judged as junk");
+        }
+        let recipient = envelope.recipients[copy.recipient].address.to_string();
+        if self.quarantine(envelope, copy).is_none()
+            && Box::pin(muting::is_muted(&self.mail, copy.account, &recipient, &message.summary)).await
+        {
+            return (MailboxTarget::SpecialUse(SpecialUse::Archive), "muted conversation");
+        }
+        (MailboxTarget::Inbox, "default")
     }
 
     /// Returns the note with which a copy changes its recipient's calendar, if it may.
@@ -427,7 +457,7 @@ impl LocalDelivery {
             account: copy.account,
             target,
             message: new,
-            limits: copy.limits,
+            limits: place.limits,
             arrival: Some(Arrival {
                 id,
                 is_queued: copy.is_queued,
@@ -510,15 +540,6 @@ fn recall_terms(id: QueueId, envelope: &Envelope, message: &LocalMessage, copy: 
         terms.push(Term::Party(envelope.recipients[copy.recipient].address.domain().to_string()));
     }
     terms
-}
-
-/// Returns the default mailbox, and the reason that the message trace shows for this choice. The default
-/// mailbox is used unless a script names another mailbox.
-fn usual_mailbox(envelope: &Envelope, copy: &LocalCopy) -> (MailboxTarget, &'static str) {
-    match envelope.is_junk_for(copy.account, copy.domain) {
-        true => (MailboxTarget::SpecialUse(SpecialUse::Junk), "judged as junk"),
-        false => (MailboxTarget::Inbox, "default"),
-    }
 }
 
 /// Adds the keywords with which a domain marks its copies. They displace those of a script if there are too many.

@@ -5,11 +5,13 @@
 //! [`submission`] (scheduled and tracked mail),
 //! [`envelope`] (the payload of a queue entry), [`filing`] (what scripts decide), [`expand`]
 //! (turns resolved addresses into distinct recipients), [`forwarding`] (restricts forwards after the checks),
+//! `sent_only` (the recipient for the copy in Sent),
 //! `submission_status` (what senders see of their deliveries), [`parties`] (in whose statistics they count),
 //! [`Deliverer`] (takes responsibility for a message), [`AutomaticMail`] (messages that this server
 //! generates), `reach` (the final recipients of addresses), [`journal`] (copies for archives),
+//! `journal_customers` (what each of them may name),
 //! `queue_id` (reserves queue ids), [`LocalDelivery`] (copies
-//! for local accounts), `quarantine` (the header of a copy in quarantine), `served_targets` (where its message has gone),
+//! for local accounts), `muting` (muted conversations), `quarantine` (the header of a copy in quarantine), `served_targets` (where its message has gone),
 //! [`invitations`] (which copies may change a calendar), `first_attempt` (the first delivery of a queued message), `handoff` (passes entries
 //! to the worker), `claim_end` (retries the commit that ends a claim on a queue entry), [`redirect`] (new
 //! recipients for queued mail), `relay_marks` (recognizes relayed mail that comes back),
@@ -32,11 +34,13 @@ pub mod group_senders;
 mod handoff;
 pub mod invitations;
 pub mod journal;
+mod journal_customers;
 pub mod list_bounces;
 mod local;
 pub(crate) mod marking;
 pub mod marks;
 pub mod metrics;
+mod muting;
 pub mod parties;
 pub mod paths;
 pub(crate) mod quarantine;
@@ -46,6 +50,7 @@ pub mod redirect;
 pub(crate) mod relay_marks;
 pub mod routes;
 pub mod sending_limits;
+pub(crate) mod sent_only;
 pub(crate) mod served_targets;
 pub mod signatures;
 pub mod storage_reply;

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use sterna_gateway_message::offload;
+use sterna_gateway_net::budget;
 use sterna_storage_directory::{Directory, Domain};
 use sterna_storage_types::{DomainName, Result, boxed};
 
@@ -63,8 +63,8 @@ async fn sign_with(
             return String::new();
         }
     };
-    let signed =
-        offload::run(message, move |message| signer.sign_with_fields(front.as_bytes(), message)).await;
+    // RSA takes about a millisecond for any message. Undeclared, that would make all work of a busy sender long work.
+    let signed = budget::spawn_compute(move || signer.sign_with_fields(front.as_bytes(), &message)).await;
     let fields = match signed {
         Ok(Ok(fields)) => String::from_utf8(fields).map_err(|error| error.to_string()),
         Ok(Err(error)) => Err(error.to_string()),

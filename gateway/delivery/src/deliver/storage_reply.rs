@@ -1,5 +1,6 @@
 //! Maps storage errors to SMTP replies. Clients get a generic text; the details are only in the log.
 
+use sterna_gateway_net::budget::Exhausted;
 use sterna_gateway_smtp::codec::{EnhancedCode as E, Reply};
 use sterna_storage_types::Error;
 
@@ -7,6 +8,8 @@ use sterna_storage_types::Error;
 pub const TRY_AGAIN: Reply = Reply::new(451, E(4, 3, 0), "Temporary failure, try again");
 /// Disk full or server overloaded; nothing was stored.
 pub const NO_ROOM: Reply = Reply::new(452, E(4, 3, 1), "Not enough storage now, try again");
+/// The reply for a message that no retry can store.
+const TOO_LARGE: Reply = Reply::new(552, E(5, 3, 4), "Message too large");
 /// The sender's submissions are no longer in the state that it has named; nothing was stored.
 pub const SUBMISSIONS_CHANGED: Reply = Reply::new(451, E(4, 3, 0), "The submissions have changed");
 /// The recipient is over quota.
@@ -19,7 +22,7 @@ pub fn reply_for(error: &Error) -> Reply {
     match error {
         Error::OverQuota(_) => MAILBOX_FULL,
         Error::NotFound(_) => NO_SUCH_USER,
-        Error::TooLarge(_) => Reply::new(552, E(5, 3, 4), "Message too large"),
+        Error::TooLarge(_) => TOO_LARGE,
         Error::Overloaded(_) | Error::DiskFull(_) => NO_ROOM,
         Error::Closed => Reply::new(451, E(4, 3, 2), "Shutting down, try again"),
         _ => TRY_AGAIN,
@@ -31,6 +34,14 @@ pub fn reply_for_scheduled(error: &Error) -> Reply {
     match error {
         Error::Denied(limit) => Reply::with_text(552, E(5, 7, 16), limit.to_string()),
         error => reply_for(error),
+    }
+}
+
+/// Returns the reply for a message for which the budget grants no further memory.
+pub fn without_memory(error: Exhausted) -> Reply {
+    match error {
+        Exhausted::Busy => TRY_AGAIN,
+        Exhausted::TooLarge => TOO_LARGE,
     }
 }
 

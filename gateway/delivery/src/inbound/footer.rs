@@ -11,7 +11,7 @@ use super::acceptor::Acceptor;
 use super::footer_reach;
 use super::receive::PendingMessage;
 use super::recipients::RecipientResolver;
-use crate::deliver::storage_reply::{TRY_AGAIN, reply_for};
+use crate::deliver::storage_reply::{TRY_AGAIN, reply_for, without_memory};
 
 /// Memory for the decoded, converted and encoded forms of a text, as a multiple of its size.
 const FOOTER_MEMORY_FACTOR: usize = 6;
@@ -33,7 +33,7 @@ pub(super) async fn add(
     }
     let length = message.octets.len();
     let needed_octets = length + FOOTER_MEMORY_FACTOR * (length.min(FOOTER_TEXT_OCTETS) + text.len());
-    message.memory.grow_to(needed_octets, MEMORY_TIMEOUT).await.map_err(|_| TRY_AGAIN)?;
+    message.memory.grow_to(needed_octets, MEMORY_TIMEOUT).await.map_err(without_memory)?;
     let octets = Bytes::from(std::mem::take(&mut message.octets));
     let changes = offload::run(octets.clone(), move |octets| footer::replacements(octets, &text)).await;
     // The task has dropped its clone of `octets`, so this does not copy the message.

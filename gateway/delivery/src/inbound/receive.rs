@@ -278,11 +278,25 @@ impl PendingMessage {
 
     /// Returns the archives that get a copy of the message.
     async fn find_archives(&self, resolver: &RecipientResolver) -> Result<Option<Box<Journal>>, Reply> {
+        let mut leads_on = false;
+        // An address is admitted for the domain of its first account, which may not be its own.
+        let mut addressed = Vec::new();
+        for recipient in &self.transaction.recipients {
+            let Admission { wanted, domain } = &recipient.admission;
+            if domain.is_none() || wanted.is_plain_account() {
+                continue;
+            }
+            leads_on = true;
+            if let Some(address) = wanted.address.address().filter(|_| !wanted.accounts.is_empty()) {
+                let own = resolver.directory().receiving_domain(address.domain()).await;
+                addressed.extend(own.map_err(|error| storage_reply::reply_for(&error))?.map(|own| own.id));
+            }
+        }
         let admitted = || self.transaction.recipients.iter().map(|recipient| &recipient.admission);
-        let domains = admitted().filter_map(|admission| admission.domain);
+        let domains = admitted().filter_map(|admission| admission.domain).chain(addressed);
         let domains = domains.chain(self.submitter.map(|submitter| submitter.domain));
         let recipients = admitted().map(|admission| &admission.wanted.address);
-        let journal = Journal::find(resolver.directory(), domains, recipients).await;
+        let journal = Journal::find(resolver.directory(), domains, recipients, leads_on).await;
         journal.map_err(|error| storage_reply::reply_for(&error))
     }
 
@@ -462,6 +476,8 @@ impl Stages<'_> {
             message.envelope.postpone_scripts();
             return Ok(Vec::new());
         }
+        // A redirect can lead to a domain that has an archive.
+        message.envelope.journal.get_or_insert_default();
         let id = message.id;
         filter.apply(message).boxed().await.inspect_err(|refusal| {
             // Meaning: the scripts of all recipients have executed `reject`.
@@ -482,10 +498,13 @@ impl Stages<'_> {
 
     /// Adds the copies for the archives.
     async fn add_journal_copies(&self, message: &mut PreparedMessage) -> Result<(), Reply> {
+        // This journal has only waited for redirects, and no script has made one.
+        message.envelope.journal.take_if(|journal| **journal == Journal::default());
         // A backup region does not make the journal copies for the archives. It leaves `journal` in the
         // envelope, and the copies are made later, when the message is handed over to the primary region.
         // The copies of scheduled mail are made at its release.
         if let Acceptor::Deliverer(deliverer) = self.acceptor
+            && message.envelope.journal.is_some()
             && !message.envelope.is_scheduled()
         {
             let copies =

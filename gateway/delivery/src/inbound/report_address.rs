@@ -98,7 +98,7 @@ pub(super) async fn store(
         return Err(UNCONFIRMED);
     }
     let needed_octets = message.octets.len() + REPORT_MEMORY_OCTETS;
-    message.memory.grow_to(needed_octets, MEMORY_TIMEOUT).await.map_err(|_| TRY_AGAIN)?;
+    message.memory.grow_to(needed_octets, MEMORY_TIMEOUT).await.map_err(storage_reply::without_memory)?;
     let octets = Bytes::from(std::mem::take(&mut message.octets));
     match reports::receive(database, directory, domain, octets).await {
         Ok(()) => Ok(message.id),

@@ -21,7 +21,7 @@ pub(super) async fn add(
     due: Timestamp,
 ) -> Result<()> {
     let sent = mail.special_use_mailbox(team.id, SpecialUse::Sent).await?;
-    let copy = FiledCopy { mailbox: Some(sent), flags: vec!["\\Seen".to_owned()], edits: 0 };
+    let copy = FiledCopy::sent(sent);
     let target = DeliveryTarget::Local { account: team.id, domain: team.domain };
     let receives_it = envelope.recipients.iter().any(|one| one.target == target && !one.is_final());
     if !receives_it {

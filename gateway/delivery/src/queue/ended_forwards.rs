@@ -2,15 +2,15 @@
 //! suspended or deleted, or the target was removed. The message then goes where the address leads now.
 //!
 //! A forward may end only while all ways to its target are known. Groups and scripts add ways without a record, so
-//! the check is part of the release, which precedes them.
+//! the check is part of the release, which precedes them. An address that cannot be resolved then takes the place of
+//! its former targets, and each attempt resolves it again (`reresolve`).
 
 use std::collections::{HashMap, HashSet};
-use std::time::Duration;
 
 use sterna_gateway_message::received;
 use sterna_gateway_smtp::codec::SmtpAddress;
 use sterna_storage_directory::{Directory, Resolution};
-use sterna_storage_types::{Error, QueueId, Result};
+use sterna_storage_types::{QueueId, Result};
 
 use super::reresolve::replace_recipient;
 use super::worker::Worker;
@@ -19,31 +19,25 @@ use crate::deliver::expand::ResolvedRecipient;
 use crate::deliver::paths::DeliveryPath;
 use crate::deliver::{RecipientFailure, forwarding, storage_reply};
 
-/// Longest time for which failed lookups put off a release. An address with too many targets fails for good, and
-/// must not keep the message from its other recipients.
-const RELEASE_LOOKUP_TIMEOUT: Duration = Duration::from_secs(60);
-
-/// Where each address leads now; `None` if it no longer exists.
-type Destinations = HashMap<SmtpAddress, Option<ResolvedRecipient>>;
+/// The addresses that have been looked up.
+#[derive(Default)]
+struct Destinations {
+    /// Where each address leads now; `None` if it no longer exists.
+    found: HashMap<SmtpAddress, Option<ResolvedRecipient>>,
+    /// The addresses for which the lookup has failed. In `found`, each leads to itself.
+    unresolved: HashSet<SmtpAddress>,
+}
 
 impl Worker {
-    /// Replaces the recipients to which no address forwards any more. `overdue` is the time since the release has
-    /// become due.
-    pub(super) async fn replace_ended_forwards(
-        &self,
-        id: QueueId,
-        envelope: &mut Envelope,
-        overdue: Duration,
-    ) -> Result<()> {
+    /// Replaces the recipients to which no address forwards any more.
+    pub(super) async fn replace_ended_forwards(&self, id: QueueId, envelope: &mut Envelope) -> Result<()> {
         let directory = &self.inner.parts.directory;
-        let mut destinations = Destinations::new();
+        let mut destinations = Destinations::default();
         let mut ended = Vec::new();
         for (at, recipient) in envelope.recipients.iter().enumerate() {
             let sources = sources(envelope, at);
-            match has_ended(directory, recipient, &sources, &mut destinations).await {
-                Ok(true) => ended.push((at, sources)),
-                Err(error) if overdue < RELEASE_LOOKUP_TIMEOUT => return Err(error),
-                Ok(false) | Err(_) => {}
+            if has_ended(directory, recipient, &sources, &mut destinations).await? {
+                ended.push((at, sources));
             }
         }
         let mut replaced = Vec::new();
@@ -54,14 +48,15 @@ impl Worker {
                 DeliveryTarget::Local { .. } => "an account of another domain".to_owned(),
                 DeliveryTarget::Remote => recipient.address.to_string(),
             });
-            self.trace().record(
-                forwarding::not_forwarded_because(&sources[0], target, "the forwarding has ended").of(id),
-            );
+            if !sources.iter().any(|source| destinations.unresolved.contains(source)) {
+                let step = forwarding::not_forwarded_because(&sources[0], target, "the forwarding has ended");
+                self.trace().record(step.of(id));
+            }
             // The former target must not count as served: a script or a group may still lead to it.
             recipient.address = sources[0].clone();
             recipient.target = DeliveryTarget::Remote;
             envelope.unfiltered.retain(|position| *position as usize != at);
-            if sources.iter().any(|source| destinations[source].is_some()) {
+            if sources.iter().any(|source| destinations.found[source].is_some()) {
                 replaced.push((at, sources));
             } else {
                 let failure = RecipientFailure::permanent("5.1.1", storage_reply::NO_SUCH_USER.text(), None);
@@ -99,7 +94,7 @@ fn sources(envelope: &Envelope, at: usize) -> Vec<SmtpAddress> {
     }
 }
 
-/// Returns whether none of `sources` leads to the recipient any more. If so, `destinations` has them all.
+/// Returns whether none of `sources` is known to lead to the recipient. If so, `destinations` has them all.
 async fn has_ended(
     directory: &Directory,
     recipient: &Recipient,
@@ -113,49 +108,48 @@ async fn has_ended(
     if let DeliveryTarget::Local { domain, .. } = recipient.target {
         for source in sources {
             let Some(address) = source.address() else { return Ok(false) };
-            let named = directory.receiving_domain(address.domain()).await?;
+            let named = match directory.receiving_domain(address.domain()).await {
+                // A lasting error must not keep the message from its other recipients.
+                Err(error) if !error.is_temporary() => continue,
+                named => named?,
+            };
             if named.is_none_or(|named| !directory.separates(named.id, domain)) {
                 return Ok(false);
             }
         }
     }
-    look_up(directory, sources, destinations).await?;
+    look_up(directory, sources, destinations).await;
     let leads_there = |one: &ResolvedRecipient| match recipient.target {
         DeliveryTarget::Local { account, .. } => one.accounts.iter().any(|found| found.id == account),
         DeliveryTarget::Remote => one.remote_addresses.contains(&recipient.address),
     };
-    Ok(!sources.iter().filter_map(|source| destinations[source].as_ref()).any(leads_there))
+    Ok(!sources.iter().filter_map(|source| destinations.found[source].as_ref()).any(leads_there))
 }
 
 /// Adds the addresses that `destinations` lacks.
-async fn look_up(
-    directory: &Directory,
-    sources: &[SmtpAddress],
-    destinations: &mut Destinations,
-) -> Result<()> {
+async fn look_up(directory: &Directory, sources: &[SmtpAddress], destinations: &mut Destinations) {
     for source in sources {
-        if destinations.contains_key(source) {
+        if destinations.found.contains_key(source) {
             continue;
         }
         let resolution = match source.address() {
-            Some(address) => directory.resolve(&address).await?,
-            None => Resolution::NotLocal { is_current: true },
+            Some(address) => directory.resolve(&address).await,
+            None => Ok(Resolution::NotLocal { is_current: true }),
         };
         let destination = match resolution {
-            Resolution::NotLocal { is_current: true } => Some(ResolvedRecipient::remote(source.clone())),
-            Resolution::NotLocal { is_current: false } => {
-                return Err(Error::Unavailable(
-                    "the local replica of the directory may be out of date".into(),
-                ));
+            Ok(Resolution::NotLocal { is_current: true }) => Some(ResolvedRecipient::remote(source.clone())),
+            // The attempt that follows logs the error, if it lasts.
+            Ok(Resolution::NotLocal { is_current: false }) | Err(_) => {
+                destinations.unresolved.insert(source.clone());
+                Some(ResolvedRecipient::remote(source.clone()))
             }
-            Resolution::Unknown => None,
-            Resolution::Deliver { accounts, forwards, .. } => {
+            Ok(Resolution::Unknown) => None,
+            Ok(Resolution::Deliver { accounts, forwards, .. }) => {
                 Some(ResolvedRecipient::local(source.clone(), accounts, &forwards))
             }
         };
-        destinations.insert(source.clone(), destination);
+        destinations.found.insert(source.clone(), destination);
     }
-    Ok(())
 }
 
 /// Replaces the recipients at these positions by the destinations of their sources. The scripts of the new ones
@@ -168,14 +162,14 @@ fn replace(envelope: &mut Envelope, ended: &[(usize, Vec<SmtpAddress>)], destina
     let mut expanded = HashSet::new();
     for (at, sources) in ended {
         let new = sources.iter().filter(|source| expanded.insert(*source));
-        let new: Vec<ResolvedRecipient> = new.filter_map(|source| destinations[source].clone()).collect();
+        let new: Vec<ResolvedRecipient> =
+            new.filter_map(|source| destinations.found[source].clone()).collect();
         let heirs = replace_recipient(envelope, *at, &new);
         for heir in &heirs {
             let recipient = &mut envelope.recipients[*heir];
             recipient.state = RecipientState::Pending;
-            match recipient.target {
-                DeliveryTarget::Local { .. } => envelope.unfiltered.push(*heir as u32),
-                DeliveryTarget::Remote => envelope.smtp_utf8 |= !recipient.address.is_ascii(),
+            if recipient.target != DeliveryTarget::Remote {
+                envelope.unfiltered.push(*heir as u32);
             }
         }
     }

@@ -3,7 +3,7 @@
 //! progressed. Each new entry is committed together with that progress, so that no member is left out or gets
 //! the message twice.
 
-use std::collections::HashSet;
+use std::collections::{BTreeSet, HashSet};
 
 use bytes::Bytes;
 use futures::FutureExt as _;
@@ -29,6 +29,7 @@ use crate::deliver::blocked_senders::{self, Original};
 use crate::deliver::envelope::{DeliveryTarget, Envelope, Forward, Recipient, RecipientState};
 use crate::deliver::forwarding;
 use crate::deliver::group_delivery::{GroupDelivery, ListCopy};
+use crate::deliver::journal::{self, JournalCopy};
 use crate::deliver::routes::Routes;
 use crate::deliver::{PreparedMessage, RecipientFailure, further_domains, list_bounces, reserve_queue_id};
 use crate::scripts::FollowUp;
@@ -79,6 +80,8 @@ struct MemberEntry {
 /// What the transaction for one page of members writes.
 struct PageCommit<'a> {
     entries: &'a [MemberEntry],
+    /// The copies for the archives of other customers among these members.
+    archived: &'a [JournalCopy],
     served: &'a [ServedKey],
     /// The original entry's envelope with the new progress.
     original: &'a Envelope,
@@ -170,12 +173,18 @@ impl Worker {
             let mut page = self.member_page(envelope, &distribution, after.as_deref()).await?;
             page.served.extend([group_key, own_key].into_iter().filter(|_| after.is_none()));
             let new = page.recipients.len();
+            let archived = self.journal_copies(envelope, group, &page).await?;
             let entries = self.member_entries(claim, envelope, &mailing, &mut page).await?;
             let mut changed = envelope.clone();
             let progress = &mut changed.groups.get_or_insert_default().progress;
             progress.retain(|(of, _)| *of != position);
             progress.push((position, page.next.clone()));
-            let commit = PageCommit { entries: &entries, served: &page.served, original: &changed };
+            let commit = PageCommit {
+                entries: &entries,
+                archived: &archived,
+                served: &page.served,
+                original: &changed,
+            };
             if !self.commit_entries(claim, &mailing, commit).await? {
                 // Another entry of the same message has just served this group or one of these members.
                 if after.is_none() && served::is_served(&mut database.begin(), group_key).await? {
@@ -185,12 +194,26 @@ impl Worker {
             }
             (*envelope, after, count) = (changed, Some(page.next), count + new);
             page.restricted.record(self.trace(), claim.entry.id);
+            archived.iter().for_each(|copy| copy.record(self.trace(), claim.entry.id));
             for MemberEntry { entry, envelope, follow_ups } in entries {
                 self.record_member_entry(claim.entry.id, entry.id, &envelope, &origin_terms);
                 self.inner.parts.filter.follow_up(follow_ups).await;
             }
         }
         Ok(Ok(count))
+    }
+
+    /// Returns the copies for the archives that a page's members need.
+    async fn journal_copies(
+        &self,
+        envelope: &Envelope,
+        group: &AddressGroup,
+        page: &MemberPage,
+    ) -> Result<Vec<JournalCopy>> {
+        let parts = &self.inner.parts;
+        let members: BTreeSet<Address> = page.recipients.iter().map(|(_, member)| member.clone()).collect();
+        journal::copies_for_members(&parts.directory, envelope, group.domain, &members, parts.queue.now())
+            .await
     }
 
     /// Takes the recipients out of a page, and returns their queue entries.
@@ -354,6 +377,8 @@ impl Worker {
     ) -> Result<bool> {
         let parts = &self.inner.parts;
         let payload = page.original.payload();
+        let message = Entry { created: parts.queue.now(), ..claim.entry.clone() };
+        let archived = page.archived.iter().map(|copy| copy.entry(&message)).collect::<Result<Vec<_>>>()?;
         let commit = parts.database.run_once(OperationId::random(), async |tx| {
             if !served::record(tx, page.served, self.inner.schedule.give_up_after).await? {
                 return Ok(false);
@@ -364,6 +389,10 @@ impl Worker {
                     staged.commit_into(tx, Owner::Queue(entry.id)).await?;
                 }
                 parts.queue.put(tx, entry)?;
+            }
+            for copy in &archived {
+                reserve_queue_id(tx, copy).await?;
+                parts.queue.put(tx, copy)?;
             }
             parts.queue.update_in(tx, claim, &payload).await.map(|()| true)
         });

@@ -64,7 +64,7 @@ impl Worker {
             self.retry_at(claim, due).await;
             return false;
         }
-        match self.commit_release(claim, envelope, *release, due).await {
+        match self.commit_release(claim, envelope, *release).await {
             Ok(()) => {
                 claim.entry.created = queue.now();
                 true
@@ -87,7 +87,6 @@ impl Worker {
         claim: &Claim,
         envelope: &mut Envelope,
         release: FutureRelease,
-        due: Timestamp,
     ) -> Result<()> {
         let parts = &self.inner.parts;
         let id = claim.entry.id;
@@ -97,7 +96,7 @@ impl Worker {
             Some(refusal) => refuse(envelope, refusal, now),
             None => {
                 self.sign_at_release(&claim.entry, envelope, &release.author).await?;
-                Box::pin(self.replace_ended_forwards(id, envelope, now.since(due))).await?;
+                Box::pin(self.replace_ended_forwards(id, envelope)).await?;
             }
         }
         // Copies in mailboxes are dated by this time, and scripts see it.

@@ -14,7 +14,7 @@ use super::mailbox_servers::MailboxServers;
 use super::worker::Worker;
 use crate::deliver::envelope::{DeliveryTarget, Envelope, Forward, Recipient, RecipientState};
 use crate::deliver::paths::DeliveryPath;
-use crate::deliver::{RecipientFailure, expand, storage_reply};
+use crate::deliver::{RecipientFailure, expand, sent_only, storage_reply};
 
 /// Backoff of a recipient of new mail after a failed lookup. It is short, because most such failures end
 /// with an election or a recovery of the database.
@@ -82,7 +82,7 @@ impl Worker {
                 Ok(NextStep::Replace(wanted)) => {
                     let was_relayed = routed.servers.destination(&envelope.recipients[at]).is_some();
                     let new = replace_recipient(envelope, at, &[*wanted]);
-                    if was_relayed {
+                    if was_relayed || envelope.future_release.is_some() {
                         request_scripts(envelope, &new);
                     }
                     heirs.extend(new);
@@ -142,8 +142,8 @@ impl Worker {
     }
 }
 
-/// Lets the scripts run for the accounts among `heirs`, which replace a recipient on the old server. They do not
-/// run on mail that this server writes itself.
+/// Lets the scripts run for the accounts among `heirs`, which replace a recipient on the old server or of scheduled
+/// mail. They do not run on mail that this server writes itself.
 fn request_scripts(envelope: &mut Envelope, heirs: &[usize]) {
     use DeliveryPath::{Dsn, Journal, Notice, Notify, Report, Vacation};
     for at in heirs {
@@ -195,10 +195,25 @@ pub(super) fn replace_recipient(
         // A local recipient has the address that led to it, which may have become a group since.
         DeliveryTarget::Remote => known.target == new.target && known.address == new.address,
     };
-    let served = || envelope.recipients.iter().filter(|known| known.state != RecipientState::Failed);
-    let is_new = |new: &Recipient| !served().any(|known| goes_there(new, known));
+    let sent_only = sent_only::position(envelope);
+    let is_served =
+        |at: usize, known: &Recipient| known.state != RecipientState::Failed && Some(at) != sent_only;
+    let is_new = |new: &Recipient| {
+        !envelope
+            .recipients
+            .iter()
+            .enumerate()
+            .any(|(at, known)| is_served(at, known) && goes_there(new, known))
+    };
     let heir = |new: Recipient| Recipient { address: new.address, target: new.target, ..before.clone() };
     let mut heirs: Vec<Recipient> = into.into_iter().filter(is_new).map(heir).collect();
+    envelope.smtp_utf8 |=
+        heirs.iter().any(|one| one.target == DeliveryTarget::Remote && !one.address.is_ascii());
+    if let Some(at) = sent_only
+        && heirs.iter().any(|one| one.target == envelope.recipients[at].target)
+    {
+        sent_only::pass_on(envelope, at);
+    }
     let Some(last) = heirs.pop() else {
         envelope.finish_recipient(index, RecipientState::Delivered);
         return Vec::new();

@@ -26,7 +26,6 @@ impl Worker {
             match relayed_address(&self.inner.parts.directory, envelope, at).await {
                 Ok(None) => left.push(at),
                 Ok(Some(address)) => {
-                    envelope.smtp_utf8 |= !address.is_ascii();
                     envelope.unfiltered.retain(|position| *position as usize != at);
                     left.extend(replace_recipient(envelope, at, &[ResolvedRecipient::remote(address)]));
                 }

@@ -24,7 +24,9 @@ use crate::deliver::envelope::{DeliveryTarget, Envelope, Recipient};
 use crate::deliver::filing::FiledCopy;
 use crate::deliver::paths::DeliveryPath;
 use crate::deliver::storage_reply::reply_for;
-use crate::deliver::{Deliverer, PreparedMessage, RecipientFailure, further_domains, marking, quarantine};
+use crate::deliver::{
+    Deliverer, PreparedMessage, RecipientFailure, further_domains, marking, quarantine, sent_only,
+};
 use crate::trace::steps;
 
 /// What a round of scripts leaves to do.
@@ -358,6 +360,7 @@ impl MailFilter {
                 let now = envelope.recipients[at].next_attempt;
                 let failure = RecipientFailure::permanent("5.7.1", rejection.report_text(), None);
                 envelope.record_failure(at, failure, now);
+                sent_only::add_after_rejection(envelope, at);
                 continue;
             }
             let mailboxes = self.mail.mailboxes(account).await?;

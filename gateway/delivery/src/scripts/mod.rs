@@ -5,10 +5,11 @@
 //! (the scripts for one recipient, and their lookups), `compiling` (the cache of compiled scripts),
 //! `follow_up` (tasks after the message is accepted:
 //! automatic replies, notifications, notices of failed scripts), `own_mail` and `compose` (the messages that
-//! these tasks send), `notices` (queues them),
+//! these tasks send), `notices` (queues them), `account_language`,
 //! `quota_notice` (notices of full mailboxes), and `return_path` (return paths of
 //! forwarded mail).
 
+mod account_language;
 mod chain;
 mod compiling;
 mod compose;

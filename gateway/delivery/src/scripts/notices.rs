@@ -17,8 +17,8 @@ use crate::trace::steps;
 /// Sends messages that concern an account. Cheap to clone.
 #[derive(Clone)]
 pub struct Notices {
-    directory: Directory,
-    deliverer: Deliverer,
+    pub(super) directory: Directory,
+    pub(super) deliverer: Deliverer,
     host: DomainName,
 }
 
@@ -35,8 +35,9 @@ impl Notices {
         let author = Address::new("postmaster", account.address.domain().clone())
             .map_err(|error| Error::Invalid(error.to_string().into()))?;
         let to = SmtpAddress::from(to);
+        let language = self.language(account).await;
         let message = AutomaticMessage {
-            author_name: "Mail server",
+            author_name: language.translate("Mail server"),
             author: &author,
             fields: &[("To", &to.to_string())],
             subject,

@@ -236,16 +236,21 @@ impl MailFilter {
         if !self.remember(operation, DAY_SECONDS).await? {
             return Ok(());
         }
-        let text = format!(
-            "Your mail filter script {name:?} has failed:\n\n    {error}\n\nMessages for which it fails are in \
-             INBOX. Correct the script, or choose another one. You get this notice at most once a day.\n"
+        let language = self.notices().language(account).await;
+        let quoted = format!("{name:?}");
+        let opening =
+            language.translate_with("Your mail filter script {name} has failed:", &[("name", &quoted)]);
+        let closing = language.translate(
+            "Messages for which it fails are in INBOX. Correct the script, or choose another one. You get this \
+             notice at most once a day.",
         );
+        let text = format!("{opening}\n\n    {error}\n\n{closing}\n");
         let to = SmtpAddress::from(&account.address);
         let message = AutomaticMessage {
-            author_name: "Mail filter",
+            author_name: language.translate("Mail filter"),
             author: &account.address,
             fields: &[("To", &to.to_string())],
-            subject: "Your mail filter has failed",
+            subject: language.translate("Your mail filter has failed"),
             kind: "auto-generated",
             in_reply_to: None,
             is_mime: false,
@@ -265,7 +270,10 @@ impl MailFilter {
         message: &AutomaticMessage<'_>,
     ) -> Result<()> {
         let route = Route::for_account(path, received.account.id, received.submitter);
-        let notices = Notices::new(self.directory.clone(), self.deliverer.clone(), self.host.clone());
-        notices.queue(&received.account, route, to, message).await
+        self.notices().queue(&received.account, route, to, message).await
+    }
+
+    pub(super) fn notices(&self) -> Notices {
+        Notices::new(self.directory.clone(), self.deliverer.clone(), self.host.clone())
     }
 }

@@ -31,13 +31,18 @@ impl MailFilter {
         if !self.remember(operation, days * DAY_SECONDS).await? {
             return Ok(());
         }
-        let text = format!(
-            "{} of {} MB of your mailbox are used. Delete what you do not need, and empty the trash; or ask your \
-             administrator for more space.\n\nOnce your mailbox is full, mail to you is delayed, and \
-             returned to its senders after a few days.\n",
-            used / 1_000_000,
-            quota / 1_000_000
+        let language = self.notices().language(account).await;
+        let usage = language.translate_with(
+            "{used} of {quota} MB of your mailbox are used. Delete what you do not need, and empty the trash; or ask \
+             your administrator for more space.",
+            &[("used", &(used / 1_000_000).to_string()), ("quota", &(quota / 1_000_000).to_string())],
         );
+        let outlook = language.translate(
+            "Once your mailbox is full, mail to you is delayed, and returned to its senders after a few days.",
+        );
+        let text = format!("{usage}\n\n{outlook}\n");
+        let subject =
+            language.translate_with("Your mailbox is {percent} % full", &[("percent", &percent.to_string())]);
         let to = SmtpAddress::from(&account.address);
         let received = Received {
             account: account.clone(),
@@ -47,10 +52,10 @@ impl MailFilter {
             submitter: None,
         };
         let message = AutomaticMessage {
-            author_name: "Mail server",
+            author_name: language.translate("Mail server"),
             author: &account.address,
             fields: &[("To", &to.to_string())],
-            subject: &format!("Your mailbox is {percent} % full"),
+            subject: &subject,
             kind: "auto-generated",
             in_reply_to: None,
             is_mime: false,

@@ -6,8 +6,8 @@ use sterna_storage_types::Address;
 
 use crate::deliver::envelope::{DeliveryTarget, Envelope, Forward, Recipient};
 use crate::deliver::filing::{Filing, RedirectEdits};
-use crate::deliver::forwarding;
 use crate::deliver::routes::Route;
+use crate::deliver::{forwarding, sent_only};
 
 /// Maximum recipients of a message whose scripts run in one round.
 ///
@@ -94,7 +94,7 @@ impl Space {
     /// Adds the recipients in `new` to the envelope, and skips those that the envelope already lists. `from`
     /// is the position of the recipient that forwards the message to them. There is one exception to
     /// skipping: if the listed recipient is on hold because the message is junk (`forwarding::is_held`), the
-    /// recipient from `new` replaces it.
+    /// recipient from `new` replaces it. A recipient that gets only the copy in Sent does not count as listed.
     pub(super) fn add_recipients(
         &mut self,
         envelope: &mut Envelope,
@@ -104,13 +104,20 @@ impl Space {
     ) {
         let mut recipients = Vec::new();
         let before = envelope.recipients.len();
+        let sent_only = sent_only::position(envelope);
         for recipient in new.recipients {
             let is_same = |known: &Recipient| match recipient.target {
                 DeliveryTarget::Local { .. } => known.target == recipient.target,
                 DeliveryTarget::Remote => known.address == recipient.address,
             };
-            match envelope.recipients.iter().position(is_same) {
+            let mut listed = envelope.recipients.iter().enumerate();
+            match listed.position(|(at, known)| Some(at) != sent_only && is_same(known)) {
                 None => {
+                    if let Some(at) =
+                        sent_only.filter(|at| envelope.recipients[*at].target == recipient.target)
+                    {
+                        sent_only::pass_on(envelope, at);
+                    }
                     recipients.extend(u32::try_from(envelope.recipients.len()).ok());
                     envelope.recipients.push(recipient);
                 }
@@ -143,12 +150,17 @@ impl Space {
     pub(super) fn add_filing(&mut self, envelope: &mut Envelope, mut filing: Filing) {
         self.runs += 1;
         // The copy for the Sent mailbox of a shared mailbox is there already if the scripts run in a later
-        // round.
+        // round. It stays first or last: it may be stored already, and a copy's position gives its operation id.
         if let Some((_, sent)) = envelope.sent_copy.filter(|(account, _)| *account == filing.account)
             && let Some(at) = envelope.filings.iter().position(|known| known.account == filing.account)
         {
-            let copies = envelope.filings.remove(at).copies.into_iter();
-            filing.copies.extend(copies.filter(|copy| copy.mailbox == Some(sent)));
+            let mut copies = envelope.filings.remove(at).copies;
+            let is_first = copies.first().is_some_and(|copy| copy.mailbox == Some(sent));
+            copies.retain(|copy| copy.mailbox == Some(sent));
+            if is_first {
+                std::mem::swap(&mut copies, &mut filing.copies);
+            }
+            filing.copies.append(&mut copies);
         }
         let is_usual = matches!(&filing.copies[..], [only] if only.mailbox.is_none() && only.flags.is_empty() && only.edits == 0);
         if !is_usual {
@@ -161,4 +173,81 @@ impl Space {
 /// Returns an upper bound of the octets that a forward and its route take, without their recipients.
 fn forward_octets(forward: &Forward) -> usize {
     forward.address.to_string().len() + 48
+}
+
+#[cfg(test)]
+mod tests {
+    use sterna_storage_types::{AccountId, DomainId, MailboxId, Timestamp};
+
+    use super::*;
+    use crate::deliver::envelope::Origin;
+    use crate::deliver::filing::FiledCopy;
+    use crate::deliver::paths::DeliveryPath;
+
+    const TEAM: AccountId = AccountId(1);
+    const SENT: MailboxId = MailboxId(2);
+
+    fn recipient(account: AccountId) -> Recipient {
+        let address = format!("u{}@x.example", account.0).parse().expect("valid");
+        let target = DeliveryTarget::Local { account, domain: DomainId(1) };
+        Recipient::new(address, target, Timestamp::from_secs(1))
+    }
+
+    fn filing(copies: Vec<FiledCopy>) -> Filing {
+        Filing { account: TEAM, copies, edits: Vec::new() }
+    }
+
+    /// Returns the envelope of a message from the team, with the team as its second recipient.
+    fn from_team(copies: Vec<FiledCopy>) -> Envelope {
+        let recipients = vec![recipient(AccountId(2)), recipient(TEAM)];
+        let mut envelope =
+            Envelope::new(None, recipients, DomainId(1), Origin::here(Timestamp::from_secs(1)));
+        envelope.sent_copy = Some((TEAM, SENT));
+        envelope.filings.push(filing(copies));
+        envelope
+    }
+
+    #[test]
+    fn later_redirect_reaches_sending_mailbox_once() {
+        let mut envelope = from_team(vec![FiledCopy::sent(SENT)]);
+        envelope.set_route(Route::new(DeliveryPath::SentCopy), &[1]);
+        for _ in 0..2 {
+            let redirect = Redirect { target: None, recipients: vec![recipient(TEAM)], edits: None };
+            Space::of(&envelope).add_recipients(
+                &mut envelope,
+                0,
+                redirect,
+                Route::new(DeliveryPath::Redirect),
+            );
+        }
+        assert_eq!(
+            envelope.recipients.iter().map(Recipient::is_final).collect::<Vec<_>>(),
+            [false, true, false]
+        );
+        assert_eq!(envelope.filings, [filing(vec![FiledCopy::sent(SENT), FiledCopy::usual(0)])]);
+    }
+
+    #[test]
+    fn rejection_leaves_recipient_for_sent_copy() {
+        let mut envelope = from_team(vec![FiledCopy::usual(0), FiledCopy::sent(SENT)]);
+        for rejecting in 0..2 {
+            sent_only::add_after_rejection(&mut envelope, rejecting);
+        }
+        assert_eq!((envelope.recipients.len(), sent_only::position(&envelope)), (3, Some(2)));
+        assert_eq!(envelope.filings, [filing(vec![FiledCopy::sent(SENT)])]);
+    }
+
+    #[test]
+    fn later_script_keeps_position_of_sent_copy() {
+        let sent = || FiledCopy::sent(SENT);
+        let filed = || FiledCopy { mailbox: Some(MailboxId(3)), ..FiledCopy::usual(0) };
+        for (before, after) in [
+            (vec![FiledCopy::usual(0), sent()], vec![filed(), sent()]),
+            (vec![sent(), FiledCopy::usual(0)], vec![sent(), filed()]),
+        ] {
+            let mut envelope = from_team(before);
+            Space::of(&envelope).add_filing(&mut envelope, filing(vec![filed()]));
+            assert_eq!(envelope.filings, [filing(after)]);
+        }
+    }
 }

@@ -3,6 +3,7 @@
 
 use std::time::Duration;
 
+use sterna_gateway_language::Language;
 use sterna_storage_directory::{Account, Directory, Domain, QuarantineDigest};
 use sterna_storage_kv::shards::{Duty, FailureLog, Outcome, Shard, ShardSet, Worker};
 use sterna_storage_mail::mailstore::{DueDigest, MailStore, QuarantinedMessage, RequestState};
@@ -89,8 +90,9 @@ impl Digests {
         let (newest, all) = self.unannounced(&account).await?;
         if !all.is_empty() {
             let messages = describe(&self.mail, domain.quarantine_digest, &newest).await?;
+            let chosen = self.notices.chosen_language(&account).await?;
             let Notice { subject, text } = Digest {
-                language: domain.digest_language,
+                language: chosen.unwrap_or_else(|| digest_language(&domain)),
                 setting: domain.quarantine_digest,
                 address: &account.address,
                 is_shared: account.shared,
@@ -149,11 +151,13 @@ impl Digests {
             }
         }
         if let Some(asker) = asker {
-            let Notice { subject, text } =
-                texts::requests(domain.digest_language, &domain.name, &asked, self.console_url.as_deref());
+            let notice =
+                |language| texts::requests(language, &domain.name, &asked, self.console_url.as_deref());
             let mut is_told = false;
             for administrator in self.administrators(id).await? {
                 if let Some(account) = self.directory.account(administrator).await? {
+                    let known = self.notices.known_language(&account).await.ok().flatten();
+                    let Notice { subject, text } = notice(known.unwrap_or_else(|| digest_language(&domain)));
                     self.notices.send(&account, &account.address, &subject, &text).await?;
                     is_told = true;
                 }
@@ -161,6 +165,7 @@ impl Digests {
             if !is_told {
                 let postmaster = Address::new("postmaster", domain.name.clone())
                     .map_err(|error| Error::Invalid(error.to_string().into()))?;
+                let Notice { subject, text } = notice(digest_language(&domain));
                 self.notices.send(&asker, &postmaster, &subject, &text).await?;
             }
         }
@@ -189,6 +194,12 @@ impl Digests {
         found.truncate(NOTIFIED_ADMINISTRATORS);
         Ok(found)
     }
+}
+
+/// Returns the language for the readers in a domain that have chosen none.
+fn digest_language(domain: &Domain) -> Language {
+    let given = domain.language.as_ref().and_then(|tag| Language::named(tag.as_str()));
+    given.or_else(|| Language::named(domain.digest_language.tag())).unwrap_or_default()
 }
 
 fn has_digests(domain: &Domain) -> bool {

@@ -1,43 +1,33 @@
 //! The wording of digests, and of the notices to administrators about requests.
 
-use sterna_gateway_message::rfc3339;
-use sterna_storage_directory::{DigestLanguage, QuarantineDigest};
-use sterna_storage_types::{Address, DomainName, QueueId, Timestamp};
+use sterna_gateway_language::{Language, translatable};
+use sterna_storage_directory::QuarantineDigest;
+use sterna_storage_types::{Address, DomainName, QueueId};
 
 use super::own::OwnMessage;
 
 /// Longest subject or sender in a digest, in characters.
 const DIGEST_LINE_CHARACTERS: usize = 120;
 
-/// For the beginnings of reason codes, their meaning in English and in Chinese. The first row that fits applies.
-const REASONS: [(&[&str], &str, &str); 11] = [
-    (&["malware"], "It contains a virus, and cannot be released.", "邮件含有病毒，无法放行。"),
-    (&["clamd-"], "The virus scanner finds it suspicious.", "病毒扫描程序认为邮件可疑。"),
-    (&["attachment-rule-"], "Your organization holds back such attachments.", "贵单位会拦截此类附件。"),
-    (
-        &["sender-rule-"],
-        "Your organization holds back mail from this sender.",
-        "贵单位会拦截此发件人的邮件。",
-    ),
-    (&["backscatter-"], "Your organization does not accept such mail.", "贵单位不接收此类邮件。"),
-    (&["header-rule-"], "A rule of your organization holds it back.", "邮件被贵单位的规则拦截。"),
+/// For the beginnings of reason codes, their meaning. The first row that fits applies.
+const REASONS: [(&[&str], &str); 11] = [
+    (&["malware"], translatable("It contains a virus, and cannot be released.")),
+    (&["clamd-"], translatable("The virus scanner finds it suspicious.")),
+    (&["attachment-rule-"], translatable("Your organization holds back such attachments.")),
+    (&["sender-rule-"], translatable("Your organization holds back mail from this sender.")),
+    (&["backscatter-"], translatable("Your organization does not accept such mail.")),
+    (&["header-rule-"], translatable("A rule of your organization holds it back.")),
     (
         &["dmarc-", "spf-", "own-domain", "from-invalid", "no-sender-domain"],
-        "The sender's address may be forged.",
-        "发件人地址可能是伪造的。",
+        translatable("The sender's address may be forged."),
     ),
     (
         &["dnsbl-", "dbl-", "no-reverse-dns", "reverse-dns-"],
-        "It comes from a doubtful server, or links to one.",
-        "邮件来自可疑的服务器，或含有指向此类服务器的链接。",
+        translatable("It comes from a doubtful server, or links to one."),
     ),
-    (
-        &["colleague-name", "lookalike-domain", "link-mismatch"],
-        "It has a sign of phishing.",
-        "邮件有钓鱼迹象。",
-    ),
-    (&["blocked-sender"], "You have blocked the sender.", "您已屏蔽此发件人。"),
-    (&["junk-"], "The sender has sent junk before.", "此发件人曾发送垃圾邮件。"),
+    (&["colleague-name", "lookalike-domain", "link-mismatch"], translatable("It has a sign of phishing.")),
+    (&["blocked-sender"], translatable("You have blocked the sender.")),
+    (&["junk-"], translatable("The sender has sent junk before.")),
 ];
 
 /// A mail's subject and text.
@@ -48,7 +38,7 @@ pub(super) struct Notice {
 
 /// The content of a digest.
 pub(super) struct Digest<'a> {
-    pub(super) language: DigestLanguage,
+    pub(super) language: Language,
     pub(super) setting: QuarantineDigest,
     /// The account's address.
     pub(super) address: &'a Address,
@@ -63,50 +53,45 @@ pub(super) struct Digest<'a> {
     pub(super) console_url: Option<&'a str>,
 }
 
-fn choose<T>(language: DigestLanguage, english: T, chinese: T) -> T {
-    match language {
-        DigestLanguage::English => english,
-        DigestLanguage::Chinese => chinese,
-    }
-}
-
 impl Digest<'_> {
     pub(super) fn notice(&self) -> Notice {
         let Self { language, address, total, days, .. } = *self;
-        let noun = if total == 1 { "message" } else { "messages" };
-        let subject = choose(
-            language,
-            format!("{total} new {noun} in quarantine"),
-            format!("隔离区有 {total} 封新邮件"),
+        let subject = language.translate_count(
+            total,
+            "{count} new message in quarantine",
+            "{count} new messages in quarantine",
+            &[],
         );
-        let mut parts = vec![choose(
-            language,
-            format!("New in the quarantine of {address}: {total} {noun}."),
-            format!("{address} 的隔离区有 {total} 封新邮件。"),
+        let mut parts = vec![language.translate_count(
+            total,
+            "New in the quarantine of {address}: {count} message.",
+            "New in the quarantine of {address}: {count} messages.",
+            &[("address", &address.to_string())],
         )];
         parts.extend(self.messages.iter().map(|message| self.entry(message)));
         let further = total.saturating_sub(self.messages.len());
         if further > 0 {
-            parts.push(choose(language, format!("And {further} more."), format!("另有 {further} 封。")));
+            parts.push(language.translate_count(further, "And {count} more.", "And {count} more.", &[]));
         }
         parts.push(self.way());
-        parts.push(choose(
-            language,
-            format!("Otherwise do nothing. Days until a message is deleted: {days}."),
-            format!("否则无需任何操作，邮件将在 {days} 天后删除。"),
+        parts.push(language.translate_with(
+            "Otherwise do nothing. Days until a message is deleted: {days}.",
+            &[("days", &days.to_string())],
         ));
         Notice { subject, text: parts.join("\n\n") }
     }
 
     fn entry(&self, message: &OwnMessage) -> String {
-        let subject = without_links(&message.subject);
-        let from = without_links(&message.from);
-        let time = minute(message.id.time());
-        let reason = reason_sentence(&message.reason, self.language);
-        choose(
-            self.language,
-            format!("  Subject:  {subject}\n  From:     {from}\n  Received: {time}\n  Reason:   {reason}"),
-            format!("  主题：{subject}\n  发件人：{from}\n  时间：{time}\n  原因：{reason}"),
+        let language = self.language;
+        let time = format!("{} UTC", language.moment(message.id.time().as_secs()));
+        language.translate_with(
+            "  Subject:  {subject}\n  From:     {from}\n  Received: {time}\n  Reason:   {reason}",
+            &[
+                ("subject", &without_links(&message.subject)),
+                ("from", &without_links(&message.from)),
+                ("time", &time),
+                ("reason", language.translate(reason_sentence(&message.reason))),
+            ],
         )
     }
 
@@ -114,28 +99,18 @@ impl Digest<'_> {
     fn way(&self) -> String {
         let language = self.language;
         let sentence = match self.setting {
-            QuarantineDigest::Release => choose(
-                language,
-                "If you expect one of them, release it in My account, under Quarantine.",
-                "如果其中有您需要的邮件，请在“我的账户”的“隔离区”中放行。",
-            ),
-            QuarantineDigest::Request | QuarantineDigest::Off => choose(
-                language,
-                "If you expect one of them, ask for its release in My account, under Quarantine.",
-                "如果其中有您需要的邮件，请在“我的账户”的“隔离区”中申请放行。",
-            ),
+            QuarantineDigest::Release => {
+                language.translate("If you expect one of them, release it in My account, under Quarantine.")
+            }
+            QuarantineDigest::Request | QuarantineDigest::Off => language
+                .translate("If you expect one of them, ask for its release in My account, under Quarantine."),
         };
         let place = match self.console_url {
             Some(url) if self.is_shared => {
                 format!("{url}#/mine?tab=quarantine&mailbox={}", percent_encoded(&self.address.to_string()))
             }
             Some(url) => format!("{url}#/mine?tab=quarantine"),
-            None => choose(
-                language,
-                "If you cannot open My account, ask your administrator.",
-                "如果无法打开“我的账户”，请联系管理员。",
-            )
-            .to_owned(),
+            None => language.translate("If you cannot open My account, ask your administrator.").to_owned(),
         };
         format!("{sentence}\n{place}")
     }
@@ -144,39 +119,25 @@ impl Digest<'_> {
 /// Returns the notice of new requests, each with the account that asks. It has nothing of the messages' content,
 /// because an administrator may lack the right to see that.
 pub(super) fn requests(
-    language: DigestLanguage,
+    language: Language,
     domain: &DomainName,
     asked: &[(Address, QueueId)],
     console_url: Option<&str>,
 ) -> Notice {
     let subject =
-        choose(language, format!("Requests for release in {domain}"), format!("{domain} 有新的放行申请"));
-    let opening = choose(
-        language,
-        "These accounts ask for a message in quarantine:",
-        "以下账户申请放行隔离区中的邮件：",
-    );
+        language.translate_with("Requests for release in {domain}", &[("domain", &domain.to_string())]);
+    let opening = language.translate("These accounts ask for a message in quarantine:");
     let lines: Vec<String> = asked.iter().map(|(address, id)| format!("  {address}  {id}")).collect();
-    let closing = choose(
-        language,
-        "Release or decline them in the console, under Quarantine, or with `sterna quarantine`.",
-        "请在控制台的“隔离区”中，或用 `sterna quarantine` 放行或拒绝。",
-    );
+    let closing = language
+        .translate("Release or decline them in the console, under Quarantine, or with `sterna quarantine`.");
     let link = console_url.map(|url| format!("\n{url}#/quarantine?requested=true")).unwrap_or_default();
     Notice { subject, text: format!("{opening}\n\n{}\n\n{closing}{link}", lines.join("\n")) }
 }
 
-fn reason_sentence(code: &str, language: DigestLanguage) -> &'static str {
-    match REASONS.iter().find(|(starts, _, _)| starts.iter().any(|start| code.starts_with(*start))) {
-        Some((_, english, chinese)) => choose(language, *english, *chinese),
-        None => choose(language, "It resembles junk.", "邮件疑似垃圾邮件。"),
-    }
-}
-
-/// Returns a time such as `2027-01-31 14:00 UTC`.
-fn minute(time: Timestamp) -> String {
-    let date_and_minute: String = rfc3339::utc(time).chars().take(16).collect();
-    format!("{} UTC", date_and_minute.replace('T', " "))
+/// Returns the English sentence for a reason code.
+fn reason_sentence(code: &str) -> &'static str {
+    let found = REASONS.iter().find(|(starts, _)| starts.iter().any(|start| code.starts_with(*start)));
+    found.map_or(translatable("It resembles junk."), |(_, sentence)| *sentence)
 }
 
 /// Shortens a sender's text, and puts brackets around the characters by which mail programs recognize a link: a dot
@@ -215,6 +176,7 @@ fn percent_encoded(text: &str) -> String {
 #[cfg(test)]
 mod tests {
     use sterna_storage_mail::mailstore::RequestState;
+    use sterna_storage_types::Timestamp;
 
     use super::*;
     use crate::withheld::own::UserAction;
@@ -247,7 +209,7 @@ mod tests {
         }];
         let address: Address = "team+x@a.example".parse().expect("an address");
         let digest = Digest {
-            language: DigestLanguage::English,
+            language: Language::default(),
             setting: QuarantineDigest::Request,
             address: &address,
             is_shared: true,
@@ -265,7 +227,11 @@ mod tests {
         ] {
             assert!(text.contains(part), "{part} in {text}");
         }
-        let chinese = Digest { language: DigestLanguage::Chinese, console_url: None, ..digest }.notice();
+        let named = |tag: &str| Language::named(tag).expect("a catalogue");
+        let german = Digest { language: named("de"), total: 1, ..digest }.notice();
+        assert_eq!(german.subject, "1 neue Nachricht in Quarantäne");
+        assert!(german.text.contains("Freitag, 15. Januar 2027, 08:00 UTC"), "{}", german.text);
+        let chinese = Digest { language: named("zh"), console_url: None, ..digest }.notice();
         assert!(chinese.text.contains("原因：贵单位会拦截此类附件。") && !chinese.text.contains("http"));
     }
 }

@@ -73,6 +73,7 @@ impl Authenticator {
     ) -> Result<(Arc<Account>, Credential), LoginError> {
         app_password::check_restrictions(account, password, protocol)?;
         self.check_external_user(account).await?;
+        self.note_external_login(account);
         self.admit(account, Credential::AppPassword(password.id), password.restrictions.expires, source).await
     }
 

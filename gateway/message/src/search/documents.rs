@@ -29,7 +29,8 @@ pub(super) fn is_document(part: &Part<'_>) -> bool {
     }
 }
 
-pub(super) fn is_tnef(part: &Part<'_>) -> bool {
+/// Returns whether the type or the name of a part is that of TNEF.
+pub(crate) fn is_tnef(part: &Part<'_>) -> bool {
     let mut names = String::new();
     push_names(part, &mut names);
     has_ending(part, &["tnef"]) || names.lines().any(|name| name == "winmail.dat")

@@ -96,7 +96,8 @@ pub fn push_names(part: &Part<'_>, out: &mut String) {
     push_names_in(part, RawCharset::default(), out);
 }
 
-fn push_names_in(part: &Part<'_>, charset: RawCharset, out: &mut String) {
+/// Like [`push_names`], for a message with this charset.
+pub(crate) fn push_names_in(part: &Part<'_>, charset: RawCharset, out: &mut String) {
     let disposition = part.disposition.iter().flat_map(|(_, parameters)| parameters);
     for (name, value) in part.parameters.iter().chain(disposition) {
         let plain = name.strip_suffix(b"*").unwrap_or(name);

@@ -31,6 +31,7 @@ pub use encoded_message::push_encoded_message;
 pub use folding::folded;
 pub(super) use folding::has_no_width;
 pub use header_text::push_names;
+pub(crate) use header_text::push_names_in;
 pub use header_text::{RawCharset, push_header, push_part_names};
 pub use html_text::displayed_text;
 pub use needle::{Needle, push_address};

@@ -67,7 +67,7 @@ fn flags(scope: &Scope, arguments: &mut Arguments<'_>) -> Result<Option<Vec<Temp
 fn file_into(scope: &Scope, arguments: &mut Arguments<'_>) -> Result<Command> {
     scope.needs(arguments, &["fileinto"])?;
     let copy = scope.tag(arguments, "copy", &["copy"])?;
-    let create = scope.tag(arguments, "create", &["mailbox"])?;
+    let create = scope.tag(arguments, "create", &["mailbox"])? || scope.creates_folders;
     let special_use = scope.tagged_text(arguments, "specialuse")?;
     if special_use.is_some() {
         scope.needs(arguments, &["special-use"])?;

@@ -15,7 +15,7 @@ type Result<T> = std::result::Result<T, ScriptError>;
 /// Parses and checks a script. Also returns the memory of the result, in octets.
 pub(crate) fn compile(script: &str, author: Author) -> Result<(Block, usize)> {
     let nodes = syntax::parse(script)?;
-    let mut scope = Scope::new(author);
+    let mut scope = Scope::new(script, author);
     let is_require = |node: &&Node| node.name == "require";
     let required = nodes.iter().take_while(is_require).count();
     for node in &nodes[..required] {

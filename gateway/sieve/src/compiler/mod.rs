@@ -6,4 +6,5 @@ mod control;
 mod scope;
 
 pub(super) use control::compile;
+pub use scope::CONSOLE_HEAD;
 pub(super) use scope::{Author, CAPABILITIES};

@@ -57,6 +57,10 @@ pub(crate) const CAPABILITIES: [&str; 37] = [
 /// message trace shows.
 const SENDING: [&str; 4] = ["enotify", "notify", "variables", "extracttext"];
 
+/// Begins the script that the server writes from a user's rules. Its `fileinto` always creates a missing folder,
+/// because Roundcube drops `:create` whenever it saves a script.
+pub const CONSOLE_HEAD: &str = "# sterna-console ";
+
 /// The author of a script.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Author {
@@ -72,6 +76,8 @@ pub(crate) enum Author {
 #[derive(Debug, Clone)]
 pub(super) struct Scope {
     pub(super) author: Author,
+    /// Whether `fileinto` implies `:create`.
+    pub(super) creates_folders: bool,
     required: BTreeSet<&'static str>,
     /// Names of the enclosing loops, outermost first.
     pub(super) loops: Vec<Option<Rc<str>>>,
@@ -85,8 +91,9 @@ impl Scope {
         self.author != Author::Stored
     }
 
-    pub(super) fn new(author: Author) -> Self {
-        Self { author, required: BTreeSet::new(), loops: Vec::new(), regexes: Rc::default() }
+    pub(super) fn new(script: &str, author: Author) -> Self {
+        let creates_folders = script.starts_with(CONSOLE_HEAD);
+        Self { author, creates_folders, required: BTreeSet::new(), loops: Vec::new(), regexes: Rc::default() }
     }
 
     /// Enables an extension. Returns `false` if the extension is unknown, or if the author may not use it.

@@ -111,7 +111,12 @@ fn is_admin_token(given: &str, token: &Secret<String>) -> bool {
 }
 
 /// Admits a session or an API token, if this request comes from the account's login networks.
-async fn admit_account(state: &ApiState, signed_in: SignedIn, request: Request, next: Next) -> Response {
+pub(super) async fn admit_account(
+    state: &ApiState,
+    signed_in: SignedIn,
+    request: Request,
+    next: Next,
+) -> Response {
     let Some(source) = request.extensions().get::<Client>().map(|client| client.peer.ip().to_canonical())
     else {
         return ApiError::internal("request without the address of its client").into_response();

@@ -37,6 +37,8 @@ pub(in crate::http) struct SignedIn {
     pub(in crate::http) source: Option<IpAddr>,
     /// Whether the request has the field `Origin`, which browsers send with each change. It is set with `source`.
     pub(in crate::http) is_from_browser: bool,
+    /// Whether the request has come by a path that the webmail's page can reach, so that a script may have sent it.
+    pub(in crate::http) is_from_webmail: bool,
 }
 
 /// How an account has identified itself.

@@ -6,8 +6,8 @@
 //! `problem`, `reply` and `progress` (requests and replies), `describe` (what a handler's types say about its
 //! route), `api` (handlers, one file per resource), `routes` (the table of all routes), `access`, `cost`,
 //! `metering`, `views` and `mail_access` (the layers that enforce the table and the budget), `openapi` (the description
-//! of all routes), `health`, `metrics`, `router`, `audit` (logs each change with its
-//! author), `recorded_changes` (values before and after a change), `server` (connections).
+//! of all routes), `health`, `metrics`, `mail_settings` (what the webmail may call), `router`, `audit` (logs each
+//! change with its author), `recorded_changes` (values before and after a change), `server` (connections).
 
 mod access;
 mod api;
@@ -27,6 +27,7 @@ mod error;
 mod extract;
 mod health;
 mod mail_access;
+mod mail_settings;
 mod metering;
 mod metrics;
 mod move_extras;

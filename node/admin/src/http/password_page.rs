@@ -6,11 +6,14 @@ use std::sync::Arc;
 
 use axum::Router;
 use axum::extract::{DefaultBodyLimit, Extension, Path, Query};
-use axum::http::header::{CACHE_CONTROL, CONTENT_SECURITY_POLICY, CONTENT_TYPE, REFERRER_POLICY};
+use axum::http::header::{
+    ACCEPT_LANGUAGE, CACHE_CONTROL, CONTENT_SECURITY_POLICY, CONTENT_TYPE, REFERRER_POLICY,
+};
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use serde::Deserialize;
+use sterna_gateway_language::{Language, escape_html, translatable};
 use sterna_gateway_net::http_client::Client;
 use sterna_node_operations::audit_log;
 use sterna_node_operations::audit_log::RecordedChange;
@@ -70,6 +73,8 @@ struct Link {
     secret: [u8; 32],
     /// Whether it was sent to the recovery address.
     is_reset: bool,
+    /// The language of its pages.
+    language: Language,
 }
 
 impl Link {
@@ -94,18 +99,21 @@ async fn ask(
     Path(token): Path<String>,
     headers: HeaderMap,
 ) -> Response {
+    let accepted = accepted_language(&headers);
     if let Err(error) = check_encryption(&state, listener, client.peer.ip(), &headers) {
-        return refusal(error, "");
+        return refusal(accepted.unwrap_or_default(), error, "");
     }
-    match find(&state, &token, client.peer.ip()).await {
+    match find(&state, &token, client.peer.ip(), accepted).await {
         Ok(link) => {
-            let text = format!(
-                "Choose a password of at least {} characters.",
-                state.administration.password_characters
+            let text = link.language.translate_count(
+                state.administration.password_characters,
+                "Choose a password of at least {count} character.",
+                "Choose a password of at least {count} characters.",
+                &[],
             );
-            page(StatusCode::OK, &text, &form(&link))
+            page(link.language, StatusCode::OK, &text, &form(&link))
         }
-        Err(error) => refusal(error, ""),
+        Err(error) => refusal(accepted.unwrap_or_default(), error, ""),
     }
 }
 
@@ -117,16 +125,17 @@ async fn submit(
     body: String,
 ) -> Response {
     let peer = client.peer.ip().to_canonical();
+    let accepted = accepted_language(&headers);
     if let Err(error) = check_encryption(&state, listener, peer, &headers) {
-        return refusal(error, "");
+        return refusal(accepted.unwrap_or_default(), error, "");
     }
     // The link is checked first, so that only its holder can make the server hash a password.
-    let link = match find(&state, &token, peer).await {
+    let link = match find(&state, &token, peer, accepted).await {
         Ok(link) => link,
-        Err(error) => return refusal(error, ""),
+        Err(error) => return refusal(accepted.unwrap_or_default(), error, ""),
     };
     if let Err(error) = set_password(&state, &link, &body).await {
-        return refusal(error, &form(&link));
+        return refusal(link.language, error, &form(&link));
     }
     let address = link.account.address.to_string();
     // Meaning: see [forgotten passwords](docs/admin/logins.md#forgotten-passwords).
@@ -146,51 +155,96 @@ async fn submit(
     if let Some(recovery) = state.recovery.as_ref().filter(|_| link.is_reset) {
         recovery.tell_of_reset(&link.account, peer).await;
     }
-    let steps = next_steps(&state, listener, &link.account);
-    page(StatusCode::OK, &format!("Your password is set. Log in as {address}."), &steps)
+    let text =
+        link.language.translate_with("Your password is set. Log in as {address}.", &[("address", &address)]);
+    page(link.language, StatusCode::OK, &text, &next_steps(&state, listener, &link))
+}
+
+fn accepted_language(headers: &HeaderMap) -> Option<Language> {
+    Language::accepted(headers.get(ACCEPT_LANGUAGE)?.to_str().ok()?)
+}
+
+/// Returns the language that the user has chosen, or else that of the browser, or else that of the domain.
+async fn language_for(state: &ApiState, account: &Account, accepted: Option<Language>) -> Language {
+    let chosen = match &state.recovery {
+        Some(recovery) => recovery.chosen_language(account).await,
+        None => None,
+    };
+    let domain = state.directory.domain_by_id(account.domain).await.ok().flatten();
+    let of_domain = domain.and_then(|domain| Language::named(domain.language.as_ref()?.as_str()));
+    chosen.or(accepted).or(of_domain).unwrap_or_default()
 }
 
 /// Returns the part of the page that leads on to the webmail, to mail programs, and to My account.
-fn next_steps(state: &ApiState, listener: ListenerKind, account: &Account) -> String {
+fn next_steps(state: &ApiState, listener: ListenerKind, link: &Link) -> String {
+    let language = link.language;
     let public = &state.public;
-    let anchor = |url: &str, text: &str| format!("<a href=\"{}\">{text}</a>", escaped(url));
+    let anchor = |url: &str, text: &'static str| {
+        format!("<a href=\"{}\">{}</a>", escape_html(url), language.translate_html(text, &[]))
+    };
+    let section = |title: &'static str, markup: &str| {
+        format!("<h2>{}</h2><p>{markup}</p>", language.translate_html(title, &[]))
+    };
     let mut steps = String::new();
     let own = public.has_webmail.then_some("../mail/");
     if let Some(url) = public.webmail_url.as_deref().or(own) {
-        steps += &format!("<h2>Read your mail</h2><p>{}</p>", anchor(url, "Open the webmail"));
+        steps += &section(translatable("Read your mail"), &anchor(url, translatable("Open the webmail")));
     }
-    let servers = &public.client_setup.servers;
-    let host = escaped(servers.host_name.as_str());
-    let address = escaped(&account.address.to_string());
-    let password =
-        if account.second_factor { "An app password from My account" } else { "Your new password" };
-    let calendars = servers.calendars.as_ref().map_or(String::new(), |server| {
-        format!("<dt>Calendars and contacts</dt><dd>{}</dd>", escaped(&server.url()))
-    });
-    steps += &format!(
-        "<h2>Set up a phone or mail program</h2><p>Add a mail account there. If it asks for settings, enter these:</p>\
-         <dl><dt>Incoming (IMAP)</dt><dd>{host}, port {}, SSL/TLS</dd><dt>Outgoing (SMTP)</dt><dd>{host}, port {}, \
-         SSL/TLS</dd>{calendars}<dt>User name</dt><dd>{address}</dd><dt>Password</dt><dd>{password}</dd></dl>",
-        servers.imaps_port, servers.submissions_port
-    );
-    if let Some(url) = password_link::public_url(state, &signed_profile_path(&account.address)) {
+    let advice =
+        language.translate_html("Add a mail account there. If it asks for settings, enter these:", &[]);
+    steps += &section(translatable("Set up a phone or mail program"), &advice);
+    steps += &program_settings(state, link);
+    if let Some(url) = password_link::public_url(state, &signed_profile_path(&link.account.address)) {
+        let advice = language.translate_html(
+            "On an iPhone, iPad or Mac, {download} or scan this code, and install the profile in Settings.",
+            &[("download", &anchor(&url, translatable("download the profile")))],
+        );
         steps += &format!(
-            "<p>On an iPhone, iPad or Mac, {} or scan this code, and install the profile in Settings.</p>\
-             <div role=\"img\" aria-label=\"QR code of the profile\">{}</div>",
-            anchor(&url, "download the profile"),
+            "<p>{advice}</p><div role=\"img\" aria-label=\"{}\">{}</div>",
+            language.translate_html("QR code of the profile", &[]),
             qr_code::image(&url).unwrap_or_default()
         );
     }
     if public.has_console || public.has_webmail || listener == ListenerKind::Private {
-        let mine = anchor("../#/mine", "My account");
-        steps += &format!(
-            "<h2>Your settings</h2><p>{mine} has your rules, automatic reply and second factor.</p>"
+        let advice = language.translate_html(
+            "{account} has your rules, automatic reply and second factor.",
+            &[("account", &anchor("../#/mine", translatable("My account")))],
         );
+        steps += &section(translatable("Your settings"), &advice);
     }
     steps
 }
 
-async fn find(state: &ApiState, token: &str, peer: IpAddr) -> ApiResult<Link> {
+/// Returns the list of what a mail program asks for.
+fn program_settings(state: &ApiState, link: &Link) -> String {
+    let language = link.language;
+    let servers = &state.public.client_setup.servers;
+    let row = |label: &'static str, value: &str| {
+        format!("<dt>{}</dt><dd>{}</dd>", language.translate_html(label, &[]), escape_html(value))
+    };
+    let server = |port: &str| {
+        language.translate_with(
+            "{host}, port {port}, SSL/TLS",
+            &[("host", servers.host_name.as_str()), ("port", port)],
+        )
+    };
+    let password = match link.account.second_factor {
+        true => language.translate("An app password from My account"),
+        false => language.translate("Your new password"),
+    };
+    let calendars =
+        servers.calendars.as_ref().map(|one| row(translatable("Calendars and contacts"), &one.url()));
+    let rows = [
+        row(translatable("Incoming (IMAP)"), &server(&servers.imaps_port.to_string())),
+        row(translatable("Outgoing (SMTP)"), &server(&servers.submissions_port.to_string())),
+        calendars.unwrap_or_default(),
+        row(translatable("User name"), &link.account.address.to_string()),
+        row(translatable("Password"), password),
+    ];
+    format!("<dl>{}</dl>", rows.concat())
+}
+
+async fn find(state: &ApiState, token: &str, peer: IpAddr, accepted: Option<Language>) -> ApiResult<Link> {
     let missing = || ApiError::not_found("password link");
     let (id, secret) = password_link::parse(token).ok_or_else(missing)?;
     let (account, is_reset) = match state.directory.account_of_password_link(id, &secret).await {
@@ -204,14 +258,19 @@ async fn find(state: &ApiState, token: &str, peer: IpAddr) -> ApiResult<Link> {
         enabled_account(state, id).await?.is_some() && !state.authenticator.has_external_password(&account);
     let is_allowed = state.authenticator.allows_source(&account, peer).await;
     let is_allowed = is_allowed.map_err(|error| ApiError::unavailable(error.to_string()))?;
-    (is_usable && is_allowed).then_some(Link { account, secret, is_reset }).ok_or_else(missing)
+    if !is_usable || !is_allowed {
+        return Err(missing());
+    }
+    let language = language_for(state, &account, accepted).await;
+    Ok(Link { account, secret, is_reset, language })
 }
 
 async fn set_password(state: &ApiState, link: &Link, body: &str) -> ApiResult<()> {
     // A form is encoded like a query.
     let entered = format!("/?{body}").parse().ok().and_then(|uri| Query::<Entered>::try_from_uri(&uri).ok());
     let entered = entered.filter(|entered| entered.password == entered.repeated);
-    let Query(entered) = entered.ok_or_else(|| ApiError::invalid("enter the same password twice"))?;
+    let Query(entered) =
+        entered.ok_or_else(|| ApiError::invalid(link.language.translate("enter the same password twice")))?;
     state.administration.check_chosen_password(
         &entered.password,
         &link.account.address,
@@ -233,36 +292,49 @@ async fn set_password(state: &ApiState, link: &Link, body: &str) -> ApiResult<()
 }
 
 fn form(link: &Link) -> String {
-    let address = escaped(&link.account.address.to_string());
-    let code = match link.needs_code() {
-        true => {
-            "<label>Code of your authenticator app<input name=\"code\" autocomplete=\"one-time-code\" required></label>"
-        }
-        false => "",
+    let field = |label: &'static str, attributes: &str| {
+        format!("<label>{}<input {attributes}></label>", link.language.translate_html(label, &[]))
     };
+    let address = escape_html(&link.account.address.to_string());
     let secret = "type=\"password\" autocomplete=\"new-password\" required";
-    format!(
-        "<form method=\"post\"><label>Address<input value=\"{address}\" autocomplete=\"username\" readonly>\
-         </label><label>New password<input name=\"password\" {secret} autofocus></label>\
-         <label>Repeat it<input name=\"repeated\" {secret}></label>{code}<button>Set the password</button></form>"
-    )
+    let mut fields = vec![
+        field(translatable("Address"), &format!("value=\"{address}\" autocomplete=\"username\" readonly")),
+        field(translatable("New password"), &format!("name=\"password\" {secret} autofocus")),
+        field(translatable("Repeat it"), &format!("name=\"repeated\" {secret}")),
+    ];
+    if link.needs_code() {
+        let attributes = "name=\"code\" autocomplete=\"one-time-code\" required";
+        fields.push(field(translatable("Code of your authenticator app"), attributes));
+    }
+    let label = link.language.translate_html("Set the password", &[]);
+    format!("<form method=\"post\">{}<button>{label}</button></form>", fields.concat())
 }
 
-fn refusal(error: ApiError, form: &str) -> Response {
+fn refusal(language: Language, error: ApiError, form: &str) -> Response {
     match error.status() {
-        status @ StatusCode::NOT_FOUND => {
-            page(status, "This link was used or has expired. Ask for a new one.", "")
+        status @ StatusCode::NOT_FOUND => page(
+            language,
+            status,
+            language.translate("This link was used or has expired. Ask for a new one."),
+            "",
+        ),
+        status if status.is_server_error() => {
+            page(language, status, language.translate("Temporarily unavailable. Try again later."), form)
         }
-        status if status.is_server_error() => page(status, "Temporarily unavailable. Try again later.", form),
-        status => page(status, &format!("Error: {}.", error.into_view().message), form),
+        status => {
+            let message = language.translate_message(&error.into_view().message);
+            page(
+                language,
+                status,
+                &language.translate_with("Error: {message}.", &[("message", &message)]),
+                form,
+            )
+        }
     }
 }
 
-fn escaped(text: &str) -> String {
-    text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;").replace('"', "&quot;")
-}
-
-fn page(status: StatusCode, text: &str, markup: &str) -> Response {
+fn page(language: Language, status: StatusCode, text: &str, markup: &str) -> Response {
+    let title = language.translate_html("Your password", &[]);
     let headers = [
         (CONTENT_TYPE, "text/html; charset=utf-8"),
         (CONTENT_SECURITY_POLICY, POLICY),
@@ -270,10 +342,11 @@ fn page(status: StatusCode, text: &str, markup: &str) -> Response {
         (REFERRER_POLICY, "no-referrer"),
     ];
     let document = format!(
-        "<!doctype html><html lang=\"en\"><meta charset=\"utf-8\"><meta name=\"viewport\" \
-         content=\"width=device-width\"><title>Your password</title><style>{STYLE}</style>\
-         {HEADER}<main><h1>Your password</h1><p>{}</p>{markup}</main></html>\n",
-        escaped(text)
+        "<!doctype html><html {}><meta charset=\"utf-8\"><meta name=\"viewport\" \
+         content=\"width=device-width\"><title>{title}</title><style>{STYLE}</style>\
+         {HEADER}<main><h1>{title}</h1><p>{}</p>{markup}</main></html>\n",
+        language.html_attributes(),
+        escape_html(text)
     );
     (status, headers, document).into_response()
 }

@@ -6,6 +6,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use sterna_gateway_delivery::scripts::Notices;
+use sterna_gateway_language::{Language, translatable};
 use sterna_gateway_net::ip_network::Network;
 use sterna_gateway_net::{Drain, source_networks};
 use sterna_storage_auxiliary::counters::SharedCounters;
@@ -88,41 +89,61 @@ impl Recovery {
 
     /// Sends the code that confirms a recovery address.
     pub(in crate::http) async fn send_code(&self, account: &Account, to: &Address, code: &str) -> Result<()> {
-        let text = format!(
-            "To make this the recovery address of {}, enter this code in My account within a day:\n\n{code}\n\n\
-             If that account is not yours, ignore this message, and give the code to no one.\n",
-            account.address
+        let language = self.notices.language(account).await;
+        let opening = language.translate_with(
+            "To make this the recovery address of {address}, enter this code in My account within a day:",
+            &[("address", &account.address.to_string())],
         );
-        self.notices.send(account, to, "Confirm your recovery address", &text).await
+        let closing = language
+            .translate("If that account is not yours, ignore this message, and give the code to no one.");
+        let text = format!("{opening}\n\n{code}\n\n{closing}\n");
+        self.notices.send(account, to, language.translate("Confirm your recovery address"), &text).await
     }
 
     /// Sends the link that resets a password.
     pub(in crate::http) async fn send_link(&self, account: &Account, to: &Address, url: &str) -> Result<()> {
-        let text = format!(
-            "With this link you choose a new password for {}. It works once, for an hour, and replaces earlier \
-             links.\n\n{url}\n\nIf you have not asked for it, ignore this message. Your password stays as it is.\n",
-            account.address
+        let language = self.notices.language(account).await;
+        let opening = language.translate_with(
+            "With this link you choose a new password for {address}. It works once, for an hour, and replaces earlier \
+             links.",
+            &[("address", &account.address.to_string())],
         );
-        self.notices.send(account, to, "Reset your password", &text).await
+        let closing = language
+            .translate("If you have not asked for it, ignore this message. Your password stays as it is.");
+        let text = format!("{opening}\n\n{url}\n\n{closing}\n");
+        self.notices.send(account, to, language.translate("Reset your password"), &text).await
+    }
+
+    /// Returns the language that a user has chosen, if it can be read.
+    pub(in crate::http) async fn chosen_language(&self, account: &Account) -> Option<Language> {
+        self.notices.chosen_language(account).await.ok().flatten()
     }
 
     /// Notifies an account that its recovery address is confirmed.
     pub(in crate::http) async fn tell_of_address(&self, account: &Account, to: &Address) {
-        let change = format!("If you forget your password, a link that resets it is now sent to {to}.");
-        self.tell(account, "Your account has a new recovery address", &change).await;
+        let change =
+            translatable("If you forget your password, a link that resets it is now sent to {address}.");
+        self.tell(account, translatable("Your account has a new recovery address"), change, &to.to_string())
+            .await;
     }
 
     /// Notifies an account that its password was reset.
     pub(in crate::http) async fn tell_of_reset(&self, account: &Account, peer: IpAddr) {
-        let change = format!(
-            "Your password was reset from {peer}, with a link that was sent to your recovery address."
+        let change = translatable(
+            "Your password was reset from {address}, with a link that was sent to your recovery address.",
         );
-        self.tell(account, "Your password was reset", &change).await;
+        self.tell(account, translatable("Your password was reset"), change, &peer.to_string()).await;
     }
 
     /// Notifies an account of a change that an intruder might have made. A failure is only logged, since the change is made.
-    async fn tell(&self, account: &Account, subject: &str, change: &str) {
-        let text = format!("{change}\n\nIf that was not you, tell your administrator at once.\n");
+    async fn tell(&self, account: &Account, subject: &'static str, change: &'static str, address: &str) {
+        let language = self.notices.language(account).await;
+        let subject = language.translate(subject);
+        let change = language.translate_with(change, &[("address", address)]);
+        let text = format!(
+            "{change}\n\n{}\n",
+            language.translate("If that was not you, tell your administrator at once.")
+        );
         if let Err(error) = self.notices.send(account, &account.address, subject, &text).await {
             // Meaning: a user does not get that message.
             // Remedy: see `error`.

@@ -19,9 +19,12 @@ use super::error::ApiError;
 use super::mail_access::{self, GuardedRoute};
 use super::metering::{self, ADMIN_REQUEST_OCTETS};
 use super::recorded_changes::{self, RecordedRoute};
+use super::routes::Route;
 use super::state::{AdminToken, ApiState, ListenerKind, RegionState};
 use super::views::ObjectView;
-use super::{access, auth, cost, health, metrics, openapi, password_page, problem, routes, scim};
+use super::{
+    access, auth, cost, health, mail_settings, metrics, openapi, password_page, problem, routes, scim,
+};
 use crate::metrics::MetricsExporter;
 
 /// Time limit for an admin request, from reading its body to the start of the response.
@@ -77,9 +80,11 @@ pub fn webmail_routes(state: &Arc<ApiState>, has_jmap: bool) -> Router {
     }
 }
 
-fn webmail(state: &ApiState, listener: ListenerKind) -> Router {
-    let routes = |webmail| sterna_node_webmail::routes(webmail, listener == ListenerKind::Public);
-    state.webmail.clone().map_or_else(Router::new, routes)
+fn webmail(state: &Arc<ApiState>, listener: ListenerKind) -> Router {
+    let Some(webmail) = state.webmail.clone() else { return Router::new() };
+    let api: Router = protected(state, mail_settings::includes).with_state(state.clone());
+    let settings = sterna_node_webmail::with_default_fields(mail_settings::routes(state, listener, &api));
+    sterna_node_webmail::routes(webmail, listener == ListenerKind::Public).merge(settings)
 }
 
 /// Returns only JMAP, for a public HTTPS port without the console and the admin API.
@@ -119,17 +124,15 @@ fn jmap(state: &ApiState, listener: ListenerKind) -> Router {
     context.map_or_else(Router::new, |context| jmap::routes(context, listener == ListenerKind::Public))
 }
 
-/// Returns the API, which is served below `/v1` and also below the older prefix `/api/v1`.
-fn api(state: &Arc<ApiState>, listener: ListenerKind) -> Router {
+/// Returns the selected routes of the table, with the layers that enforce it. They need a request with its caller.
+fn protected(state: &Arc<ApiState>, is_selected: fn(&Route) -> bool) -> Router<Arc<ApiState>> {
     let views: Vec<_> = routes::table().into_iter().filter(|route| route.shows_object).collect();
     let view_paths: Vec<&str> = views.iter().map(|route| route.path).collect();
     let views =
         views.into_iter().fold(Router::new(), |router, route| router.route(route.path, route.handler));
     let views = views.with_state(state.clone());
-    let meter =
-        |body, cost| middleware::from_fn_with_state((state.budget.clone(), body, cost), metering::meter);
     let mut protected = Router::new();
-    for route in routes::table() {
+    for route in routes::table().into_iter().filter(is_selected) {
         let path = route.path;
         let view = ObjectView::new(&views, &view_paths, route.path);
         let guarded = GuardedRoute { state: state.clone(), needs: route.mail_access, view: view.clone() };
@@ -138,19 +141,26 @@ fn api(state: &Arc<ApiState>, listener: ListenerKind) -> Router {
         // A request passes these layers in this order.
         let layers = (
             middleware::from_fn_with_state((state.clone(), route.access), access::check),
-            meter(route.body, route.cost),
+            middleware::from_fn_with_state((state.budget.clone(), route.body, route.cost), metering::meter),
             middleware::from_fn_with_state(guarded, mail_access::check),
             middleware::from_fn_with_state(recorded, recorded_changes::record),
             middleware::from_fn(cost::hand_to_job),
         );
         protected = protected.route(path, route.handler.layer(layers));
     }
+    protected
+}
+
+/// Returns the API, which is served below `/v1` and also below the older prefix `/api/v1`.
+fn api(state: &Arc<ApiState>, listener: ListenerKind) -> Router {
+    let meter =
+        |body, cost| middleware::from_fn_with_state((state.budget.clone(), body, cost), metering::meter);
     let document = Arc::new(OnceLock::new());
     let document = move || async move {
         let text = document.get_or_init(|| Bytes::from(openapi::document().to_string()));
         ([(header::CONTENT_TYPE, "application/json")], text.clone())
     };
-    let api = protected
+    let api = protected(state, |_| true)
         .fallback(async || ApiError::not_found("this path"))
         .layer(middleware::from_fn_with_state(state.clone(), auth::identify))
         .route("/openapi.json", get(document));

@@ -92,6 +92,14 @@ pub(super) async fn find(
     Ok(None)
 }
 
+/// Returns the account of a secret; `None` without a valid session. The caller must have checked the CSRF token.
+pub(super) async fn of_secret(state: &ApiState, secret: SessionSecret) -> ApiResult<Option<SignedIn>> {
+    let Some(OpenSession { session, account, .. }) = state.browser_sessions().find(&secret).await? else {
+        return Ok(None);
+    };
+    sign_in(state, account, Proof::Password { session: Box::new(session), secret }).await.map(Some)
+}
+
 /// Reads the webmail's cookie, unless the webmail is off.
 pub(in crate::http) fn mail_secret(
     state: &ApiState,
@@ -174,5 +182,13 @@ pub(super) async fn sign_in(state: &ApiState, account: Arc<Account>, proof: Proo
     let needs_second_factor = single_sign_on.is_none()
         && !account.second_factor
         && domain.is_some_and(|domain| domain.needs_second_factor);
-    Ok(SignedIn { account, role, needs_second_factor, proof, source: None, is_from_browser: false })
+    Ok(SignedIn {
+        account,
+        role,
+        needs_second_factor,
+        proof,
+        source: None,
+        is_from_browser: false,
+        is_from_webmail: false,
+    })
 }

@@ -26,6 +26,7 @@ use sterna_storage_directory::Directory;
 use sterna_storage_mail::mailstore::MailStore;
 use sterna_storage_mail::queue::Queue;
 use sterna_storage_types::{Result, Secret};
+use tokio::sync::watch;
 
 use super::recovery::Recovery;
 use super::subjects::{AccessSettings, Logs, Maintenance, PublicEndpoints, SpamState};
@@ -111,7 +112,11 @@ impl ApiState {
 
     /// Returns the sessions of browsers.
     pub(in crate::http) fn browser_sessions(&self) -> BrowserSessions {
-        BrowserSessions { directory: self.directory.clone(), allows_passwords: self.access.console_passwords }
+        BrowserSessions {
+            directory: self.directory.clone(),
+            authenticator: self.authenticator.clone(),
+            allows_passwords: self.access.console_passwords,
+        }
     }
 
     /// Returns whether callers can have a role on this port. They cannot if it serves the API only for the webmail.
@@ -139,6 +144,8 @@ pub struct RegionState {
     pub cluster: Option<Arc<ClusterNode>>,
     /// Accepts mail for the primary region, if this node is in a backup region.
     pub backup: Option<BackupMx>,
+    /// Has the mail that this node has held before its region became the primary one, as long as any is left.
+    pub formerly_held: watch::Sender<Option<BackupMx>>,
     /// Domains, accounts, aliases.
     pub directory: Directory,
 }

@@ -108,7 +108,7 @@ routes! {
     change_domain(name: &DomainName) body(DomainChange) -> Changed<DomainView> = PATCH "/domains/{name}";
     delete_domain(name: &DomainName) query(DeleteDomainQuery { accounts: bool })
         -> ProgressLine<Changed<DeletedView>> = DELETE "/domains/{name}";
-    logo -> LogoView = GET "/domains/{name}/logo";
+    logo(name: &DomainName) -> LogoView = GET "/domains/{name}/logo";
     set_logo(name: &DomainName) body(NewLogoView) -> Changed<Empty> = PUT "/domains/{name}/logo";
     delete_logo(name: &DomainName) -> Changed<Empty> = DELETE "/domains/{name}/logo";
     dns_records(name: &DomainName) query(DnsQuery { all: Option<bool>, held: Option<bool>, stage: Option<DnsStage> })
@@ -288,6 +288,9 @@ routes! {
         = POST "/accounts/{address}/import/lookup";
     import_step(address: &Address) raw(Bytes) -> ImportAnswerView = POST "/accounts/{address}/import/steps";
     export_archive query(ArchiveQuery) -> Bytes = GET "/accounts/{address}/export";
+    export_settings(address: &Address) -> AccountSettingsView = GET "/accounts/{address}/export/settings";
+    import_settings(address: &Address) body(AccountSettingsView) -> ImportedSettingsView
+        = POST "/accounts/{address}/import/settings";
     import_mail_files query(MailImportQuery) raw(Bytes) -> ProgressLine<MailImportView>
         = POST "/accounts/{address}/import/files";
     import_from_imap query(MailImportQuery) body(ImapImportView) -> ProgressLine<MailImportView>

@@ -96,11 +96,13 @@ impl Generation {
     /// Replaces folders that are old copies by empty ones, and raises the generation. Must be called before
     /// the groups are opened.
     ///
-    /// If the bucket is unavailable, awaits `introduction`, which connects to the other nodes. The folders
-    /// are then compared with the generation that the other nodes remember for this node. `worker`
-    /// compares the folders with the bucket later.
+    /// Awaits `introduction`, which connects to the other nodes. The generation that they remember for this node
+    /// counts only if the bucket is unavailable; `worker` then compares the folders with the bucket later. It can be
+    /// too high: in a new bucket, the count begins again if no folder has kept its number.
     pub(crate) async fn begin(&self, introduction: impl Future<Output = ()>) -> Result<()> {
-        match self.witnessed().await {
+        let witnessed = self.witnessed().await;
+        introduction.await;
+        match witnessed {
             Ok(Some(witnessed)) => {
                 let next = self.compare(witnessed).await?;
                 self.is_compared.store(true, Ordering::Release);
@@ -120,7 +122,6 @@ impl Generation {
                     %error,
                     "bucket unavailable, will check later whether the data folder is an old copy"
                 );
-                introduction.await;
                 if let Some(remembered) = self.stated.remembered() {
                     self.compare(remembered).await?;
                 }
@@ -189,7 +190,8 @@ impl Generation {
         if witnessed.is_none() {
             ensure_owned(&self.bucket).await?;
         }
-        let next = next_generation(&known, witnessed);
+        // Otherwise a start without the bucket could take current folders for an old copy.
+        let next = next_generation(&known, witnessed.max(self.stated.remembered()));
         blocking(move || known.iter().try_for_each(|(folder, _)| folder.set_generation(next))).await?;
         self.note_written(next);
         self.witness(next).await?;
@@ -274,7 +276,7 @@ fn replace_or_raise(folders: &[ReplicaFolder], witnessed: u64) -> Result<u64> {
             "old copy of this node's data found and moved aside: the other nodes have to copy their state to this one. \
              If all nodes have old copies and no other region was promoted, run `sterna cluster recover` on one of them"
         );
-        folder.replace()?;
+        folder.replace_at(witnessed)?;
     }
     Ok(next)
 }
@@ -390,6 +392,55 @@ mod tests {
         write_both("generation", b"x");
         data.start().begin(ready(())).await.expect("begins");
         assert_eq!(data.old_copies(), [true, true]);
+    }
+
+    #[tokio::test]
+    async fn count_in_new_bucket_makes_no_old_copy() {
+        let data = Data::new().await;
+        let earlier = StatedData::default();
+        earlier.set_generation(500);
+        let other = StatedData::default();
+        other.heard(NodeId(3), earlier.statement_to(NodeId(1)));
+        // After a promotion, the node runs without reaching the other node, and crashes.
+        data.folders()
+            .iter()
+            .for_each(|folder| folder.set_generation(ReplicaFolder::CURRENT).expect("writes"));
+        data.start().raise().await.expect("raises");
+
+        let generation = data.start();
+        let introduction = async { generation.stated.heard(NodeId(1), other.statement_to(NodeId(3))) };
+        generation.begin(introduction).await.expect("begins");
+        assert_eq!(data.old_copies(), [false, false]);
+        generation.raise().await.expect("raises");
+        assert_eq!(data.witnessed().await, Some(501));
+    }
+
+    /// The group accepts a folder only if its incarnation is higher than that of the last one.
+    #[tokio::test]
+    async fn copy_put_back_again_succeeds_last_folder() {
+        let data = Data::new().await;
+        let incarnation = async || {
+            let group = Group::open(data.groups[1].clone(), Arc::new(NoTransport)).await.expect("opens");
+            group.close().await;
+            group.incarnation()
+        };
+        let [_, folder] = data.folders();
+        data.start().raise().await.expect("raises");
+        let mut last = incarnation().await;
+        data.start().raise().await.expect("raises");
+        folder.set_generation(1).expect("writes");
+        for round in 0..12 {
+            if round % 2 == 1 {
+                // This start ends before it writes to the bucket.
+                replace_or_raise(&data.folders(), data.witnessed().await.expect("written"))
+                    .expect("replaces");
+            }
+            data.start().begin(ready(())).await.expect("begins");
+            let next = incarnation().await;
+            assert!((1..=1 << 48).contains(&next.wrapping_sub(last)), "round {round}: {next} after {last}");
+            last = next;
+            folder.restore_old_copy().expect("puts back");
+        }
     }
 
     #[tokio::test]

@@ -32,8 +32,11 @@ pub(crate) fn is_replaced(group: &Group) -> bool {
 /// the group.
 pub fn obstacle(group: &Group) -> Option<String> {
     is_replaced(group).then(|| {
-        let group = group.name();
-        format!("old copy of this node's data found, waiting until the Raft group {group} has copied its state here")
+        let name = group.name();
+        match group.status().stopped_reason {
+            Some(reason) => format!("old copy of this node's data found, and the Raft group {name} has stopped: {reason}"),
+            None => format!("old copy of this node's data found, waiting until the Raft group {name} has copied its state here"),
+        }
     })
 }
 

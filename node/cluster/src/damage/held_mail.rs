@@ -65,7 +65,7 @@ impl Work for HeldMail {
         for finding in record.all().await? {
             let object = ObjectName::from_path(&finding.name.as_str().into());
             let has_mail = matches!(object, Some(ObjectName::Segment(_) | ObjectName::Body(_)));
-            // No repair runs here, which would end the finding of a deleted object.
+            // Nothing else ends the finding of an object once its mail is repaired or deleted.
             if has_mail && self.bodies.touched_bodies(&finding).await?.1 == 0 {
                 record.resolve(finding.place, &finding.name).await?;
             } else {

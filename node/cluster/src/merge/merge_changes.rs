@@ -1,4 +1,5 @@
-//! The part of a merge that is not mail: the directory, rights, the audit log and the cluster key.
+//! The part of a merge that is not new mail: the directory, rights, older messages, settings, the audit log
+//! and the cluster key.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -6,18 +7,18 @@ use std::sync::Arc;
 use sterna_node_config::{Config, cluster_key};
 use sterna_storage_auxiliary::trace::TraceStore;
 use sterna_storage_auxiliary::webhooks::WebhookStore;
-use sterna_storage_kv::merge::position::{self, Treatment};
 use sterna_storage_kv::merge::{EraVersion, Unmerged, note_promotion};
 use sterna_storage_kv::moving::DatabaseRole;
 use sterna_storage_kv::{data_loss, durable_fs};
 use sterna_storage_mail::former_changes;
-use sterna_storage_mail::former_changes::{DatabasePair, FormerChanges};
+use sterna_storage_mail::former_changes::{DatabasePair, FormerChanges, LeftChanges};
 use sterna_storage_raft::ReplicaFolder;
 use sterna_storage_raft::cluster::Roster;
 use sterna_storage_raft::membership::quorum_loss::era_of_version;
 use sterna_storage_types::{ClusterKey, Result, boxed};
 
 use crate::groups::{CONFIG_GROUP, MAIL_GROUP, group_config};
+use crate::keys::key_file;
 use crate::keys::key_rotation::KeyRotation;
 use crate::merge::left_behind::removed_nodes;
 use crate::stores::Stores;
@@ -28,12 +29,6 @@ const ROTATING_FILE: &str = "cluster.key.merging";
 
 fn in_era(version: u64) -> EraVersion {
     EraVersion { era: era_of_version(version), version }
-}
-
-/// Returns whether a former node's mail store has commits that the promoted region lacked, as far as that is known.
-pub(super) async fn has_later_mail(node: &FormerNode, stores: &Stores) -> Result<bool> {
-    let version = in_era(node.versions()[1]);
-    Ok(position::begin(&stores.directory_db, DatabaseRole::Mail, version, false).await? != Treatment::Skip)
 }
 
 /// Records what later merges need to know of a promotion. Must be called at each start, before the stores recover
@@ -74,15 +69,16 @@ pub(crate) struct ChangesMerge<'a> {
 
 impl ChangesMerge<'_> {
     /// Returns what stays unmerged. Does nothing unless a promotion has left the node behind.
-    pub(crate) async fn run(&self, node: &FormerNode, data: &Path) -> Result<Vec<Unmerged>> {
+    pub(crate) async fn run(&self, node: &FormerNode, data: &Path) -> Result<LeftChanges> {
         let stores = self.stores;
         let former = &node.databases;
         let losses = data_loss::count(&mut former.mail.begin()).await?;
         if stores.mail.next_recorded_loss(losses).await?.is_none() {
-            return Ok(Vec::new());
+            return Ok(LeftChanges::default());
         }
         let [config_version, mail_version] = node.versions().map(in_era);
         let webhooks = WebhookStore::new(stores.mail_db.clone(), stores.cluster_key.clone());
+        let former_key = key_file::for_reading(data, &stores.cluster_key);
         let changes = FormerChanges {
             config_db: DatabasePair {
                 former: &former.config,
@@ -97,9 +93,11 @@ impl ChangesMerge<'_> {
             directory: &stores.directory,
             mail: &stores.mail,
             webhooks: &webhooks,
+            cluster_key: &stores.cluster_key,
+            former_key: &former_key,
             is_dry_run: self.is_dry_run,
         };
-        let mut unmerged = Box::pin(changes.run()).await?;
+        let LeftChanges { changes: mut unmerged, flags } = Box::pin(changes.run()).await?;
         let roster = Roster::new(former.config.clone(), stores.cluster_key.clone());
         unmerged.extend(removed_nodes(&roster, self.cluster.registrar().roster()).await?);
         // The keys come second, so that the rotation also encrypts the merged secrets again. Mail must not wait for
@@ -116,7 +114,7 @@ impl ChangesMerge<'_> {
             let audit = TraceStore::audit(stores.mail_db.clone());
             audit.merge_from(&TraceStore::audit(former.mail.clone()), None).await?;
         }
-        Ok(unmerged)
+        Ok(LeftChanges { changes: unmerged, flags })
     }
 
     /// Rotates the cluster key, if the former region has done so alone. Returns a line in a dry run.

@@ -1,5 +1,5 @@
 //! A node that has returned after a promotion merges its former state. It deletes that state once everything in it
-//! is merged, or named in a report that the operator has confirmed. Only flags are given up without one.
+//! is merged, or named in a report that the operator has confirmed. Differences in flags need none.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -146,9 +146,9 @@ impl OwnPast {
         let report = MergeReports::id(ClusterFolder::below(&data).epoch()?, &lines);
         // Users read mail in every gap, and go on here. So flags neither need a confirmation nor outdate one.
         if lines.is_empty() && !merged.flags.is_empty() {
-            // Meaning: messages were read or flagged only in the former primary region, whose state [is
-            // deleted all the same](docs/operate/merge.md#the-merge).
-            tracing::info!(accounts = merged.flags.len(), "the gap's flags of older messages are not merged");
+            // Meaning: both regions have changed the flags of some messages, which [have those of
+            // both](docs/operate/merge-users.md#older-messages) now.
+            tracing::info!(accounts = merged.flags.len(), "older messages have other flags than in the gap");
         }
         if lines.is_empty() || self.reports.is_confirmed(&report).await? {
             return self.delete(&data, former_node).await.map(|()| None);
@@ -175,7 +175,9 @@ impl OwnPast {
             "this node's former state is not fully merged: see `sterna region merges`"
         );
         let mut missing = Vec::new();
-        for (address, _) in merged.missing.into_iter().take(AWAITED_ACCOUNTS) {
+        let with_mail = merged.missing.into_iter().map(|(address, _)| address);
+        let awaited: Vec<Address> = with_mail.chain(merged.awaited).take(AWAITED_ACCOUNTS).collect();
+        for address in awaited {
             // The address may still belong to an older account.
             if self.stores.directory.account_by_address(&address).await?.is_none() {
                 missing.push(address);

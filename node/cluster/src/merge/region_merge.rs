@@ -9,12 +9,13 @@ use sterna_node_config::{Config, body_storage};
 use sterna_storage_bodies::objects::ExpectedOwner;
 use sterna_storage_groupware::MergeRules;
 use sterna_storage_kv::merge::Unmerged;
-use sterna_storage_transfer::standby::{FormerPrimary, MergedMailbox, Refill, merge_groupware, refill};
+use sterna_storage_transfer::standby::{
+    FormerPrimary, MergedMailbox, NewAccountsMerge, Refill, merge_groupware, refill,
+};
 use sterna_storage_types::{Address, Error, Result, boxed};
 use tokio::sync::Mutex;
 
-use crate::merge::left_behind::LeftBehind;
-use crate::merge::merge_changes::{ChangesMerge, has_later_mail};
+use crate::merge::merge_changes::ChangesMerge;
 use crate::stores::Stores;
 use crate::{ClusterNode, FormerNode};
 
@@ -42,11 +43,14 @@ pub struct MergeReport {
     /// Accounts that do not exist in this installation, each with the number of messages that only the former
     /// primary region received. These messages are not merged.
     pub missing: Vec<(Address, u64)>,
+    /// Accounts that only the former primary region has created, also those without mail. Their settings wait for them.
+    /// A dry run does not look for them.
+    pub awaited: Vec<Address>,
     /// What the merge found in the queue of the former primary region.
     pub queue: MergedQueue,
     /// Objects of older messages that the standby had not copied. A dry run does not look for them.
     pub objects: Refill,
-    /// The accounts whose older messages got other flags in the former primary region. These need no operator.
+    /// The accounts in which older messages have other flags than in the former primary region. These need no operator.
     pub flags: Vec<Unmerged>,
     /// Everything else that stays in the former primary region.
     pub unmerged: Vec<Unmerged>,
@@ -106,11 +110,12 @@ impl RegionMerge {
         let node = FormerNode::open(config, cluster, data).await;
         let node = node.map_err(|error| Error::Invalid(format!("{error:#}").into()))?;
         let merge = async {
-            // Revocations come first: they need no bucket, and take less time than mail.
+            // Revocations come first. Like the changes of older messages, they need no bucket.
             let changes = ChangesMerge { config, cluster, stores, is_dry_run };
-            let unmerged = Box::pin(changes.run(&node, data)).await?;
+            let left = Box::pin(changes.run(&node, data)).await?;
             let mut report = Box::pin(self.merge(&node, data, is_dry_run, progress)).await?;
-            report.unmerged.extend(unmerged);
+            report.unmerged.extend(left.changes);
+            report.flags = left.flags;
             if node.is_shortened {
                 let change = "has lost its end, so mail may be missing. Merge another voter's folder too";
                 report.unmerged.push(Unmerged::mail("the node's log", change));
@@ -139,20 +144,20 @@ impl RegionMerge {
             merge_groupware(&former, &stores.groupware(), &stores.directory, &**meetings, is_dry_run).await;
         let mut report = MergeReport::default();
         if !is_dry_run {
+            let Stores { mail, directory, spam, .. } = stores;
+            let new_accounts = NewAccountsMerge { former: &former, mail, directory, spam };
+            let left = new_accounts.run().await?;
+            report.awaited = left.awaited;
+            report.unmerged = left.unmerged;
             report.objects = Box::pin(refill(&former, &stores.mail_db, &stores.bodies)).await?;
         }
         let mail = Box::pin(merge_mail(&former, &stores.for_hand_over(), is_dry_run, progress)).await?;
         // Mail does not wait for calendars. But after their error there is no report that could be confirmed.
-        report.unmerged = groupware?;
+        report.unmerged.extend(groupware?);
         report.mailboxes = mail.mailboxes;
         report.missing = mail.missing;
         report.queue = mail.queue;
         report.unmerged.extend(mail.unmerged);
-        if has_later_mail(node, stores).await? {
-            let LeftBehind { changes, flags } = Box::pin(LeftBehind::of_accounts(&former, stores)).await?;
-            report.unmerged.extend(changes);
-            report.flags = flags;
-        }
         if !is_dry_run {
             let messages: u64 = report.mailboxes.iter().map(|(_, mailbox)| mailbox.new).sum();
             let (queued, objects) = (report.queue.new, report.objects.copied);

@@ -1,4 +1,4 @@
-//! The rules that give an epoch at most one plan in a region with a witness. Contains no I/O.
+//! The rules that give an epoch at most one plan in a region. Contains no I/O.
 //!
 //! A plan needs a quorum of standbys that are frozen for its coordinator, and any two quorums share a standby. A
 //! node leaves its coordinator only once that one has given up the role for good, so it counts for one plan.
@@ -8,15 +8,21 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::region_files::{Promotion, Stage};
 
-/// Returns whether the nodes that are `present` may make a plan. Exactly half of the standbys suffice if the
-/// witness has given the epoch to their coordinator, which it does for one node only.
-pub(super) fn is_quorum<T>(standbys: &BTreeSet<u64>, present: &BTreeMap<u64, T>, is_named: bool) -> bool {
+/// Returns whether the nodes that are `present` may make a plan. Exactly half of the standbys suffice if they
+/// win the tie: the witness has given the epoch to their coordinator, which it does for one node only. Without a
+/// witness, [`has_first_standby`] decides.
+pub(super) fn is_quorum<T>(standbys: &BTreeSet<u64>, present: &BTreeMap<u64, T>, wins_tie: bool) -> bool {
     let count = standbys.iter().filter(|node| present.contains_key(node)).count();
     match (2 * count).cmp(&standbys.len()) {
         Ordering::Greater => true,
-        Ordering::Equal => is_named,
+        Ordering::Equal => wins_tie,
         Ordering::Less => false,
     }
+}
+
+/// Returns whether the standby with the lowest number is `present`.
+pub(super) fn has_first_standby<T>(standbys: &BTreeSet<u64>, present: &BTreeMap<u64, T>) -> bool {
+    standbys.first().is_some_and(|first| present.contains_key(first))
 }
 
 /// Returns the coordinator of `node`, which has followed `coordinator` so far. `reported` has the promotions of the
@@ -77,6 +83,20 @@ mod tests {
             }
         }
         assert!(!is_quorum(&[0, 1].into(), &nodes(0b101), false), "node 2 is no standby");
+    }
+
+    #[test]
+    fn one_side_of_each_split_has_quorum_without_witness() {
+        for count in 1..=5u64 {
+            let standbys: BTreeSet<u64> = (0..count).collect();
+            let has_quorum = |bits: u64| {
+                let present = nodes(bits);
+                is_quorum(&standbys, &present, has_first_standby(&standbys, &present))
+            };
+            for bits in 0..64u64 {
+                assert_ne!(has_quorum(bits), has_quorum(!bits), "{bits:b} of {count}");
+            }
+        }
     }
 
     #[test]

@@ -2,13 +2,14 @@
 //! A node takes a new role by restarting, so each step is also the recovery from a crash at that step.
 //!
 //! Reading order: `calls` (between nodes), `bodies_home` (which bucket is in use), `observe` (follows the
-//! topology), `switch`, `promotion` with `agreement` and `offline_steps`, `lease` with `named_standbys`,
+//! topology), `switch`, `promotion` with `agreement` and `offline_steps`, `lease` with `named_standbys` and `lease_check`,
 //! `takeover` (promotion without an operator), `votes` (for standbys that have missed it), `tasks`, `status`.
 
 mod agreement;
 mod bodies_home;
 mod calls;
 mod lease;
+mod lease_check;
 mod named_standbys;
 mod observe;
 mod offline_steps;

@@ -12,7 +12,7 @@ use sterna_storage_transfer::standby;
 use sterna_storage_types::{Error, Result, boxed};
 use tokio::time::{sleep, timeout};
 
-use super::agreement::{is_quorum, next_coordinator};
+use super::agreement::{has_first_standby, is_quorum, next_coordinator};
 use super::calls::{Call, Report};
 use super::switch::future_voters;
 use crate::copies::generation;
@@ -74,12 +74,11 @@ impl ClusterNode {
                 "the primary region still runs at {running}: use `sterna region switch`, or stop those nodes"
             ));
         }
-        if placement.witness.is_some() {
-            let standbys = self.region_standbys(&topology);
-            let reports = self.ask_nodes(standbys.clone(), Call::Look).await;
-            if !is_quorum(&standbys, &reports, true) {
-                return Err(Error::Unavailable(NO_QUORUM.into()));
-            }
+        let standbys = self.region_standbys(&topology);
+        let reports = self.ask_nodes(standbys.clone(), Call::Look).await;
+        let may_win_tie = placement.witness.is_some() || has_first_standby(&standbys, &reports);
+        if !is_quorum(&standbys, &reports, may_win_tie) {
+            return Err(Error::Unavailable(NO_QUORUM.into()));
         }
         let node = self.identity.node.0;
         let epoch = placement.epoch();
@@ -230,11 +229,14 @@ impl ClusterNode {
         if own.is_automatic && present < blocking_minority(successors.len()) {
             return Err(unavailable("too few standbys answer: the others may still grant leases"));
         }
-        // With a witness, the nodes that do not answer may be making a plan of their own. Without one, only the
-        // operator begins a promotion.
+        // The nodes that do not answer may be making a plan of their own.
         let standbys = self.region_standbys(topology);
-        let is_named = !is_quorum(&standbys, answers, false) && self.is_named_by_witness(own).await;
-        if self.placement.witness.is_some() && !is_quorum(&standbys, answers, is_named) {
+        let wins_tie = if self.placement.witness.is_some() {
+            !is_quorum(&standbys, answers, false) && self.is_named_by_witness(own).await
+        } else {
+            has_first_standby(&standbys, answers)
+        };
+        if !is_quorum(&standbys, answers, wins_tie) {
             return Err(unavailable(NO_QUORUM));
         }
         let plan_group = |place: usize| {

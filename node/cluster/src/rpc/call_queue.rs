@@ -197,7 +197,8 @@ impl CallSender {
         Some((call, self.octets.clone().acquire_many_owned(units as u32).await.ok()?))
     }
 
-    /// Returns the connection. Reconnects if it was closed or the node's address has changed.
+    /// Returns the connection. Reconnects if it was closed, the node's address has changed, or another node
+    /// reports its removal. In that last case only the handshake is repeated.
     async fn connected(&mut self) -> Result<Sender, String> {
         let Some(address) = self.dialer.peers.address(self.to) else {
             self.link = None;
@@ -206,6 +207,7 @@ impl CallSender {
         if let Some((at, sender)) = &self.link
             && *at == address
             && !sender.is_closed()
+            && !self.dialer.peers.updates().is_removed(self.to)
         {
             return Ok(sender.clone());
         }

@@ -21,6 +21,8 @@ use crate::pki::identity::Incarnation;
 /// How long a starting node tries to connect to the other nodes, to learn whether it was removed from the
 /// cluster.
 const INTRODUCTION_TIMEOUT: Duration = Duration::from_secs(1);
+/// Interval and timeout of the handshakes with which a node asks for updates of an outdated list.
+const UPDATE_INTERVAL: Duration = Duration::from_secs(4);
 
 /// Sends calls to other nodes. Dropping it closes its connections.
 #[derive(Debug)]
@@ -48,7 +50,7 @@ impl RpcClient {
     }
 
     /// Connects to all other nodes once, for at most `INTRODUCTION_TIMEOUT`. If this node was
-    /// removed from the cluster, their answers reveal the removal.
+    /// removed from the cluster, their answers reveal the removal. They also update an outdated list.
     pub(crate) async fn introduce(&self, own: NodeId) {
         self.introduce_within(own, INTRODUCTION_TIMEOUT).await;
     }
@@ -60,6 +62,23 @@ impl RpcClient {
         let task = SharedTask::spawn();
         let dialed = others.map(|(node, address)| self.dialer.dial(*node, address, &task));
         let _ = tokio::time::timeout(timeout, futures::future::join_all(dialed)).await;
+    }
+
+    /// Asks the other nodes for updates at intervals, while the list is outdated. Never returns.
+    pub(crate) async fn keep_updating_list(&self, own: NodeId) {
+        loop {
+            tokio::time::sleep(UPDATE_INTERVAL).await;
+            if !self.dialer.peers.is_current(Instant::now()) {
+                self.update_list(own).await;
+            }
+        }
+    }
+
+    /// Asks the other nodes for updates once.
+    pub(crate) async fn update_list(&self, own: NodeId) {
+        let begun = Instant::now();
+        self.introduce_within(own, UPDATE_INTERVAL).await;
+        self.dialer.peers.updates().expire(begun);
     }
 
     /// Returns the known nodes other than `own`.

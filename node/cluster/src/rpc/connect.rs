@@ -121,7 +121,9 @@ impl Dialer {
             let greeted = self.greet(to, stream, task).await;
             // A TLS alert about this node's removal is trusted only here, after the TLS handshake has
             // authenticated the peer. Before the handshake is complete, anyone could send such an alert.
-            if greeted.as_ref().is_err_and(|reason| reason.contains(tls::REMOVED)) {
+            if greeted.as_ref().is_err_and(|reason| reason.contains(tls::REMOVED))
+                && !self.peers.updates().is_removed(to)
+            {
                 self.peers.report_removal(to);
             }
             greeted.map_err(|reason| self.with_certificate_problem(reason))
@@ -154,6 +156,16 @@ impl Dialer {
         task: &SharedTask,
     ) -> Result<Sender, String> {
         let (sender, status, octets) = self.exchange_hellos(to, stream, task).await?;
+        let theirs = Hello::read(&octets);
+        if let Ok(Hello { update: Some(update), .. }) = &theirs {
+            self.peers.report_update(to, update.clone());
+        }
+        if self.peers.updates().is_removed(to) {
+            return Err("another node reports that it was removed from the cluster".to_owned());
+        }
+        if status == StatusCode::SERVICE_UNAVAILABLE && theirs.is_ok() {
+            return Err("an earlier run of this node is still connected to it".to_owned());
+        }
         if status == handshake::UNCONFIRMED {
             return Err("too few voters have confirmed to it that this node is still a member".to_owned());
         }
@@ -164,7 +176,7 @@ impl Dialer {
             }
             return Err(told);
         }
-        let theirs = Hello::read(&octets)?;
+        let theirs = theirs?;
         theirs.check(self.peers.current().data_format)?;
         self.peers.report_data_format(to, theirs.data_format);
         self.peers.stated().heard(to, theirs.data);
@@ -181,7 +193,8 @@ impl Dialer {
         let mut sender = start_http(stream, task).await?;
         let data = self.peers.stated().statement_to(to);
         let own = Hello::new(self.incarnation).at(self.address.clone()).with_data(data);
-        let greeting = own.listing(&self.peers.confirmable()).write();
+        let greeting =
+            own.listing(&self.peers.confirmable()).with_outdated(&self.peers.outdated_nodes()).write();
         let response = send_request(&mut sender, handshake::HELLO, greeting.into()).await?;
         let (status, octets) = read_response(response, HELLO_OCTETS).await?;
         if let Ok(theirs) = Hello::read(&octets) {

@@ -87,8 +87,9 @@ impl NodeConnection {
             (StatusCode::UPGRADE_REQUIRED, format!("incompatible releases; the called node says about node {}: {reason}", self.from.node))
         })?;
         self.peers.confirmations().heard(self.from.node, theirs.listed());
-        let own = Hello::new(self.incarnation).listing(&self.peers.confirmable());
-        if !tls::is_trusted(&self.certificate, &self.peers) {
+        let mut own = Hello::new(self.incarnation).listing(&self.peers.confirmable());
+        own.update = (!theirs.outdated.is_empty()).then(|| self.peers.update_for(&theirs.outdated));
+        if !tls::is_trusted(&self.certificate, &self.peers) || self.is_refused() {
             return Ok(answer(handshake::UNCONFIRMED, own.write()));
         }
         match self.connected.register(self.from.node, theirs.incarnation, self.peer.ip(), Instant::now()) {
@@ -107,6 +108,10 @@ impl NodeConnection {
                 let own = own.with_data(stated.statement_to(self.from.node));
                 Ok(answer(StatusCode::OK, own.write()))
             }
+            // A node that has restarted after a power loss needs its update too.
+            Err(duplicate) if !duplicate.is_certain && own.update.is_some() => {
+                Ok(answer(StatusCode::SERVICE_UNAVAILABLE, own.write()))
+            }
             Err(duplicate) if !duplicate.is_certain => {
                 let reason = format!("an earlier run of node {} is still connected", self.from.node);
                 Err((StatusCode::SERVICE_UNAVAILABLE, reason))
@@ -124,6 +129,10 @@ impl NodeConnection {
         }
     }
 
+    fn is_refused(&self) -> bool {
+        self.peers.refuses(self.from.node, &self.certificate.key)
+    }
+
     async fn call(
         &self,
         lane: Channel,
@@ -133,6 +142,10 @@ impl NodeConnection {
         let Some(presence) = self.presence.get() else {
             return Err((StatusCode::FORBIDDEN, "the handshake must come first".into()));
         };
+        // An update of the list may have arrived since the handshake.
+        if self.is_refused() {
+            return Err((StatusCode::FORBIDDEN, "the calling node is not a member".into()));
+        }
         // A caller that is not in the node list may have joined while this node was down. Its Raft calls are
         // accepted, because a quorum may need its vote. But the caller must not read or change stored data
         // until it is in the list.

@@ -12,6 +12,7 @@ use sterna_storage_raft::cluster::NodeAddress;
 use sterna_storage_raft::{Channel, NodeId};
 
 use super::releases::{OLDEST_PEER, Release};
+use crate::list_updates::ListUpdate;
 use crate::pki::identity::{Identity, Incarnation};
 use crate::stated_data::DataStatement;
 
@@ -98,6 +99,12 @@ pub(crate) struct Hello {
     /// The nodes that it confirms as members. Releases up to 1.0 do not send this field.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     listed: BTreeSet<u64>,
+    /// The caller's nodes, if it asks for an update of its list. Releases up to 1.0 ignore this field.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub(crate) outdated: BTreeSet<u64>,
+    /// The answer to `outdated`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) update: Option<ListUpdate>,
 }
 
 impl Hello {
@@ -113,6 +120,8 @@ impl Hello {
             data_format: DataFormat::CURRENT,
             data: DataStatement::default(),
             listed: BTreeSet::new(),
+            outdated: BTreeSet::new(),
+            update: None,
         }
     }
 
@@ -124,6 +133,11 @@ impl Hello {
     /// Adds the nodes that this node confirms as members.
     pub(crate) fn listing(self, nodes: &BTreeSet<NodeId>) -> Self {
         Self { listed: nodes.iter().take(HELLO_NODES).map(|node| node.0).collect(), ..self }
+    }
+
+    /// Asks for an update of the list with these nodes, unless there are none.
+    pub(crate) fn with_outdated(self, nodes: &BTreeSet<NodeId>) -> Self {
+        Self { outdated: nodes.iter().take(HELLO_NODES).map(|node| node.0).collect(), ..self }
     }
 
     /// Returns the nodes that the sender confirms as members.

@@ -5,6 +5,7 @@ mod damaged_files;
 mod frontends;
 mod in_force;
 mod joining;
+mod outdated_list;
 mod releases;
 mod silence;
 mod trust;

@@ -4,13 +4,13 @@
 import { call, messageOf, whenLoggedOut, whenUnconfirmed } from './client.js';
 import { confirmSession } from './confirmation.js';
 import { fill, h } from './dom.js';
-import { loadLanguage, t } from './i18n.js';
+import { FOR_ALL, FOR_USERS, loadLanguage, t } from './i18n.js';
 import { head } from './layout.js';
 import { place } from './location.js';
 import { groupsWarning, loginPage } from './login.js';
 import { pageGroups } from './navigation.js';
 import './scheme.js';
-import { currentSession } from './session.js';
+import { currentSession, isAdmin } from './session.js';
 import { finishLogin, logins } from './single_sign_on.js';
 import { attempt, button, notice } from './ui.js';
 import { isForWebmail, lacksMailSession, leaveForWebmail } from './webmail.js';
@@ -84,7 +84,7 @@ async function showPage() {
   content.setAttribute('aria-busy', 'true');
   const loading = setTimeout(() => visit === visits && fill(content, h('p', { class: 'muted' }, t('Loading …'))), LOADING_DELAY);
   const load = (parts.length && page.loadOne) || page.load;
-  const shown = await load().then((module) => module.show({ session, parts, query })).catch((error) => [head(page.title), failure(error, showPage)]);
+  const shown = await Promise.all([load(), name !== 'mine' && loadLanguage(FOR_ALL)]).then(([module]) => module.show({ session, parts, query })).catch((error) => [head(page.title), failure(error, showPage)]);
   clearTimeout(loading);
   if (visit !== visits) return;
   fill(content, groupsWarning(session), shown).removeAttribute('aria-busy');
@@ -106,11 +106,11 @@ async function start() {
     if (!session || await lacksMailSession(session)) {
       await showLogin(refusal);
     } else if (session.second_factor_needed) {
-      const { secondFactor } = await import('./second_factor.js');
+      const [{ secondFactor }] = await Promise.all([import('./second_factor.js'), loadLanguage(FOR_USERS)]);
       const factor = await secondFactor(session.address, true, start);
       showAlone(head('Sterna', { below: t('Your domain requires a second factor.') }), factor, button(t('Log out'), logOut, 'plain'));
     } else if (!leaveForWebmail(session)) {
-      const { frame } = await import('./frame.js');
+      const [{ frame }] = await Promise.all([import('./frame.js'), loadLanguage(isAdmin(session) ? FOR_ALL : FOR_USERS)]);
       current = { session, ...frame(session, { restart: start, logOut }) };
       fill(app, current.element);
       await showPage();

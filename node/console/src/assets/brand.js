@@ -1,5 +1,5 @@
 // @ts-check
-// The name and the logo of the user's domain in the top bar, and the link to the webmail beside them.
+// The name and the logo of the user's domain in the top bar, and the links to the webmail beside them.
 
 import { call } from './client.js';
 import { fill, h } from './dom.js';
@@ -25,7 +25,9 @@ export async function refreshBrand() {
   loaded = call('GET /accounts/{address}/brand', { path: { address } }).catch(() => PLAIN);
   const brand = await loaded;
   fill(name, h('img', { src: brand.logo ?? 'console/icon.svg', alt: '' }), h('bdi', {}, brand.name ?? 'Sterna')).removeAttribute('aria-busy');
-  link.hidden = !brand.has_webmail;
+  const parts = brand.has_calendars ? [['calendar', t('Calendar')], ['contacts', t('Contacts')]] : [];
+  fill(link, h('a', { class: 'button', href: 'mail/' }, t('Mail')),
+    parts.map(([part, title]) => h('a', { class: 'button further', href: `mail/#/${part}` }, title))).hidden = !brand.has_webmail;
 }
 
 /**
@@ -33,7 +35,7 @@ export async function refreshBrand() {
  * @param {string} address
  */
 export function brandElements(address) {
-  shown = { address, name: h('div', { class: 'brand' }), link: h('a', { class: 'button to-mail', href: 'mail/', hidden: true }, t('Mail')) };
+  shown = { address, name: h('div', { class: 'brand' }), link: h('div', { class: 'to-mail', hidden: true }) };
   refreshBrand();
   return shown;
 }

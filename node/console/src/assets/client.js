@@ -2,7 +2,7 @@
 // Requests to the admin API, which is on the same host. A route is named by a literal text, such as
 // `GET /accounts/{address}`: its types come from the OpenAPI document, and a test finds it in the source.
 
-import { language, t } from './i18n.js';
+import { language, loadSections, t } from './i18n.js';
 import { serverText } from './server_text.js';
 
 /** An error response, or a request that got no response. */
@@ -114,6 +114,8 @@ async function sendOnce(route, { path, query, body, unchanged, signal }) {
   const response = await fetch(url, { method, headers, signal, body: isJson ? JSON.stringify(body) : body }).catch(offline);
   if (response.ok) return response;
   const reply = await response.json().catch(() => ({}));
+  // The login page loads the server's messages only for a refusal that it may show.
+  if (route !== 'GET /session' || response.status !== 401) await loadSections(['messages']);
   if (response.status === 401 && !template.startsWith('/session')) onLogout();
   throw new ApiError(response.status, reply.error ?? { kind: 'offline', message: '' });
 }

@@ -4,12 +4,11 @@
 import { call } from './client.js';
 import { h } from './dom.js';
 import { number } from './format.js';
-import { language, t } from './i18n.js';
+import { section, t } from './i18n.js';
 import { withManualLinks } from './manual.js';
 import { readable } from './names.js';
 import { serverText } from './server_text.js';
 import { badge } from './ui.js';
-import { chinesePhrases } from './zh_findings.js';
 
 /** @typedef {Schema<'Finding'> & {alert?: boolean}} Finding */
 
@@ -21,11 +20,12 @@ const ORDER = ['problem', 'unknown', 'accepted', 'optional', 'ok'];
  * @param {Schema<'Phrase'>[]} [phrases]
  */
 export function translate(english, phrases) {
-  if (language() === 'en' || !phrases?.length) return english;
-  return phrases.map(({ key, values }) => (chinesePhrases[key] ?? key).replace(/\{(\w+)\}/g, (whole, name) => {
+  const translations = section('findings');
+  if (!phrases?.some(({ key }) => translations[key])) return english;
+  return phrases.map(({ key, values }) => (translations[key] || key).replace(/\{(\w+)\}/g, (whole, name) => {
     const value = values[name] ?? whole;
     return ['reason', 'store'].includes(name) ? serverText(value) : value;
-  })).join('：');
+  })).reduce((first, second) => t('{first}: {second}', { first, second }));
 }
 
 /** @param {Finding} finding */

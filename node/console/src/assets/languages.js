@@ -1,7 +1,7 @@
 // @ts-check
 // The choice of language, on the login page and in the frame.
 
-import { language, setLanguage } from './i18n.js';
+import { language, languageOptions, setLanguage, t } from './i18n.js';
 import { choice } from './ui.js';
 
 /**
@@ -9,8 +9,9 @@ import { choice } from './ui.js';
  * @returns {HTMLElement}
  */
 export function languages(done) {
-  const select = choice('language', [['en', 'English'], ['zh', '中文']], language());
-  select.setAttribute('aria-label', 'Language / 语言');
+  const select = choice('language', languageOptions(), language());
+  // The English word helps a reader that has got a foreign language.
+  select.setAttribute('aria-label', [...new Set(['Language', t('Language')])].join(' / '));
   select.addEventListener('change', () => {
     setLanguage(select.value);
     done();

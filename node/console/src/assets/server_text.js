@@ -1,21 +1,26 @@
 // @ts-check
 // Translates the English messages of the server, by finding the format string that has produced them.
 
-import { language, serverChinese } from './i18n.js';
+import { section } from './i18n.js';
 
 /** Number of messages that can be nested, as in `invalid: line 3: the address is missing`. */
 const DEPTH = 4;
 
 /** @type {ReturnType<typeof parsed>[]} */
 let templates = [];
+/**
+ * The section from which they were made.
+ * @type {object | undefined}
+ */
+let source;
 
 /** @param {[string, string]} template */
-function parsed([english, chinese]) {
+function parsed([english, translation]) {
   const parts = english.split(/\{(\w*)(?::[^}]*)?\}/);
   const fixed = parts.filter((_, at) => at % 2 === 0);
   // A template of punctuation alone translates nothing by itself.
   const length = /[a-z]/i.test(fixed.join('')) ? fixed.join('').length : 0;
-  return { fixed, names: parts.filter((_, at) => at % 2 === 1), chinese, length };
+  return { fixed, names: parts.filter((_, at) => at % 2 === 1), translation, length };
 }
 
 /**
@@ -48,14 +53,14 @@ function valuesIn(message, fixed) {
  */
 function bestTranslation(message, depth) {
   let best = { text: message, length: 0 };
-  for (const { fixed, names, chinese, length: own } of depth > 0 ? templates : []) {
+  for (const { fixed, names, translation, length: own } of depth > 0 ? templates : []) {
     const values = valuesIn(message, fixed);
     if (!values) continue;
     let length = own;
-    const text = chinese.replace(/\{(\*?)(\w+)\}/g, (whole, isMessage, name) => {
+    const text = translation.replace(/\{(\*?)(\w+)\}/g, (whole, isMessage, name) => {
       const inner = bestTranslation(values[names.includes(name) ? names.indexOf(name) : Number(name)] ?? whole, isMessage ? depth - 1 : 0);
       length += inner.length;
-      return (name === 'setting' && serverChinese.fields.get(inner.text)) || inner.text;
+      return (name === 'setting' && section('fields')[inner.text]) || inner.text;
     });
     if (length > best.length) best = { text, length };
   }
@@ -67,7 +72,8 @@ function bestTranslation(message, depth) {
  * @param {string} message
  */
 export function serverText(message) {
-  if (language() === 'en') return message;
-  if (!templates.length) templates = Object.entries(serverChinese.templates).map(parsed);
+  const messages = section('messages');
+  if (source !== messages) templates = Object.entries(messages).filter(([, translation]) => translation).map(parsed);
+  source = messages;
   return bestTranslation(message, DEPTH).text;
 }

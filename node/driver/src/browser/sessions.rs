@@ -3,17 +3,20 @@
 use std::sync::Arc;
 
 use axum::http::{HeaderMap, header};
+use sterna_gateway_login::Authenticator;
 use sterna_storage_directory::{Account, Directory, Domain, WebSession};
 use sterna_storage_types::{Result, boxed};
 
 use super::secret::{SessionScope, SessionSecret};
-use super::validity::{is_old, is_valid, opens_mail};
+use super::validity::{is_old, is_temporary, is_valid, opens_mail};
 
 /// The sessions of all browsers. Cheap to clone.
 #[derive(Clone)]
 pub struct BrowserSessions {
     /// Stores the sessions.
     pub directory: Directory,
+    /// Checks that LDAP or SQL still has their users.
+    pub authenticator: Authenticator,
     /// Whether accounts may log in with a password.
     pub allows_passwords: bool,
 }
@@ -52,6 +55,11 @@ impl BrowserSessions {
         };
         // Only the webmail's secret lasts longer.
         if is_old(&session) && secret.scope != SessionScope::Mail {
+            return Ok(None);
+        }
+        // The user of any other login need not be in LDAP or SQL.
+        let is_by_own_password = session.single_sign_on.is_none() && !is_temporary(&session);
+        if is_by_own_password && !self.authenticator.admit_stored_session(&account).await {
             return Ok(None);
         }
         Ok(Some(OpenSession { session, account, domain }))

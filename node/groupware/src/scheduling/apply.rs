@@ -64,6 +64,13 @@ pub enum Verdict {
     Withheld,
 }
 
+impl Verdict {
+    /// Returns whether a smaller message might have been applied.
+    pub fn lacks_room(self) -> bool {
+        matches!(self, Self::Full | Self::Refused(Refusal::TooLarge | Refusal::Unanswered))
+    }
+}
+
 /// Where a mail comes from.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct MailSource<'a> {
@@ -107,6 +114,10 @@ pub(super) struct Found {
 impl Found {
     pub(super) fn has_copy(&self) -> bool {
         self.object.is_some()
+    }
+
+    pub(super) fn size_octets(&self) -> usize {
+        self.object.as_ref().map_or(0, |copy| copy.size_octets)
     }
 
     pub(super) fn ownership(&self) -> Ownership {

@@ -32,11 +32,11 @@ use tracing::warn;
 use super::apply::{Incoming, Verdict, copy_of};
 use super::guards::{self, Admission, Mailed};
 use super::inbox::InboxItem;
-use super::mail::queue_ids;
+use super::mail::{find_languages, languages_of, queue_ids};
 use super::roster::{MEETING_MEMBERS, Roster};
 use super::task::{Backlog, Progress, Task};
 use crate::error::{Error, Result, optional};
-use crate::mailer::Letter;
+use crate::mailer::{Languages, Letter};
 use crate::service::{GROUPWARE_WAIT, Groupware};
 
 /// Calendars that one task changes at the same time, so that their commits share syncs.
@@ -79,6 +79,7 @@ pub(super) struct Round<'r> {
     pub(super) memory_octets: usize,
     pub(super) sender: Addresses,
     pub(super) delegate: Option<Arc<Account>>,
+    pub(super) languages: Arc<Languages>,
     pub(super) mail: BTreeMap<&'r str, Mailed>,
     /// The colleagues that have blocked the sender.
     pub(super) blocking: BTreeSet<AccountId>,
@@ -138,11 +139,13 @@ impl<'a> Courier<'a> {
         let accounts: Vec<AccountId> = targets.iter().map(|target| target.account.id).collect();
         self.progress.backlog =
             Some(Backlog { accounts: accounts.iter().copied().collect(), has_mail: true });
+        let languages = self.languages(&places, &mailed).await?;
         let mut round = Round {
             messages: &messages,
             memory_octets: memory_octets / 3,
             sender,
             delegate: self.delegate().await?,
+            languages: Arc::new(languages),
             mail: BTreeMap::new(),
             blocking: BTreeSet::new(),
             common: None,
@@ -189,6 +192,19 @@ impl<'a> Courier<'a> {
             attempt = attempt.max(self.note_target(&targets[at], &places, result));
         }
         self.follow_groups(&round, attempt, deadline).await
+    }
+
+    /// Returns the languages of the mail. The first attempt chooses them.
+    async fn languages(
+        &mut self,
+        places: &BTreeMap<&str, usize>,
+        mailed: &BTreeSet<&str>,
+    ) -> Result<Languages> {
+        if self.task.sends_mail && self.progress.languages.is_none() {
+            self.progress.languages =
+                find_languages(self.service, self.owner, places, mailed).boxed().await?;
+        }
+        Ok(languages_of(self.progress.languages.as_ref(), places))
     }
 
     /// Returns what earlier tasks about the meeting have left to do, or `None` if that is not known.
@@ -558,6 +574,7 @@ impl<'a> Courier<'a> {
         let addresses: Vec<Address> = recipients.iter().copied().filter_map(parse).collect();
         let id = OperationId::derived(&[&self.claim.id.0, &(place as u64).to_be_bytes()]);
         let delegate = round.delegate.clone();
+        let languages = round.languages.clone();
         let letter = Letter {
             id,
             created: task.created,
@@ -565,6 +582,7 @@ impl<'a> Courier<'a> {
             delegate: delegate.as_deref(),
             from: &from,
             recipients: &addresses,
+            languages: &languages,
             is_update: notice.is_update,
             message: &message,
         };

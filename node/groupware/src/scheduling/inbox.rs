@@ -18,12 +18,12 @@ const SCHEDULING_INBOX_ITEMS: u64 = 100;
 /// The largest message that a scheduling inbox keeps.
 ///
 /// Past the limit: a message changes the calendar, but is not in the scheduling inbox.
-/// No test: a comparison.
+/// Test: `inbox_leaves_out_only_large_messages`.
 const SCHEDULING_INBOX_ITEM_OCTETS: usize = 256 << 10;
 /// How long a message stays in a scheduling inbox.
 ///
 /// Past the limit: it leaves when another arrives.
-/// No test: a comparison.
+/// Test: `inbox_keeps_messages_for_thirty_days`.
 const SCHEDULING_INBOX_RETENTION: Duration = Duration::from_secs(30 * 24 * 60 * 60);
 /// A longer attachment is a file. The calendar has it, so the inbox leaves it out.
 const LINK_OCTETS: usize = 4 << 10;
@@ -58,8 +58,12 @@ impl InboxItem {
 
     /// Adds the message to the account's inbox, unless the account is full.
     pub(super) async fn add(&self, home: &mut HomeEdit<'_>, quota: Quota) -> Result<()> {
+        self.add_at(home, quota, Timestamp::now()).await
+    }
+
+    /// Like [`Self::add`], and removes the messages that are too old at `now`.
+    pub(super) async fn add_at(&self, home: &mut HomeEdit<'_>, quota: Quota, now: Timestamp) -> Result<()> {
         let Some(inbox) = home.collections(CollectionKind::Inbox).await?.pop() else { return Ok(()) };
-        let now = Timestamp::now();
         for (removed, old) in (0..).zip(home.objects_after(inbox.id, 0, REMOVED_BATCH).await?) {
             if inbox.objects >= SCHEDULING_INBOX_ITEMS + removed
                 || now.since(old.modified) > SCHEDULING_INBOX_RETENTION

@@ -156,6 +156,7 @@ impl Courier<'_> {
             memory_octets: round.memory_octets,
             sender: round.sender.clone(),
             delegate: None,
+            languages: round.languages.clone(),
             mail,
             blocking,
             common: None,

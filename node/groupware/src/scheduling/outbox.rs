@@ -45,7 +45,7 @@ const SUSPENDED_PAUSE: Duration = Duration::from_secs(60);
 /// The age at which a scheduling task that must wait again is given up.
 ///
 /// Past the limit: the messages of a suspended organizer are dropped.
-/// No test: a comparison.
+/// Test: `task_of_suspended_organizer_waits_five_days`.
 const SCHEDULING_LIFETIME: Duration = Duration::from_secs(5 * 24 * 60 * 60);
 
 /// What the work on one lane has come to.
@@ -118,7 +118,7 @@ impl Groupware {
     }
 
     /// Works on a task. Returns the pause before the next attempt, unless the task has left its lane.
-    async fn attempt(
+    pub(super) async fn attempt(
         &self,
         claim: &Claim,
         deadline: Instant,

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use sterna_gateway_calendar::itip::{self, Delivery, Method};
+use sterna_gateway_language::{Language, translatable};
 use sterna_gateway_net::budget::{committing, compute};
 use sterna_storage_groupware::{Lane, OBJECT_OCTETS};
 use sterna_storage_kv::record::Record;
@@ -126,15 +127,18 @@ impl Courier<'_> {
     async fn notify(&self, failed: Statuses, is_permitted: bool) -> Result<()> {
         let Some(notices) = &self.service.notices else { return Ok(()) };
         let _memory = self.service.reserve(self.task.dispatch.memory_octets()).await?;
-        let Some(Readable { subject, text }) = compute(|| self.compose(failed)).await else { return Ok(()) };
-        notices.send(self.owner, &self.owner.address, &subject, &text).await?;
+        let language = notices.language(self.owner).await;
+        let Some(report) = compute(|| self.compose(failed.clone(), language)).await else { return Ok(()) };
+        notices.send(self.owner, &self.owner.address, &report.subject, &report.text).await?;
         if is_permitted && let Some(delegate) = self.delegate().await? {
-            notices.send(&delegate, &delegate.address, &subject, &text).await?;
+            let language = notices.language(&delegate).await;
+            let report = compute(|| self.compose(failed, language)).await.unwrap_or(report);
+            notices.send(&delegate, &delegate.address, &report.subject, &report.text).await?;
         }
         Ok(())
     }
 
-    fn compose(&self, mut failed: Statuses) -> Option<Readable> {
+    fn compose(&self, mut failed: Statuses, language: Language) -> Option<Readable> {
         let messages = self.task.dispatch.messages();
         // The mail to their group has reached them.
         let members = messages.members();
@@ -142,30 +146,35 @@ impl Courier<'_> {
         let notices = &self.task.dispatch.notices;
         let notice =
             notices.iter().find(|notice| notice.recipients.iter().any(|one| failed.contains_key(one)))?;
-        let about = Readable::of(&messages.of_notice(notice)?, notice.method, notice.is_update);
-        let mut text = "Your calendar has not delivered a message to:\n\n".to_owned();
+        let about = Readable::of(&messages.of_notice(notice)?, notice.method, notice.is_update, language);
+        let mut text = format!("{}\n\n", language.translate("Your calendar has not delivered a message to:"));
         for (address, status) in &failed {
             let shown: String =
                 address.chars().filter(|one| !one.is_control()).take(ADDRESS_CHARACTERS).collect();
-            text += &format!("  {shown}: {}\n", reason(*status));
+            text += &format!("  {shown}: {}\n", language.translate(reason(*status)));
         }
+        text.push('\n');
         text += match self.progress.letters.contains(&DEFERRED) {
-            true => "\nThe server retries cancellations for two days, and writes again if it gives up.",
-            false => "\nThe server does not try again. Correct the meeting, or inform them in another way.",
+            true => language
+                .translate("The server retries cancellations for two days, and writes again if it gives up."),
+            false => language.translate(
+                "The server does not try again. Correct the meeting, or inform them in another way.",
+            ),
         };
         // Readers would decode what looks like an encoded word.
-        let subject = format!("Not delivered: {}", about.subject.replace("=?", "= ?"));
+        let subject = language
+            .translate_with("Not delivered: {subject}", &[("subject", &about.subject.replace("=?", "= ?"))]);
         Some(Readable { subject, text: format!("{text}\n\n{}", about.text) })
     }
 }
 
 fn reason(status: Delivery) -> &'static str {
     match status {
-        Delivery::UnknownUser => "the address does not exist",
-        Delivery::NotAllowed => "you may not send this message there",
-        Delivery::Failed => {
-            "you have reached your sending limit, the recipient is full, or delivery keeps failing"
-        }
-        _ => "the message cannot be delivered",
+        Delivery::UnknownUser => translatable("the address does not exist"),
+        Delivery::NotAllowed => translatable("you may not send this message there"),
+        Delivery::Failed => translatable(
+            "you have reached your sending limit, the recipient is full, or delivery keeps failing",
+        ),
+        _ => translatable("the message cannot be delivered"),
     }
 }

@@ -92,6 +92,17 @@ pub(super) struct Progress {
     /// What later tasks about that meeting have to wait for; everything if it is not known.
     #[serde(default)]
     pub(super) backlog: Option<Backlog>,
+    /// The languages of the first attempt. They divide the recipients among the mails, and so decide the queue ids.
+    #[serde(default)]
+    pub(super) languages: Option<LanguageTags>,
+}
+
+/// The languages of a task's mail.
+#[derive(Serialize, Deserialize)]
+pub(super) struct LanguageTags {
+    pub(super) sender: String,
+    /// For each other tag, the places of its recipients.
+    pub(super) others: BTreeMap<String, BTreeSet<usize>>,
 }
 
 /// What tasks have left to do.

@@ -11,11 +11,13 @@ use sterna_storage_groupware::{Lane, Source};
 use sterna_storage_kv::Transaction;
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::shards::{Shards, Work};
+use sterna_storage_mail::mailstore::Quota;
 use sterna_storage_types::{
-    AccountId, Address, Error as StorageError, QueueId, Result as StorageResult, boxed,
+    AccountId, Address, Error as StorageError, QueueId, Result as StorageResult, Timestamp, boxed,
 };
 
 use super::apply::MailSource;
+use super::inbox::InboxItem;
 use super::task::Progress;
 use super::worker::Scheduler;
 use crate::testing::{Fixture, event};
@@ -246,6 +248,23 @@ async fn tasks_follow_tenure_of_organizer() {
     assert_eq!([office.item(bob, "m").await, office.item(ann, "n").await], [None, None]);
     assert_eq!(office.parameter(ann, "m", "bob", "SCHEDULE-STATUS").await, "1.0");
     assert_eq!(office.parameter(bob, "n", "ann", "SCHEDULE-STATUS").await, "3.8");
+}
+
+#[tokio::test]
+async fn task_of_suspended_organizer_waits_five_days() {
+    let office = Office::new().await;
+    let Fixture { ann, bob, .. } = office.fixture;
+    office.commit(ann, "m", &meeting("m", "ann", &["bob"], "")).await;
+    office.update(ann, |ann| ann.enabled = false).await;
+    let mut claim = office.store.claim(ann, Lane::Outgoing).await.unwrap().unwrap();
+    let deadline = tokio::time::Instant::now() + Duration::from_secs(60);
+    for (hours, waits, status) in [(120, true, "1.0"), (121, false, "3.8")] {
+        claim.age = Duration::from_secs(hours * 60 * 60);
+        let pause = Box::pin(office.groupware.attempt(&claim, deadline, &mut Vec::new())).await.unwrap();
+        assert_eq!(pause.is_some(), waits, "after {hours} hours");
+        assert_eq!(office.parameter(ann, "m", "bob", "SCHEDULE-STATUS").await, status);
+    }
+    assert_eq!(office.item(bob, "m").await, None);
 }
 
 #[tokio::test]
@@ -545,6 +564,37 @@ async fn inbox_keeps_newest_messages() {
     }
     let items = office.items(office.bob, CollectionKind::Inbox).await;
     assert_eq!((items.len(), items.iter().any(|item| item.uid == "1")), (100, false));
+}
+
+#[tokio::test]
+async fn inbox_keeps_messages_for_thirty_days() {
+    let office = Office::new().await;
+    let bob = office.bob;
+    let zoe = "zoe@outside.example";
+    office.by_mail(bob, zoe, "REQUEST", &meeting("first", zoe, &["bob"], "")).await;
+    for (hours, left) in [(719_u64, 2), (721, 1)] {
+        let text = meeting(&hours.to_string(), zoe, &["bob"], "");
+        let item = InboxItem::of(&content::parse(text.as_bytes()).unwrap()).unwrap();
+        let now = Timestamp::now().plus(Duration::from_secs(hours * 60 * 60));
+        let edit = office.store.edit();
+        let add = async |tx: &mut Transaction| {
+            let mut home = edit.open(tx, bob).await?;
+            item.add_at(&mut home, Quota::default(), now).await
+        };
+        edit.run(add).await.unwrap();
+        assert_eq!(office.items(bob, CollectionKind::Inbox).await.len(), left, "after {hours} hours");
+    }
+}
+
+#[test]
+fn inbox_leaves_out_only_large_messages() {
+    let is_kept = |name: &str, octets: usize| {
+        let text = meeting("m", "ann", &["bob"], &format!("{name}:{}\n", "x".repeat(octets)));
+        InboxItem::of(&content::parse(text.as_bytes()).unwrap()).is_some()
+    };
+    assert!(is_kept("DESCRIPTION", 240 << 10));
+    assert!(!is_kept("DESCRIPTION", 256 << 10));
+    assert!(is_kept("ATTACH", 256 << 10), "only the file is left out");
 }
 
 #[tokio::test]

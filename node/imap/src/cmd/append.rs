@@ -57,7 +57,7 @@ pub(crate) async fn admit(
     // The size of a message that consists of several parts (CATENATE) is known only later.
     let announced = literal.map_or(0, |literal| literal.octets);
     if announced > context.imap.config.append_limit_octets {
-        return Err(StatusResponse::no("TOOBIG", "The message is larger than the server takes").into());
+        return Err(StatusResponse::too_big().into());
     }
     if announced == 0 && options.urls.is_none() {
         return Err(StatusResponse::no("CANNOT", "A message cannot be empty").into());

@@ -39,6 +39,7 @@ fn special_use(attribute: &str) -> Option<SpecialUse> {
         "DRAFTS" => SpecialUse::Drafts,
         "JUNK" => SpecialUse::Junk,
         "SENT" => SpecialUse::Sent,
+        "SNOOZED" => SpecialUse::Snoozed,
         "TRASH" => SpecialUse::Trash,
         _ => return None,
     })

@@ -139,7 +139,10 @@ impl<'c> FetchSource<'c> {
     pub(super) async fn open(&mut self, record: &MessageMetadata) -> Option<Result<MessageReader>> {
         match &mut self.bodies {
             Bodies::Unwanted => None,
-            Bodies::Queue(queue, _) => queue.open_next().await,
+            Bodies::Queue(queue, _) => {
+                self.loader.context.store.count_served_message();
+                queue.open_next().await
+            }
             Bodies::Opened(message) => Some(match message.take() {
                 Some(message) if message.body().id() == record.body => Ok(message),
                 _ => self.loader.context.store.read(record).await,

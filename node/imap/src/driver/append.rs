@@ -245,9 +245,9 @@ impl ImapConnection {
         while message.len() < total {
             if message.len() == message.capacity() {
                 let capacity = (message.capacity() * 2).max(IMAP_APPEND_STEP_OCTETS).min(total);
-                if held.grow_to(capacity, MAILBOX_MEMORY_TIMEOUT).await.is_err() {
+                if let Err(error) = held.grow_to(capacity, MAILBOX_MEMORY_TIMEOUT).await {
                     self.discard((total - message.len()) as u64, deadline).await?;
-                    return Ok(Err(StatusResponse::short_of_memory()));
+                    return Ok(Err(StatusResponse::message_without_memory(error)));
                 }
                 message.reserve_exact(capacity - message.len());
             }
@@ -278,7 +278,7 @@ pub(super) async fn encode_nul(
     }
     held.grow_to(message.len() * ENCODING_COPIES, MAILBOX_MEMORY_TIMEOUT)
         .await
-        .map_err(|_| StatusResponse::short_of_memory())?;
+        .map_err(StatusResponse::message_without_memory)?;
     let is_long = message.len() >= OFFLOAD_FROM_OCTETS;
     let message = compute_if(is_long, move || raw_files::encode(&message)).await;
     if memchr::memchr(0, &message).is_some() {
@@ -303,7 +303,7 @@ pub(super) async fn repair(
     let Some(octets) = compute_if(is_long, || needs_repair(&message).then(peak_octets)).await else {
         return Ok((message.into(), held));
     };
-    held.grow_to(octets, MAILBOX_MEMORY_TIMEOUT).await.map_err(|_| StatusResponse::short_of_memory())?;
+    held.grow_to(octets, MAILBOX_MEMORY_TIMEOUT).await.map_err(StatusResponse::message_without_memory)?;
     let message = compute_if(is_long, move || repaired(&message)).await;
     held.shrink_to(message.len());
     Ok((message.into(), held))

@@ -86,7 +86,7 @@ impl ImapConnection {
             let octets = (message.len() as u64).saturating_add(text.octets);
             if octets > limit {
                 self.skip_parts(literal).await?;
-                return Ok(Err(too_big().into()));
+                return Ok(Err(StatusResponse::too_big().into()));
             }
             if text.synchronizing {
                 self.output.extend_from_slice(b"+ Ready for the text\r\n");
@@ -162,18 +162,14 @@ async fn make_room(
     limit: u64,
 ) -> Result<(), StatusResponse> {
     if octets > limit {
-        return Err(too_big());
+        return Err(StatusResponse::too_big());
     }
     if octets > message.capacity() as u64 {
         let capacity = (message.capacity() as u64 * 2).clamp(octets, limit) as usize;
         held.grow_to(capacity, MAILBOX_MEMORY_TIMEOUT)
             .await
-            .map_err(|_| StatusResponse::short_of_memory())?;
+            .map_err(StatusResponse::message_without_memory)?;
         message.reserve_exact(capacity - message.len());
     }
     Ok(())
-}
-
-fn too_big() -> StatusResponse {
-    StatusResponse::no("TOOBIG", "The message is larger than the server takes")
 }

@@ -13,6 +13,7 @@ use sterna_gateway_login::sasl::Mechanisms;
 use sterna_gateway_net::budget::Reservation;
 use sterna_gateway_net::{Connection, ShutdownSlot, metrics};
 use sterna_node_mailbox::memory;
+use sterna_storage_directory::Generation;
 use sterna_storage_types::boxed;
 use sterna_storage_types::spans::span;
 use tokio::sync::Notify;
@@ -111,8 +112,8 @@ pub(super) struct ImapConnection {
     /// Number of errors. A successful command resets it, but only after login.
     errors: u32,
     pub(super) failed_logins: u32,
-    /// The version that the directory had when the account was last checked.
-    pub(super) directory_version: u64,
+    /// The directory's generation when the account was last checked.
+    pub(super) checked_at: Generation,
     /// The watches for the mailboxes that the client has named in NOTIFY.
     // The mutex is never locked. It only makes the connection `Sync`, so that references to the connection
     // can be shared.
@@ -140,7 +141,7 @@ pub async fn serve(connection: Connection, imap: Arc<ImapContext>) {
         active: now,
         errors: 0,
         failed_logins: 0,
-        directory_version: 0,
+        checked_at: Generation::default(),
         watches: None,
         close: Arc::clone(&close),
         is_reading: false,

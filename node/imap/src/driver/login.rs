@@ -24,7 +24,7 @@ impl ImapConnection {
         if !self.may_log_in() {
             return self.finish_command(tag, Ok(privacy_required()));
         }
-        self.directory_version = self.imap.directory.version();
+        self.checked_at = self.imap.directory.generation();
         let verified =
             self.imap.authenticator.verify(login, password, self.connection.peer.ip(), Protocol::Imap).await;
         self.verified(
@@ -52,7 +52,7 @@ impl ImapConnection {
             Err(error) => return self.finish_command(tag, Ok(StatusResponse::bad(error.to_string()))),
         };
         let (mut exchange, mut step) = Exchange::start(mechanism, initial.as_deref());
-        self.directory_version = self.imap.directory.version();
+        self.checked_at = self.imap.directory.generation();
         let (login, verified) = loop {
             let credentials = match step {
                 Step::Challenge(challenge) => {

@@ -8,15 +8,15 @@ impl ImapConnection {
     /// Checks the account again if the directory has changed since the last check, or the credential has
     /// expired.
     pub(super) async fn check_account(&mut self) -> Result<(), CloseReason> {
-        let version = self.imap.directory.version();
+        let generation = self.imap.directory.generation();
         let Some(known) = &self.session.account else { return Ok(()) };
-        if version == self.directory_version && !session_validity::has_expired(known) {
+        if generation == self.checked_at && !session_validity::has_expired(known) {
             return Ok(());
         }
         match session_validity::check(&self.imap.directory, known).await {
             SessionValidity::Valid(current) => {
                 self.session.account = Some(current);
-                self.directory_version = version;
+                self.checked_at = generation;
                 Ok(())
             }
             SessionValidity::Revoked => Err(bye("The account has changed; log in again")),

@@ -8,11 +8,11 @@ use anyhow::{Context as _, bail, ensure};
 use encoding_rs::Encoding;
 use sterna_gateway_calendar::content::decode_file;
 use sterna_gateway_calendar::file::File;
+use sterna_gateway_calendar::file_encoding::{decode, guess};
 use sterna_gateway_calendar::zone;
 use sterna_node_api::CollectionKindView::{AddressBook, Calendar};
 use sterna_node_api::{CollectionKindView, CollectionView, ComponentView, NewCollectionView};
 
-use super::encoding::{decode, guess};
 use super::objects::component;
 use super::source::{Part, Place, Source, SourceCollection, read_file};
 use crate::directory_files::contacts::Contacts;

@@ -1,10 +1,9 @@
 //! Sources of calendars and address books: files, and CalDAV and CardDAV servers.
 //!
-//! Reading order: `objects` (splits a file), `connection` (HTTP), `encoding`, `source` (what a source has),
+//! Reading order: `objects` (splits a file), `connection` (HTTP), `source` (what a source has),
 //! `files`, `multistatus`, `server`.
 
 mod connection;
-mod encoding;
 pub mod files;
 mod multistatus;
 pub mod objects;

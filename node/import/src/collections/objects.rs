@@ -1,11 +1,11 @@
 //! Splits an `.ics`, `.vcf` or `.csv` file into the objects that an import stores.
 
 use sterna_gateway_calendar::file::{File, Refused};
+use sterna_gateway_calendar::file_encoding::{decode, guess};
 use sterna_gateway_calendar::{Invalid, Kind, MAX_OBJECT_OCTETS, content};
 use sterna_gateway_contacts::{Card, Error, file as cards};
 use sterna_node_api::{CollectionKindView, ComponentView};
 
-use super::encoding::{decode, guess};
 use crate::directory_files::contacts::Contacts;
 use crate::source::Unreadable;
 

@@ -7,12 +7,12 @@ use std::rc::Rc;
 
 use encoding_rs::Encoding;
 use reqwest::StatusCode;
+use sterna_gateway_calendar::file_encoding::decode;
 use sterna_gateway_calendar::{Invalid, MAX_OBJECT_OCTETS};
 use sterna_node_api::NewCollectionView;
 use url::Url;
 
 use super::connection::Connection;
-use super::encoding::decode;
 use crate::mbox::Unpacked;
 use crate::source::Unreadable;
 

@@ -39,10 +39,38 @@ impl Paired {
     }
 }
 
-/// Returns the id of a folder's record.
-pub(super) fn folder_id(source: u64, folder: &SourceFolder) -> u64 {
-    let levels = folder.levels.join("\0");
-    text::short_hash(&[&source.to_le_bytes(), levels.as_bytes(), &folder.status.uid_validity.to_le_bytes()])
+/// Returns the id of each folder's record.
+///
+/// Two folders of a server can have the same levels and UIDVALIDITY. Their ids then include their exact names, so
+/// neither depends on the order of the list. A folder keeps such an id, or it would get the links of the other one.
+/// Earlier releases gave the second folder the next number. Such a record shows that the first id is ambiguous.
+pub(super) fn folder_ids(source: u64, folders: &[&SourceFolder], records: &[FollowedFolder]) -> Vec<u64> {
+    let plain_id = |folder: &SourceFolder| {
+        let levels = folder.levels.join("\0");
+        text::short_hash(&[
+            &source.to_le_bytes(),
+            levels.as_bytes(),
+            &folder.status.uid_validity.to_le_bytes(),
+        ])
+    };
+    let recorded: HashSet<u64> = records.iter().map(|record| record.id).collect();
+    let mut seen = HashSet::new();
+    let mut shared = HashSet::new();
+    for &folder in folders {
+        let id = plain_id(folder);
+        let is_second = !folder.name_only && folder.unreadable.is_none() && !seen.insert(id);
+        if is_second || recorded.contains(&id.wrapping_add(1)) {
+            shared.insert(id);
+        }
+    }
+    let mut ids = Vec::with_capacity(folders.len());
+    for &folder in folders {
+        let plain = plain_id(folder);
+        let name = folder.server_name.as_deref();
+        let exact = name.map(|name| text::short_hash(&[&plain.to_le_bytes(), name.as_bytes()]));
+        ids.push(exact.filter(|exact| shared.contains(&plain) || recorded.contains(exact)).unwrap_or(plain));
+    }
+    ids
 }
 
 /// Returns the folders with their records, and the records of folders that the source no longer has. `names` are those
@@ -55,14 +83,15 @@ pub(super) fn pair(
     mut names: HashSet<String>,
 ) -> (Vec<Paired>, Vec<FollowedFolder>) {
     let SourceName { kind, origin, .. } = *name;
+    let sources: Vec<&SourceFolder> = folders.iter().map(|folder| &folder.source).collect();
+    let wanted_ids = folder_ids(source, &sources, &records);
     let mut records: HashMap<u64, FollowedFolder> = records.into_iter().map(|one| (one.id, one)).collect();
     let mut ids = HashSet::new();
     let mut paired = Vec::with_capacity(folders.len());
-    for folder in folders {
+    for (folder, mut id) in folders.into_iter().zip(wanted_ids) {
         let status = folder.source.status;
-        let mut id = folder_id(source, &folder.source);
         let is_listable = !folder.source.name_only && folder.source.unreadable.is_none();
-        // Two names at the source can have the same levels.
+        // Two files or directories can have the same levels too.
         while is_listable && !ids.insert(id) {
             id = id.wrapping_add(1);
         }
@@ -93,4 +122,44 @@ pub(super) fn pair(
         _ => !names.contains(&record.name),
     };
     (paired, records.into_values().filter(is_vanished).collect())
+}
+
+#[cfg(test)]
+mod tests {
+    use sterna_storage_mail::mailstore::MailboxName;
+
+    use super::*;
+
+    fn folder(server_name: &str) -> SourceFolder {
+        let server_name = Some(server_name.to_owned());
+        SourceFolder { levels: vec!["a".to_owned()], server_name, ..SourceFolder::default() }
+    }
+
+    #[test]
+    fn folders_with_same_levels_keep_own_ids() {
+        let [one, other] = ["INBOX.a", "a"].map(folder);
+        let plain = folder_ids(1, &[&SourceFolder { server_name: None, ..one.clone() }], &[]);
+        assert_eq!(folder_ids(1, &[&one], &[]), plain, "the records of other folders stay valid");
+
+        let ids = folder_ids(1, &[&one, &other], &[]);
+        assert!(ids[0] != ids[1] && !ids.contains(&plain[0]), "{ids:?}");
+        assert_eq!(folder_ids(1, &[&other, &one], &[]), [ids[1], ids[0]]);
+
+        let record = FollowedFolder {
+            id: ids[1],
+            name: "a".to_owned(),
+            mailbox_name: MailboxName::inbox(),
+            mailbox: None,
+            origin: 0,
+            is_virtual: false,
+            is_file: false,
+            is_vanished: false,
+            status: other.status,
+            followed: None,
+            known: 0,
+        };
+        let former = [plain[0], plain[0].wrapping_add(1)].map(|id| FollowedFolder { id, ..record.clone() });
+        assert_eq!(folder_ids(1, &[&other], &[record]), [ids[1]], "the first folder is gone");
+        assert_eq!(folder_ids(1, &[&other], &former), [ids[1]], "it was gone before the upgrade");
+    }
 }

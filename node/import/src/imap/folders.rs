@@ -112,6 +112,7 @@ fn folders(listed: &Untagged, subscribed: &Untagged, namespaces: &Namespaces) ->
         let levels = levels(name, *separator, &namespaces.own);
         let folder = SourceFolder {
             levels,
+            server_name: Some(name.clone()),
             special_use,
             subscribed,
             name_only: !exists(name),

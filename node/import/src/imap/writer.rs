@@ -63,13 +63,21 @@ pub(crate) struct Writer {
     connection: Connection,
     guard: Option<Arc<dyn Guard>>,
     selected: Option<RemoteFolder>,
+    /// The response code PERMANENTFLAGS of that folder, in upper case.
+    permanent_flags: Option<String>,
     pub(crate) naming: Naming,
 }
 
 impl Writer {
     pub(crate) async fn connect(server: ImapServer) -> anyhow::Result<Self> {
         let connection = Connection::open(&server, NAME_LITERAL_OCTETS).await.map_err(failure)?;
-        let mut writer = Self { connection, guard: server.guard, selected: None, naming: Naming::default() };
+        let mut writer = Self {
+            connection,
+            guard: server.guard,
+            selected: None,
+            permanent_flags: None,
+            naming: Naming::default(),
+        };
         let separator = |value: Option<&Value>| value.and_then(|value| value.text().chars().next());
         if writer.connection.can("NAMESPACE") {
             let responses = writer.command("NAMESPACE", "NAMESPACE").await?.map_err(anyhow::Error::msg)?;
@@ -138,7 +146,11 @@ impl Writer {
     /// Adds or removes flags. `change` is the rest of the command, such as `+FLAGS.SILENT (\Seen)`.
     pub(crate) async fn store(&mut self, folder: &RemoteFolder, uids: &[u64], change: &str) -> Outcome<()> {
         self.select(folder).await?;
-        Ok(self.command("STORE", &format!("UID STORE {} {change}", uid_set(uids))).await?.map(drop))
+        let stored = self.command("STORE", &format!("UID STORE {} {change}", uid_set(uids))).await?;
+        if stored.is_ok() && self.permanent_flags.as_deref().is_some_and(|code| drops_keyword(code, change)) {
+            return Ok(Err("the old server does not keep all of these keywords".to_owned()));
+        }
+        Ok(stored.map(drop))
     }
 
     pub(crate) fn can_move(&self) -> bool {
@@ -188,11 +200,10 @@ impl Writer {
         let responses = self.command("SELECT", &format!("SELECT {}", quoted(name)?)).await?;
         let responses = responses.map_err(|refusal| anyhow!("{name}: {refusal}"))?;
         let wanted = format!("[UIDVALIDITY {}]", folder.uid_validity);
-        let mut codes = responses.iter().filter_map(|values| values.get(2));
-        ensure!(
-            codes.any(|code| code.text().eq_ignore_ascii_case(&wanted)),
-            "{name} has got another UIDVALIDITY"
-        );
+        let codes = responses.iter().filter_map(|values| values.get(2));
+        let codes: Vec<String> = codes.map(|code| code.text().to_ascii_uppercase()).collect();
+        ensure!(codes.contains(&wanted), "{name} has got another UIDVALIDITY");
+        self.permanent_flags = codes.into_iter().find(|code| code.starts_with("[PERMANENTFLAGS "));
         self.selected = Some(folder.clone());
         Ok(())
     }
@@ -205,6 +216,20 @@ impl Writer {
 
 fn response<'a>(responses: &'a [Vec<Value>], kind: &str) -> Option<&'a Vec<Value>> {
     responses.iter().find(|values| values.get(1).is_some_and(|word| word.text().eq_ignore_ascii_case(kind)))
+}
+
+/// Returns whether a change adds a keyword that the response code PERMANENTFLAGS does not allow. The server may then
+/// ignore it without an error (RFC 9051 §7.1).
+fn drops_keyword(code: &str, change: &str) -> bool {
+    let kept = flag_list(code);
+    let is_dropped =
+        |flag: &&str| !flag.starts_with('\\') && !kept.iter().any(|one| one.eq_ignore_ascii_case(flag));
+    change.starts_with('+') && !kept.contains(&"\\*") && flag_list(change).iter().any(is_dropped)
+}
+
+/// Returns the flags between the parentheses of a text.
+fn flag_list(text: &str) -> Vec<&str> {
+    text.split(['(', ')']).nth(1).unwrap_or_default().split_whitespace().collect()
 }
 
 fn uid_set(uids: &[u64]) -> String {
@@ -274,6 +299,16 @@ mod tests {
         assert_eq!(courier.name(&levels), "INBOX.Gesendet.v1_2.Entw&APw-rfe");
         assert_eq!(Naming::default().levels(&["a".to_owned()], &["b.c"]), ["a/b.c"]);
         assert_eq!(date_time(Timestamp::from_secs(10)), "01-Jan-1970 00:00:10 +0000");
+    }
+
+    #[test]
+    fn keywords_outside_permanent_flags_are_noticed() {
+        let limited = "[PERMANENTFLAGS (\\SEEN $FORWARDED)]";
+        assert!(drops_keyword(limited, "+FLAGS.SILENT ($Forwarded Later)"));
+        for change in ["+FLAGS.SILENT ($Forwarded)", "-FLAGS.SILENT (Later)", "+FLAGS.SILENT (\\Deleted)"] {
+            assert!(!drops_keyword(limited, change), "{change}");
+        }
+        assert!(!drops_keyword("[PERMANENTFLAGS (\\SEEN \\*)]", "+FLAGS.SILENT (Later)"));
     }
 
     #[test]

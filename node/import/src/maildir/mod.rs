@@ -12,5 +12,5 @@ mod uid_list;
 pub(crate) mod upload;
 
 pub use folders::maildir_name;
-pub use source::Maildir;
 pub(crate) use source::encoding;
+pub use source::{FURTHER_KEYWORDS, Maildir};

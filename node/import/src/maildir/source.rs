@@ -28,6 +28,10 @@ const ENCODED: [(&[u8], &str); 6] = [
     (b"CRYPTED\x03\x07", "encrypted"),
 ];
 
+/// The file in which `sterna export` keeps the keywords for which a folder has no letters left. Each line has the
+/// unique part of a file's name and its keywords, separated by spaces. The last line of a message counts.
+pub const FURTHER_KEYWORDS: &str = "sterna-keywords";
+
 /// A Maildir, with the files and keywords of the folder that is currently open.
 pub struct Maildir {
     root: PathBuf,
@@ -38,6 +42,8 @@ pub struct Maildir {
     changed: Vec<Option<SystemTime>>,
     files: Vec<MessageFile>,
     keywords: BTreeMap<u8, String>,
+    /// The lines of [`FURTHER_KEYWORDS`].
+    further_keywords: HashMap<String, String>,
 }
 
 /// A file in the open folder.
@@ -69,7 +75,18 @@ impl Maildir {
             changed: Vec::new(),
             files: Vec::new(),
             keywords: BTreeMap::new(),
+            further_keywords: HashMap::new(),
         })
+    }
+
+    /// Returns the flags of a file in the open folder.
+    fn flags_of(&self, name: &str) -> Vec<String> {
+        let (unique, letters) = file_name::split(name);
+        let mut flags = file_name::flags(letters, &self.keywords);
+        if let Some(further) = self.further_keywords.get(unique) {
+            flags.extend(further.split_whitespace().map(str::to_owned));
+        }
+        flags
     }
 
     fn change_times(&self) -> Vec<Option<SystemTime>> {
@@ -129,9 +146,9 @@ impl Maildir {
             return Err(io::Error::other("the file is empty"));
         }
         let name = path.file_name().unwrap_or_default().to_string_lossy().into_owned();
-        let (unique, letters) = file_name::split(&name);
+        let (unique, _) = file_name::split(&name);
         Ok(SourceMessage {
-            flags: file_name::flags(letters, &self.keywords),
+            flags: self.flags_of(&name),
             internal_date: file_name::arrival(unique, file.modified),
             text: text::storable(octets),
         })
@@ -166,6 +183,10 @@ impl MailSource for Maildir {
         let folder = self.folders.get(index).context("no such folder")?;
         let keywords = self.read_optional(&folder.path.join("dovecot-keywords"))?.unwrap_or_default();
         self.keywords = file_name::keywords(&keywords);
+        let further = self.read_optional(&folder.path.join(FURTHER_KEYWORDS))?.unwrap_or_default();
+        let lines = further.lines().filter_map(|line| line.split_once(' '));
+        self.further_keywords =
+            lines.map(|(unique, keywords)| (unique.to_owned(), keywords.to_owned())).collect();
         self.files = self.list(folder)?;
         let listed = |(position, file): (u64, &MessageFile)| {
             let name = file.name();
@@ -214,7 +235,7 @@ impl MailSource for Maildir {
 
     fn flags(&self, message: &ListedMessage) -> Option<Vec<String>> {
         let name = self.files.get(message.position as usize)?.name();
-        Some(file_name::flags(file_name::split(&name).1, &self.keywords))
+        Some(self.flags_of(&name))
     }
 
     fn name(&self, message: &ListedMessage) -> String {

@@ -97,6 +97,7 @@ const METHODS: &[Method] = methods! {
     "ContactCard/queryChanges"      CONTACTS    ReadContacts   contacts::query::query_changes;
     "ContactCard/set"               CONTACTS    ChangeContacts contacts::set::set;
     "ContactCard/copy"              CONTACTS    ChangeContacts contacts::set::copy;
+    "ContactCard/parse"             CONTACTS    ReadContacts   contacts::parse::parse;
     "Calendar/get"                  CALENDARS   ReadCalendars   calendars::calendar::get;
     "Calendar/changes"              CALENDARS   ReadCalendars   calendars::calendar::changes;
     "Calendar/set"                  CALENDARS   ChangeCalendars calendars::calendar::set;

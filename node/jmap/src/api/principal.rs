@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
-use sterna_gateway_message::collation::unicode_casemap;
+use sterna_gateway_message::search::{comparable, comparable_needle};
 use sterna_gateway_net::budget::compute;
 use sterna_node_groupware::Book;
 use sterna_storage_directory::{Account, Domain, EntryKind, ListingEntry};
@@ -204,7 +204,7 @@ pub(crate) async fn set(request: &Request<'_>, given: Value) -> MethodResult {
     Ok(results.into_value(&ids::account(request.id()), &state, &state))
 }
 
-/// A condition. Its texts are case-folded, except the address.
+/// A condition. Its texts have no case and no accents, except the address.
 enum Condition {
     Accounts(HashSet<AccountId>),
     Text {
@@ -231,7 +231,7 @@ fn condition(name: &str, value: &Value) -> MethodResult<Condition> {
             Condition::Accounts(ids.iter().filter_map(|id| parse_account(id.as_str()?)).collect())
         }
         "email" | "name" | "text" => Condition::Text {
-            text: unicode_casemap(text()?),
+            text: comparable_needle(text()?),
             in_name: name != "email",
             in_email: name != "name",
             address: text()?.parse().ok(),
@@ -292,7 +292,7 @@ pub(crate) async fn query(request: &Request<'_>, given: Value) -> MethodResult {
     for one in Principal::all(request, &book, &reachable, named, &mut held).await? {
         request.budget.pause().await;
         let email = one.email.as_deref().unwrap_or_default();
-        let folded = [&*one.name, email].map(unicode_casemap);
+        let folded = [&*one.name, email].map(comparable);
         let is_match = filter.matches(&|condition| match condition {
             Condition::Accounts(ids) => {
                 matches!(one.grantee, Grantee::Account(id) if ids.contains(&id) && reachable.contains(&id))

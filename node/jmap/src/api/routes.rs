@@ -20,6 +20,7 @@ use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use sterna_gateway_login::Protocol;
+use sterna_gateway_net::gzip;
 use sterna_gateway_net::http_client::Client;
 use sterna_gateway_net::http_upgrade::Upgrade;
 use sterna_gateway_smtp::Peer;
@@ -32,12 +33,12 @@ use super::calls::{self, Caller, Failure, RequestError, RequestErrorType, Reques
 use super::capabilities::JMAP_REQUEST_OCTETS;
 use super::cross_site::{self, OtherSites};
 use super::session::{add_shared_accounts, session, session_state};
-use super::websocket;
+use super::{response, websocket};
 use crate::accounts;
 use crate::context::JmapContext;
 use crate::protocol::error::MethodError;
 use crate::protocol::error_type::ErrorType;
-use crate::protocol::request_budget::{JMAP_WAIT, RequestBudget, in_pieces};
+use crate::protocol::request_budget::{JMAP_WAIT, RequestBudget};
 use crate::protocol::rights::Right;
 use crate::push::events::{self, PushEvent, PushOptions};
 use crate::store::blobs::{BlobId, BlobReader, UPLOAD_BUFFER_OCTETS, store_upload};
@@ -248,18 +249,20 @@ fn base(context: &JmapContext, is_public: bool, headers: &HeaderMap) -> String {
 async fn show_session(
     State(context): State<Arc<JmapContext>>,
     Extension(IsPublic(is_public)): Extension<IsPublic>,
-    Extension(account): Extension<Arc<Account>>,
+    (Extension(account), _, Extension(mail_session)): LoggedIn,
     headers: HeaderMap,
 ) -> Response {
+    let may_compress = mail_session.is_some() && gzip::is_accepted(&headers);
     let mut session = session(&context, &account, &base(&context, is_public, &headers));
     let context = &*context;
-    let object = &mut session;
-    let add =
-        |budget: RequestBudget| async move { add_shared_accounts(context, &budget, &account, object).await };
-    if let Err(error) = RequestBudget::run(&context.services.budget, add).await {
-        return unavailable(&error);
-    }
-    ([(header::CACHE_CONTROL, "no-cache, no-store, must-revalidate")], Json(session)).into_response()
+    let work = |budget: RequestBudget| async move {
+        if let Err(error) = add_shared_accounts(context, &budget, &account, &mut session).await {
+            return unavailable(&error);
+        }
+        let answer = response::json(&budget, session.to_string().into(), may_compress).await;
+        ([(header::CACHE_CONTROL, "no-cache, no-store, must-revalidate")], answer).into_response()
+    };
+    RequestBudget::run(&context.services.budget, work).await
 }
 
 async fn call(
@@ -284,6 +287,8 @@ async fn call(
     let state = session_state(&context, &account, &base(&context, is_public, &parts.headers));
     let peer = Peer { address: client.peer, tls: None };
     let context = &*context;
+    // No other site can cause a request of the webmail, and so learn from the lengths of its answers.
+    let may_compress = mail_session.is_some() && gzip::is_accepted(&parts.headers);
     let caller = Caller { account, credential, mail_session, peer: &peer };
     let work = |budget: RequestBudget| async move {
         let body = match read(&budget, &mut pieces).await {
@@ -300,12 +305,7 @@ async fn call(
         let answer = answer.await;
         budget.trim().await;
         match answer {
-            Ok(text) => {
-                let length = [(header::CONTENT_LENGTH, text.len().to_string())];
-                let body =
-                    Body::from_stream(futures::stream::iter(in_pieces(text).map(Ok::<_, std::io::Error>)));
-                ([(header::CONTENT_TYPE, "application/json")], length, body).into_response()
-            }
+            Ok(text) => response::json(&budget, text, may_compress).await,
             Err(Failure::Rejected(error)) => rejected(error),
             Err(Failure::Unavailable(error)) => unavailable(&error),
         }

@@ -6,7 +6,7 @@ use sterna_gateway_calendar::MAX_OBJECT_OCTETS;
 use sterna_gateway_calendar::itip::Refusal;
 use sterna_node_groupware::Verdict;
 
-use super::parse::is_too_large;
+use super::parse::{is_too_large, with_files};
 use crate::protocol::error::{MethodError, MethodResult};
 use crate::protocol::error_type::ErrorType;
 use crate::protocol::ids::account;
@@ -26,10 +26,10 @@ pub(crate) async fn apply(request: &Request<'_>, given: Value) -> MethodResult {
     }
     let blobs = request.blobs();
     let blob = match blobs.id(&blob_id) {
-        Some(id) => blobs.open(&id).await?,
+        Some(id) => blobs.open(&id).await?.map(|blob| (id, blob)),
         None => None,
     };
-    let blob = blob.ok_or_else(|| MethodError::invalid("blobId names no file"))?;
+    let (id, blob) = blob.ok_or_else(|| MethodError::invalid("blobId names no file"))?;
     if is_too_large(&blob) {
         return Err(MethodError::new(ErrorType::RequestTooLarge));
     }
@@ -37,7 +37,16 @@ pub(crate) async fn apply(request: &Request<'_>, given: Value) -> MethodResult {
     if octets.len() > MAX_OBJECT_OCTETS {
         return Err(MethodError::new(ErrorType::RequestTooLarge));
     }
-    let verdict = request.groupware().confirm_message(request.user.id, &octets, attendee.as_deref()).await?;
+    let groupware = request.groupware();
+    let mut verdict = None;
+    if let Some(filled) = with_files(request, &id, &octets).await? {
+        verdict = Some(groupware.confirm_message(request.user.id, &filled, attendee.as_deref()).await?);
+    }
+    // Its files must not keep a change out of the calendar.
+    let verdict = match verdict.filter(|verdict| !verdict.lacks_room()) {
+        Some(verdict) => verdict,
+        None => groupware.confirm_message(request.user.id, &octets, attendee.as_deref()).await?,
+    };
     let outcome = match verdict {
         Verdict::Applied => "applied",
         Verdict::Refused(Refusal::Unchanged) => "unchanged",

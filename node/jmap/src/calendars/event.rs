@@ -8,10 +8,10 @@ use sterna_gateway_calendar::itip::address_of;
 use sterna_gateway_calendar::json::{Author, Json, View, zone_named};
 use sterna_gateway_calendar::time::Time;
 use sterna_gateway_calendar::zone::Zone;
-use sterna_gateway_calendar::{Context, Kind, MAX_OBJECT_OCTETS, Object, Occurrence, content};
+use sterna_gateway_calendar::{Context, Kind, Object, Occurrence, content};
 use sterna_node_groupware::{Item, ObjectId};
 
-use super::calendar::KIND;
+use crate::collections::undelete::{Ending, Undelete};
 use crate::collections::{ids, items};
 use crate::protocol::error::{MethodError, MethodResult};
 use crate::protocol::error_type::ErrorType;
@@ -143,25 +143,18 @@ pub(super) async fn view_of<'o>(object: &'o Object, held: &mut Held) -> MethodRe
     Ok(view)
 }
 
-/// Returns an event of the user's own account as it was before it was destroyed, if that is among the last changes.
-/// A meeting does not come back this way (invariant I13).
-pub(super) async fn destroyed(
+/// Returns an event as it was before it was destroyed or updated, if [`Undelete::content`] finds it.
+pub(super) async fn former(
     request: &Request<'_>,
+    undelete: &Undelete,
     uid: &str,
+    ending: Ending,
     held: &mut Held,
 ) -> MethodResult<Option<Object>> {
-    let owner = request.id();
-    if owner != request.user.id {
-        return Ok(None);
-    }
-    let versions = request.groupware().versions(owner, None, usize::MAX).await?;
-    let last = versions.into_iter().find(|it| it.kind == KIND && it.object.attributes.uid == uid);
-    let Some(last) = last.filter(|it| it.is_deleted && it.object.attributes.schedule_tag.is_none()) else {
-        return Ok(None);
-    };
-    held.add(MAX_OBJECT_OCTETS).await?;
-    let (_, octets) = request.groupware().version(owner, last.number).await?;
-    held.add(content::memory_octets(&octets)).await?;
+    let Some(octets) = undelete.content(request, uid, ending, held).await? else { return Ok(None) };
+    // An update copies components out of it.
+    let copies = if ending == Ending::Updated { 2 } else { 1 };
+    held.add(copies * content::memory_octets(&octets)).await?;
     Ok(parse_event(&octets))
 }
 

@@ -13,8 +13,7 @@ use sterna_gateway_calendar::json::parse_local;
 use sterna_gateway_calendar::time::{DAY, Range, Time};
 use sterna_gateway_calendar::{Context, Object, Occurrence};
 use sterna_gateway_contacts::folded_octets;
-use sterna_gateway_message::collation::unicode_casemap;
-use sterna_node_groupware::{Item, Query, Select};
+use sterna_node_groupware::{Item, Query, Select, comparable_lines};
 
 use super::calendar::KIND;
 use super::event::{EventId, parse_item, zone_argument};
@@ -84,7 +83,7 @@ fn condition(name: &str, value: &Value) -> MethodResult<Condition> {
         "before" => Condition::Before(time()?),
         _ => {
             let (_, lines) = TEXTS.into_iter().find(|(known, _)| *known == name).ok_or_else(unsupported)?;
-            Condition::Text(lines, words(text()?).iter().map(|term| unicode_casemap(term)).collect())
+            Condition::Text(lines, words(text()?).iter().map(|term| comparable_lines(term)).collect())
         }
     })
 }
@@ -107,7 +106,7 @@ fn has_terms(components: &[&Component], lines: Lines, terms: &[String]) -> bool 
         let value = line.text();
         let scheme = value.get(..7).filter(|scheme| scheme.eq_ignore_ascii_case("mailto:"));
         for part in [&value[scheme.map_or(0, str::len)..], line.parameter("CN").unwrap_or_default()] {
-            text += &unicode_casemap(part);
+            text += &comparable_lines(part);
             text.push('\n');
         }
     }

@@ -12,7 +12,7 @@ use sterna_storage_types::{Error as StorageError, Timestamp};
 
 use super::calendar::{KIND, zone_of};
 use super::event::{
-    CALENDAR_IDS, Event, EventId, SCHEDULE_STATUS, destroyed, parse_item, participants_mut, view_of,
+    CALENDAR_IDS, Event, EventId, SCHEDULE_STATUS, former, parse_item, participants_mut, view_of,
     with_metadata,
 };
 use super::get::event_octets;
@@ -21,6 +21,7 @@ use crate::collections::changes::states;
 use crate::collections::copy::Copier;
 use crate::collections::ids;
 use crate::collections::items::{self, Found, PATCH_ATTEMPTS, random_uuid};
+use crate::collections::undelete::{Ending, OldEtags, Undelete};
 use crate::objects::{SetArguments, SetResults};
 use crate::protocol::error::{MethodResult, SetError};
 use crate::protocol::error_type::ErrorType;
@@ -42,13 +43,13 @@ struct Arguments {
     #[serde(flatten)]
     set: SetArguments,
     send_scheduling_messages: Option<bool>,
-    /// Sterna's own: an event that was just destroyed is created from its stored lines, which JSON has only in part.
-    undelete: Option<bool>,
 }
 
 pub(crate) async fn set(request: &mut Request<'_>, given: Value) -> MethodResult {
-    let Arguments { set: given, send_scheduling_messages, undelete } = arguments(given)?;
-    let undeletes = undelete == Some(true);
+    let undelete = Undelete::of(&given, KIND);
+    let undelete = undelete.as_ref();
+    let mut etags = OldEtags::of(&given);
+    let Arguments { set: given, send_scheduling_messages } = arguments(given)?;
     let old = states(request, KIND).await?.objects;
     given.check(&old)?;
     let sending = if send_scheduling_messages == Some(true) { Sending::All } else { Sending::Nothing };
@@ -58,25 +59,25 @@ pub(crate) async fn set(request: &mut Request<'_>, given: Value) -> MethodResult
     for (key, mut properties) in given.create.into_iter().flatten() {
         let properties = properties.as_object_mut().map(std::mem::take).unwrap_or_default();
         let created =
-            Box::pin(Writer { request, addresses, sending, undeletes }.create(None, properties)).await;
+            Box::pin(Writer { request, addresses, sending, undelete }.create(None, properties)).await;
         items::hold_result(&mut held, &created).await?;
         results.create(request, key, created);
     }
-    let writer = Writer { request, addresses, sending, undeletes };
+    let writer = Writer { request, addresses, sending, undelete };
     for (id, patch) in given.update.into_iter().flatten() {
         let updated = match &patch {
-            Value::Object(patch) => writer.change(&id, Some(patch)).await,
+            Value::Object(patch) => writer.change(&id, Some(patch), &mut etags).await,
             _ => Err(invalid_patch("not an object")),
         };
         items::hold_result(&mut held, &updated).await?;
         results.update(request.resolve(&id).unwrap_or(&id).to_owned(), updated);
     }
     for id in given.destroy.into_iter().flatten() {
-        let result = writer.change(&id, None).await.map(drop);
+        let result = writer.change(&id, None, &mut etags).await.map(drop);
         results.destroy(request.resolve(&id).unwrap_or(&id).to_owned(), result);
     }
     let new = states(request, KIND).await.map_or_else(|_| old.clone(), |states| states.objects);
-    Ok(results.into_value(&account(request.id()), &old, &new))
+    Ok(etags.add_to(results.into_value(&account(request.id()), &old, &new)))
 }
 
 pub(crate) async fn copy(request: &mut Request<'_>, given: Value) -> MethodResult<Responses> {
@@ -85,7 +86,7 @@ pub(crate) async fn copy(request: &mut Request<'_>, given: Value) -> MethodResul
         create: |request, original, properties| {
             Box::pin(async move {
                 let addresses = &addresses(request).await?;
-                Writer { request, addresses, sending: Sending::Nothing, undeletes: false }
+                Writer { request, addresses, sending: Sending::Nothing, undelete: None }
                     .create(Some(original), properties)
                     .await
             })
@@ -133,7 +134,7 @@ struct Writer<'r, 'c> {
     request: &'r Request<'c>,
     addresses: &'r [String],
     sending: Sending,
-    undeletes: bool,
+    undelete: Option<&'r Undelete>,
 }
 
 impl<'r> Writer<'r, '_> {
@@ -209,8 +210,10 @@ impl<'r> Writer<'r, '_> {
             None => {
                 let (mut new, key) = self.split(given.clone(), &given).await?;
                 new.entry("uid").or_insert_with(|| random_uuid().into());
-                let earlier = match given.get("uid").and_then(Value::as_str).filter(|_| self.undeletes) {
-                    Some(uid) => Box::pin(destroyed(request, uid, &mut held)).await?,
+                let earlier = match given.get("uid").and_then(Value::as_str).zip(self.undelete) {
+                    Some((uid, undelete)) => {
+                        Box::pin(former(request, undelete, uid, Ending::Destroyed, &mut held)).await?
+                    }
                     None => None,
                 };
                 (earlier.map_or_else(|| json::create(new, self.author()), Ok)?, given, key)
@@ -233,8 +236,13 @@ impl<'r> Writer<'r, '_> {
     }
 
     /// Updates an event or an occurrence, or without a patch destroys it.
-    async fn change(self, id: &str, patch: Option<&Json>) -> Result<Value, SetError> {
-        let id = EventId::parse(self.request, id).ok_or_else(SetError::not_found)?;
+    async fn change(
+        self,
+        given_id: &str,
+        patch: Option<&Json>,
+        etags: &mut OldEtags,
+    ) -> Result<Value, SetError> {
+        let id = EventId::parse(self.request, given_id).ok_or_else(SetError::not_found)?;
         for _ in 0..PATCH_ATTEMPTS {
             let found = items::find(self.request, KIND, &ids::object(id.object), Query::with_content).await?;
             if !found.item.components.contains(Components::EVENT) {
@@ -250,6 +258,7 @@ impl<'r> Writer<'r, '_> {
                 Err(Error::Storage(StorageError::Changed(_))) => continue,
                 stored => stored?,
             }
+            etags.note(given_id, &found.item);
             let Some(known) = &edit.known else { return Ok(Value::Null) };
             let changed = Box::pin(self.report(&id, known)).await;
             return Ok(changed.filter(|changed| !changed.is_empty()).map_or(Value::Null, Value::Object));
@@ -274,7 +283,7 @@ impl<'r> Writer<'r, '_> {
         let event =
             Event::find(&object, &view, id, &mut Context::default())?.ok_or_else(SetError::not_found)?;
         held.add(2 * (content::memory_octets(stored) + view.memory_octets())).await?;
-        let edited = match (patch, &event.occurrence) {
+        let mut edited = match (patch, &event.occurrence) {
             (None, None) => None,
             (None, Some(occurrence)) => view.remove_occurrence(occurrence, self.author())?,
             (Some(patch), occurrence) => {
@@ -294,6 +303,13 @@ impl<'r> Writer<'r, '_> {
                 })
             }
         };
+        let undelete = self.undelete.filter(|_| id.occurrence.is_none() && found.item.schedule_tag.is_none());
+        if let Some((undelete, new)) = undelete.zip(edit.known.as_ref())
+            && let Some(earlier) =
+                Box::pin(former(self.request, undelete, object.uid(), Ending::Updated, held)).await?
+        {
+            edited = edited.map(|edited| view.revive(edited, new, &earlier)).transpose()?;
+        }
         edit.content =
             edited.map_or(Content::Deleted, |edited: Object| match edited.calendar() == object.calendar() {
                 true => Content::Unchanged,

@@ -179,7 +179,7 @@ impl Search {
     }
 }
 
-/// Returns the form in which statements are compared. Roundcube drops `:create`, and the next save restores it.
+/// Returns the form in which statements are compared. Roundcube drops `:create`, which this script implies.
 fn outline(statement: &Statement<'_>) -> String {
     unescaped(&statement.outline).replace(" :create ", " ")
 }

@@ -6,8 +6,8 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
-use sterna_gateway_sieve::SIEVE_SCRIPT_OCTETS;
 use sterna_gateway_sieve::string_literal::quote;
+use sterna_gateway_sieve::{CONSOLE_HEAD as HEAD, SIEVE_SCRIPT_OCTETS};
 use sterna_storage_directory::{ScriptSet, StoredScript};
 
 use super::edits::{Edits, Search};
@@ -18,7 +18,6 @@ use super::rule::{ActionKind, FilterRule, SimpleRule};
 
 /// Name of the Sieve script.
 pub const CONSOLE_SCRIPT: &str = "Sterna console";
-const HEAD: &str = "# sterna-console ";
 const EXTENSIONS: [&str; 10] = [
     "fileinto",
     "mailbox",
@@ -167,6 +166,22 @@ impl ConsoleScript {
             && self.edits.other_rules() == 0
     }
 
+    /// Returns whether these settings forward to a further address than the `earlier` ones, or by other conditions,
+    /// or without a rule that stopped before the forward.
+    pub fn forwards_more_than(&self, earlier: &Self) -> bool {
+        let known = earlier.enabled_rules();
+        let rules = self.enabled_rules();
+        let is_new = |(position, rule): (usize, &&FilterRule)| {
+            let mut forwards = rule.actions.iter().filter(|action| action.kind == ActionKind::Forward);
+            forwards.any(|action| {
+                let old = known.iter().position(|one| tests_same(one, rule) && one.actions.contains(action));
+                old.is_none_or(|place| lacks_stop(&rules[..position], &known[..place]))
+            })
+        };
+        self.forwarding.to.iter().any(|to| !earlier.forwarding.to.contains(to))
+            || rules.iter().enumerate().any(is_new)
+    }
+
     /// Returns whether earlier releases keep all settings when they write the script anew.
     pub fn is_simple(&self) -> bool {
         self.forwarding.to.is_empty() && self.rules.iter().all(|rule| rule.as_simple().is_some())
@@ -218,6 +233,16 @@ impl ConsoleScript {
     fn enabled_rules(&self) -> Vec<&FilterRule> {
         self.rules.iter().filter(|rule| rule.enabled).collect()
     }
+}
+
+fn tests_same(one: &FilterRule, other: &FilterRule) -> bool {
+    one.any == other.any && one.conditions == other.conditions
+}
+
+/// Returns whether one of the `earlier` rules stops by conditions by which none of the `rules` does.
+fn lacks_stop(rules: &[&FilterRule], earlier: &[&FilterRule]) -> bool {
+    let stops = |rule: &FilterRule| rule.action(ActionKind::Stop).is_some();
+    earlier.iter().any(|old| stops(old) && !rules.iter().any(|rule| tests_same(rule, old) && stops(rule)))
 }
 
 fn always(command: &str) -> String {

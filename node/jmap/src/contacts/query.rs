@@ -6,8 +6,7 @@ use std::collections::HashMap;
 use serde::Deserialize;
 use serde_json::Value;
 use sterna_gateway_contacts::{Card, Field, folded_octets};
-use sterna_gateway_message::collation::unicode_casemap;
-use sterna_node_groupware::{Item, Query, SEARCHED_WORDS, Scope, Select};
+use sterna_node_groupware::{Item, Query, SEARCHED_WORDS, Scope, Select, comparable_lines};
 use sterna_storage_types::Timestamp;
 
 use super::books::KIND;
@@ -44,7 +43,7 @@ enum Condition {
         limit: Timestamp,
         is_before: bool,
     },
-    /// All terms, which are case-folded, must occur.
+    /// All terms, which are without case and accents, must occur.
     Text(Field, Vec<String>),
 }
 
@@ -81,7 +80,7 @@ fn condition(name: &str, value: &Value) -> MethodResult<Condition> {
         },
         _ => {
             let field = field(name).ok_or_else(unsupported)?;
-            Condition::Text(field, words(text()?).iter().map(|term| unicode_casemap(term)).collect())
+            Condition::Text(field, words(text()?).iter().map(|term| comparable_lines(term)).collect())
         }
     })
 }
@@ -113,7 +112,7 @@ fn matches(
     let mut texts = HashMap::new();
     for condition in filter.conditions() {
         if let (Condition::Text(field, _), Some(card)) = (condition, card) {
-            texts.entry(*field).or_insert_with(|| unicode_casemap(&card.searchable_text(*field)));
+            texts.entry(*field).or_insert_with(|| comparable_lines(&card.searchable_text(*field)));
         }
     }
     filter.matches(&|condition| match (condition, card) {

@@ -14,6 +14,7 @@ use crate::collections::changes::states;
 use crate::collections::copy::Copier;
 use crate::collections::ids;
 use crate::collections::items::{self, Found, PATCH_ATTEMPTS, random_uuid};
+use crate::collections::undelete::{Ending, OldEtags, Undelete};
 use crate::objects::{SetArguments, SetResults};
 use crate::protocol::dates;
 use crate::protocol::error::{MethodResult, SetError};
@@ -26,6 +27,8 @@ use crate::protocol::rights::Right;
 use crate::request::{Request, Responses, arguments};
 
 pub(crate) async fn set(request: &mut Request<'_>, given: Value) -> MethodResult {
+    let undelete = Undelete::of(&given, KIND);
+    let mut etags = OldEtags::of(&given);
     let given: SetArguments = arguments(given)?;
     let old = states(request, KIND).await?.objects;
     given.check(&old)?;
@@ -33,7 +36,7 @@ pub(crate) async fn set(request: &mut Request<'_>, given: Value) -> MethodResult
     let mut held = request.budget.hold(0).await?;
     for (key, mut properties) in given.create.into_iter().flatten() {
         let properties = properties.as_object_mut().map(std::mem::take).unwrap_or_default();
-        let created = Box::pin(create(request, None, properties)).await;
+        let created = Box::pin(create(request, None, properties, undelete.as_ref())).await;
         items::hold_result(&mut held, &created).await?;
         results.create(request, key, created);
     }
@@ -43,17 +46,17 @@ pub(crate) async fn set(request: &mut Request<'_>, given: Value) -> MethodResult
         results.update(request.resolve(&id).unwrap_or(&id).to_owned(), updated);
     }
     for id in given.destroy.into_iter().flatten() {
-        let destroyed = Box::pin(destroy(request, &id)).await;
+        let destroyed = Box::pin(destroy(request, &id, &mut etags)).await;
         results.destroy(request.resolve(&id).unwrap_or(&id).to_owned(), destroyed);
     }
     let new = states(request, KIND).await.map_or_else(|_| old.clone(), |states| states.objects);
-    Ok(results.into_value(&account(request.id()), &old, &new))
+    Ok(etags.add_to(results.into_value(&account(request.id()), &old, &new)))
 }
 
 pub(crate) async fn copy(request: &mut Request<'_>, given: Value) -> MethodResult<Responses> {
     let copier = Copier {
         right: Right::ReadContacts,
-        create: |request, original, properties| Box::pin(create(request, Some(original), properties)),
+        create: |request, original, properties| Box::pin(create(request, Some(original), properties, None)),
         set: |request, arguments| Box::pin(set(request, arguments)),
     };
     copier.copy(request, given).await
@@ -75,6 +78,25 @@ async fn parse(item: &Item, held: &mut Held) -> Result<Card, SetError> {
     let card = Card::parse(vcard).map_err(Error::from)?;
     held.add(2 * card.json_octets()).await?;
     Ok(card)
+}
+
+/// Returns a card as it was before it was destroyed, if [`Undelete::content`] finds it.
+async fn destroyed(
+    request: &Request<'_>,
+    undelete: &Undelete,
+    uid: &str,
+    held: &mut Held,
+) -> Result<Option<Card>, SetError> {
+    let Some(vcard) = undelete.content(request, uid, Ending::Destroyed, held).await? else {
+        return Ok(None);
+    };
+    let mut card = Card::parse(&vcard).map_err(Error::from)?;
+    held.add(2 * card.json_octets()).await?;
+    // Its name has stood for the UID, and it gets another name.
+    if card.uid().is_none() {
+        card.set_uid(uid);
+    }
+    Ok(Some(card))
 }
 
 /// Returns a card with the properties of the ContactCard `wanted`. Without `base`, it is a new card.
@@ -116,6 +138,7 @@ async fn create(
     request: &Request<'_>,
     original: Option<Found>,
     given: Map<String, Value>,
+    undelete: Option<&Undelete>,
 ) -> Result<Value, SetError> {
     if given.contains_key("id") {
         return Err(SetError::invalid(["id"], "the server sets the id"));
@@ -143,9 +166,14 @@ async fn create(
     {
         return Err(Error::UidConflict { id: other.id, name: other.name }.into());
     }
-    let card = match base {
-        Some(base) if is_plain_copy => base,
-        mut base => {
+    let earlier = match undelete {
+        Some(undelete) => Box::pin(destroyed(request, undelete, &uid, &mut held)).await?,
+        None => None,
+    };
+    let card = match (earlier, base) {
+        (Some(earlier), _) => earlier,
+        (None, Some(base)) if is_plain_copy => base,
+        (None, mut base) => {
             base.iter_mut().for_each(|base| base.set_uid(&uid));
             for name in ["created", "updated"] {
                 wanted.entry(name).or_insert_with(|| now().into());
@@ -239,8 +267,10 @@ async fn store(
     }
 }
 
-async fn destroy(request: &Request<'_>, id: &str) -> Result<(), SetError> {
+async fn destroy(request: &Request<'_>, id: &str, etags: &mut OldEtags) -> Result<(), SetError> {
     let Found { key, item, .. } = items::find(request, KIND, id, Query::of).await?;
     let delete = Delete { name: &item.name, conditions: &Conditions::default(), sending: Sending::Nothing };
-    Ok(request.groupware().delete(request.user.id, key, delete).await?)
+    request.groupware().delete(request.user.id, key, delete).await?;
+    etags.note(id, &item);
+    Ok(())
 }

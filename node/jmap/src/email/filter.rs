@@ -42,6 +42,8 @@ pub(crate) enum TextScope {
     Body,
     /// In [`TEXT_FIELDS`], the names of attachments and the body.
     Anywhere,
+    /// In the names of files.
+    FileName,
 }
 
 /// A test of one Email.
@@ -315,6 +317,7 @@ fn text_condition(name: &str, value: &Value) -> MethodResult<Option<(TextScope, 
     let scope = match name {
         "text" => TextScope::Anywhere,
         "body" => TextScope::Body,
+        "fileName" => TextScope::FileName,
         _ if TEXT_FIELDS.contains(&name) => TextScope::Field(name.to_owned()),
         "header" => {
             let (field, text) = match value.as_array().map(Vec::as_slice) {
@@ -342,6 +345,12 @@ impl TextScope {
                 let places = places.into_iter().chain(TEXT_FIELDS.map(field)).map(Query::Test).collect();
                 // IMAP's TEXT also matches other fields and the names of fields, but the search index answers it.
                 return Query::All(vec![Query::Test(Criterion::Text(text.to_owned())), Query::Any(places)]);
+            }
+            Self::FileName => {
+                // The search index has all names but those within an opaque signature.
+                let indexed = [text, "smime.p7m"].map(|text| Query::Test(Criterion::Text(text.to_owned())));
+                let name = Query::Test(Criterion::FileName(text.to_owned()));
+                return Query::All(vec![Query::Any(indexed.into()), name]);
             }
         })
     }

@@ -7,16 +7,18 @@ use serde_json::{Map, Value};
 use sterna_gateway_message::address::HeaderAddress;
 use sterna_gateway_message::references::{REFERENCES, message_ids};
 use sterna_gateway_message::transfer_encoding::Decoder;
-use sterna_gateway_message::{Kind, Part, Structure, Summary, charset};
+use sterna_gateway_message::{Kind, Part, Structure, Summary, charset, files};
 use sterna_node_mailbox::message_loader::READ_HEADER_OCTETS;
 
-use crate::mime::body_parts::{BodyLists, PartProperties, PartWriter, body_lists, has_attachment};
+use crate::mime::body_parts::{BodyLists, PartProperties, PartWriter, body_lists};
 use crate::mime::header_forms::{self, HeaderProperty};
 use crate::mime::message_octets::{MessageOctets, is_encoded};
 use crate::objects::{distinct_properties, object_of};
 use crate::protocol::error::{MethodError, MethodResult};
+use crate::protocol::error_type::ErrorType;
 use crate::protocol::json_size::{SMALL_OBJECT_OCTETS, names_octets};
 use crate::protocol::request_budget::Output;
+use crate::store::blobs::{hold_summary, unwrapped};
 
 /// Maximum size of one text part in `bodyValues`, in octets.
 ///
@@ -53,6 +55,9 @@ const CONTENT: [&str; 19] = [
     "headers",
 ];
 
+/// The properties of `CONTENT` that describe the body.
+const BODY: [&str; 5] = ["bodyValues", "textBody", "htmlBody", "attachments", "bodyStructure"];
+
 /// Arguments of `Email/get` and `Email/parse` that select properties.
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
@@ -66,6 +71,8 @@ pub(crate) struct PropertyArguments {
     fetch_html_body_values: bool,
     fetch_all_body_values: bool,
     max_body_value_bytes: u64,
+    /// Sterna's own: whether the properties in `BODY` describe the unwrapped message.
+    unwrap: bool,
 }
 
 /// The properties that a client requests.
@@ -76,6 +83,7 @@ pub(crate) struct EmailProperties {
     headers: Vec<HeaderProperty>,
     parts: PartProperties,
     values: ValueOptions,
+    unwraps: bool,
     /// Whether the message cannot be read, so that all values come from its summary.
     is_damaged: bool,
 }
@@ -119,7 +127,7 @@ impl EmailProperties {
             max_octets: arguments.max_body_value_bytes,
         };
         let parts = PartProperties::new(arguments.body_properties)?;
-        Ok(Self { metadata, content, headers, parts, values, is_damaged: false })
+        Ok(Self { metadata, content, headers, parts, values, unwraps: arguments.unwrap, is_damaged: false })
     }
 
     /// Returns the properties for a damaged message. Header fields are left out, because `null` would mean that
@@ -131,6 +139,7 @@ impl EmailProperties {
             headers: Vec::new(),
             parts: self.parts.without_headers(),
             values: self.values,
+            unwraps: false,
             is_damaged: true,
         }
     }
@@ -161,6 +170,20 @@ impl EmailProperties {
 
     fn has_parts(&self) -> bool {
         ["bodyStructure", "textBody", "htmlBody", "attachments"].iter().any(|name| self.has(name))
+    }
+
+    /// Returns whether the message with this summary must be unwrapped.
+    fn needs_unwrapping(&self, summary: &Summary<'_>) -> bool {
+        self.unwraps && !self.reads_only_header() && files::wrappers(&summary.structure).next().is_some()
+    }
+
+    /// Returns the properties that describe the body, and the others.
+    fn split(&self) -> (Self, Self) {
+        let (body, others) = self.content.iter().cloned().partition(|name| BODY.contains(&name.as_str()));
+        (
+            Self { content: body, headers: Vec::new(), ..self.clone() },
+            Self { content: others, ..self.clone() },
+        )
     }
 
     fn needs_header_of(&self, part: &Part<'_>) -> bool {
@@ -210,6 +233,7 @@ impl EmailProperties {
         }
         self.always_needs_octets()
             || self.needs_header(summary)
+            || self.needs_unwrapping(summary)
             || summary.structure.parts().iter().any(|part| self.needs_header_of(part))
             || !self.measured_parts(&summary.structure).is_empty()
     }
@@ -254,6 +278,46 @@ impl MessageView<'_> {
         properties: &EmailProperties,
         out: &mut Map<String, Value>,
     ) -> MethodResult<()> {
+        if properties.needs_unwrapping(self.summary) {
+            return Box::pin(self.write_unwrapped(properties, out)).await;
+        }
+        self.write_as_stored(properties, out).await
+    }
+
+    /// Takes the body from the unwrapped message, unless that can never fit into memory.
+    async fn write_unwrapped(
+        &self,
+        properties: &EmailProperties,
+        out: &mut Map<String, Value>,
+    ) -> MethodResult<()> {
+        let budget = self.output.budget();
+        let read = async {
+            let end = self.summary.structure.root().body.end;
+            let _held = budget.hold(end as usize).await?;
+            let message = self.octets.read(&(0..end), end).await?;
+            unwrapped(budget, &message).await
+        };
+        let entity = match read.await {
+            Err(error) if error.kind() == ErrorType::RequestTooLarge => {
+                return self.write_as_stored(properties, out).await;
+            }
+            entity => entity?,
+        };
+        let _parsed = hold_summary(budget, &entity).await?;
+        let summary = Summary::from_message(&entity);
+        let blob = format!("{}_u", self.blob);
+        let octets = MessageOctets::Loaded(&entity);
+        let inner = MessageView { summary: &summary, octets, blob: &blob, output: self.output };
+        let (of_body, others) = properties.split();
+        inner.write_as_stored(&of_body, out).await?;
+        self.write_as_stored(&others, out).await
+    }
+
+    async fn write_as_stored(
+        &self,
+        properties: &EmailProperties,
+        out: &mut Map<String, Value>,
+    ) -> MethodResult<()> {
         let structure = &self.summary.structure;
         let output = self.output;
         let header_octets =
@@ -282,7 +346,7 @@ impl MessageView<'_> {
         let lists = body_lists(structure);
         for name in &properties.content {
             let value = match &**name {
-                "hasAttachment" => has_attachment(structure).into(),
+                "hasAttachment" => self.summary.has_files().into(),
                 "textBody" => writer.list(&lists.text).await?,
                 "htmlBody" => writer.list(&lists.html).await?,
                 "attachments" => writer.list(&lists.attachments).await?,

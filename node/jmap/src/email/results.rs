@@ -102,6 +102,8 @@ pub(super) struct Results {
     is_newest_first: bool,
     /// The Threads of `found`, if only the first Email of each counts.
     threads: Option<HashSet<u64>>,
+    /// The Emails that were placed first; see [`Self::place_first`].
+    placed: HashSet<EmailKey>,
     held: Held,
 }
 
@@ -134,12 +136,42 @@ impl Results {
             passes,
             is_newest_first,
             threads: is_collapsed.then(HashSet::new),
+            placed: HashSet::new(),
             held,
         };
+        if let Some((flag, true)) = keyword
+            && among.is_none()
+            && matcher.filter.is_plain()
+        {
+            Box::pin(results.place_first(matcher, flag)).await?;
+        }
         if is_sorted {
             Box::pin(results.sort_all(matcher, sort)).await?;
         }
         Ok(results)
+    }
+
+    /// Finds the results with a keyword at once if the account has few of them. The others then come from the list of
+    /// the mailbox without being read. The webmail's inbox has this order, for mail that has returned from a snooze.
+    async fn place_first(&mut self, matcher: &mut Matcher<'_, '_>, flag: &Flag) -> MethodResult<()> {
+        let mut flags = Flags::default();
+        flag.clone().insert(&mut flags);
+        let Some(list) = EmailList::of_flags(&flags).next() else { return Ok(()) };
+        let range = matcher.filter.range();
+        let (page, _) =
+            matcher.index.page(Some(list), range.clone(), self.is_newest_first, INDEX_READS).await?;
+        if page.len() == INDEX_READS {
+            return Ok(());
+        }
+        let keys: Vec<_> = page.iter().map(|email| email.key).collect();
+        let (mut emails, _held) = matcher.matching(&keys).await?;
+        emails.retain(|email| has_flag(email, flag));
+        let first = emails.iter().map(|email| ListedEmail { key: email.key, thread: email.thread }).collect();
+        self.add(first).await?;
+        self.placed = emails.iter().map(|email| email.key).collect();
+        let source = Source::List(matcher.filter.mailbox().map(EmailList::Mailbox), range);
+        self.passes = VecDeque::from([Pass { source, keyword: None, probe: None }]);
+        Ok(())
     }
 
     async fn sort_all(&mut self, matcher: &mut Matcher<'_, '_>, sort: &Sort) -> MethodResult<()> {
@@ -225,6 +257,7 @@ impl Results {
     }
 
     async fn add(&mut self, mut found: Vec<ListedEmail>) -> MethodResult<()> {
+        found.retain(|email| !self.placed.contains(&email.key));
         found.retain(|email| self.threads.as_mut().is_none_or(|threads| threads.insert(email.thread)));
         self.held.add(found.len() * RESULT_OCTETS).await?;
         self.found.extend(found);

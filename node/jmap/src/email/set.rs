@@ -7,19 +7,19 @@ use std::collections::{BTreeSet, HashSet};
 
 use serde_json::{Map, Value, json};
 use sterna_gateway_checks::spam::Act;
-use sterna_storage_mail::mailstore::MessageEdit;
+use sterna_storage_mail::mailstore::{MessageEdit, SNOOZED_MESSAGES, SpecialUse};
 use sterna_storage_types::{Error, MailboxId, Timestamp, Uid};
 
 use super::builder::EmailBuilder;
 use super::new_email::{NewEmail, editor, mailboxes, set_error, store, take_keywords, take_received};
 use super::update::{self, MUTABLE, Target};
 use crate::objects::{SetArguments, SetResults};
-use crate::protocol::error::{MethodResult, SetError};
+use crate::protocol::error::{MethodError, MethodResult, SetError};
 use crate::protocol::error_type::ErrorType;
 use crate::protocol::ids::{self, EmailId};
 use crate::protocol::patch::{Patch, check_unchanged};
 use crate::request::{Request, arguments};
-use crate::store::folders::Folders;
+use crate::store::folders::{Folder, Folders};
 
 /// Maximum attempts to change an Email that other clients move at the same time.
 const ATTEMPTS: usize = 5;
@@ -212,6 +212,7 @@ async fn commit(
     }
     let touched: BTreeSet<MailboxId> = edits.iter().flat_map(MessageEdit::mailboxes).collect();
     let touched: Vec<_> = touched.into_iter().filter_map(|id| folders.of(id)).collect();
+    check_snoozed(request, &touched, edits).await?;
     let editor = editor(request, &touched).await?;
     let results = request.store().edit_messages(editor, edits).await;
     if let Some(trainer) = &request.context.services.trainer {
@@ -224,4 +225,28 @@ async fn commit(
         trainer.note(request.id(), request.user.id, all.into_iter());
     }
     Ok(results)
+}
+
+/// Fails with `overQuota` if the edits would leave too many messages in a folder for snoozed mail.
+async fn check_snoozed(
+    request: &Request<'_>,
+    touched: &[&Folder],
+    edits: &[MessageEdit],
+) -> MethodResult<()> {
+    for folder in touched {
+        let id = folder.mailbox.id;
+        if folder.mailbox.special_use != Some(SpecialUse::Snoozed) {
+            continue;
+        }
+        let added = edits.iter().flat_map(|edit| &edit.new).filter(|copy| copy.mailbox == id).count();
+        // If the folder cannot be read, the edits report why.
+        if added > 0
+            && let Ok(counters) = request.store().status(request.id(), id).await
+            && counters.messages as usize + added > SNOOZED_MESSAGES
+        {
+            let why = format!("at most {SNOOZED_MESSAGES} messages can be snoozed");
+            return Err(MethodError::described(ErrorType::OverQuota, why));
+        }
+    }
+    Ok(())
 }

@@ -47,6 +47,7 @@ pub(crate) async fn get(request: &mut Request<'_>, given: Value) -> MethodResult
         let is_wanted = |scope: &TextScope| match scope {
             TextScope::Anywhere => true,
             TextScope::Body => !in_subject,
+            TextScope::FileName => false,
             TextScope::Field(name) => in_subject && name == "subject",
         };
         filter

@@ -73,7 +73,8 @@ pub(crate) struct Identities {
     _memory: Option<Held>,
 }
 
-fn id_of(address: &Address) -> IdentityId {
+/// Returns the id of the identity that stands for an address.
+pub fn id_of(address: &Address) -> IdentityId {
     derived_list::hash_of(address.to_string().to_lowercase().as_bytes())
 }
 

@@ -175,7 +175,15 @@ impl Plan {
         role: Option<&str>,
     ) -> Result<(), SetError> {
         let invalid = |why: &str| SetError::invalid(["role"], why);
-        if !request.viewer().is_owner() {
+        // A team has no owner that logs in. Snoozed mail returns to the inbox, which needs the right to add mail there.
+        let is_team_snoozing = request.account.shared
+            && folder.is_none()
+            && role == Some("snoozed")
+            && folders
+                .list
+                .iter()
+                .any(|one| one.mailbox.name.is_inbox() && one.rights.contains(Rights::INSERT));
+        if !request.viewer().is_owner() && !is_team_snoozing {
             return Err(forbidden("only the owner can change roles"));
         }
         if folder.is_some_and(|folder| folder.mailbox.name.is_inbox()) {

@@ -7,7 +7,7 @@ use serde_json::{Map, Value};
 use sterna_gateway_message::header::{self, HEADER_OCTETS};
 use sterna_gateway_message::{Kind, Part, Structure, parameter, references};
 use sterna_node_mailbox::body_lists::lower;
-pub(crate) use sterna_node_mailbox::body_lists::{BodyLists, body_lists, has_attachment, name};
+pub(crate) use sterna_node_mailbox::body_lists::{BodyLists, body_lists, name};
 
 use super::header_forms::{self, HeaderProperty};
 use crate::protocol::error::{MethodError, MethodResult};
@@ -213,7 +213,7 @@ mod tests {
         assert_eq!(letters(&lists.text), "ABCDK");
         assert_eq!(letters(&lists.html), "AEK");
         assert_eq!(letters(&lists.attachments), "CFGHJ");
-        assert!(has_attachment(&summary.structure));
+        assert!(summary.has_files());
     }
 
     #[test]
@@ -224,6 +224,6 @@ mod tests {
         let summary = Summary::from_message(text.as_bytes());
         let lists = BodyLists { text: vec![1], html: vec![1], attachments: vec![] };
         assert_eq!(body_lists(&summary.structure), lists);
-        assert!(!has_attachment(&summary.structure));
+        assert!(!summary.has_files());
     }
 }

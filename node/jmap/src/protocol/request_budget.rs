@@ -91,6 +91,12 @@ impl RequestBudget {
         Ok(held)
     }
 
+    /// Like [`Self::hold`], but the request waits for memory no more. It is for an optional last step.
+    pub(crate) async fn hold_if_free(&self, octets: usize) -> MethodResult<Held> {
+        self.0.has_waited_in_vain.store(true, Relaxed);
+        self.hold(octets).await
+    }
+
     /// Returns an empty charge for values of a response.
     pub(crate) fn output(&self) -> Output {
         Output { budget: self.clone(), octets: AtomicUsize::new(0) }

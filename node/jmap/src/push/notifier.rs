@@ -15,16 +15,17 @@ use sterna_storage_kv::Watch;
 use sterna_storage_kv::shards::Duty;
 use sterna_storage_kv::shards::FairSlots;
 use sterna_storage_mail::mailstore::{MailStore, PushSubscription, PushSubscriptions};
-use sterna_storage_types::{AccountId, Backoff, Credential, DomainId, Error, Result, Timestamp};
+use sterna_storage_types::{AccountId, Backoff, Credential, Error, Result, Timestamp};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{Instant, sleep, sleep_until};
 
 use super::feed::{Feed, JMAP_PUSH_CHECK_INTERVAL};
 use super::states::{AccountChange, States, state_change, wants_collections};
 use super::subscription::credential_mark;
+use super::webmail;
 use crate::protocol::request_budget::RequestBudget;
 use crate::store::state::of_content;
-use crate::web_push::{PLAINTEXT_OCTETS, PushClient, PushError};
+use crate::web_push::{PLAINTEXT_OCTETS, PushClient, PushError, PushMessage};
 
 /// How long changes are collected before a push message is sent.
 pub(crate) const PUSH_DELAY: Duration = Duration::from_secs(1);
@@ -34,6 +35,8 @@ const PUSH_RETRY_FIRST: Duration = Duration::from_secs(5);
 const PUSH_RETRY_LONGEST: Duration = Duration::from_secs(60 * 60);
 /// Maximum accounts in one push message. With their states as hashes, they always fit.
 const PUSH_MESSAGE_ACCOUNTS: usize = 8;
+/// Length of a topic: the most that RFC 8030 §5.4 allows.
+const TOPIC_CHARACTERS: usize = 32;
 
 /// State that all notifiers of a node share.
 pub(crate) struct NotifierContext {
@@ -161,20 +164,20 @@ impl Notifier {
         };
         // Reading the states waits for the account's share of the budget.
         drop(permit);
-        let domain = account.domain;
-        let slot = context.state_reads.take(Some(domain)).await;
+        let slot = context.state_reads.take(Some(account.domain)).await;
         let is_wanted = live.iter().any(|one| wants_collections(one.types.as_deref()));
         self.feed.take_if(|feed| feed.has_collections() != is_wanted);
         let groupware = is_wanted.then(|| context.groupware.clone());
         let watches = Some(context.client.watches.clone());
         let new = || Feed::new(context.store.clone(), context.directory.clone(), groupware, id, watches);
         let feed = self.feed.get_or_insert_with(new);
-        let read = |budget: RequestBudget| async move { feed.read(&budget, &account).await };
+        let user = account.clone();
+        let read = |budget: RequestBudget| async move { feed.read(&budget, &user).await };
         let states = Box::pin(RequestBudget::run(&context.budget, read)).await;
         let states = states.map_err(|error| Error::Unavailable(format!("{error:?}").into()))?;
         drop(slot);
         for one in &live {
-            self.push(domain, one, &states).await?;
+            self.push(&account, one, &states).await?;
         }
         Ok(())
     }
@@ -201,10 +204,22 @@ impl Notifier {
         }
     }
 
-    async fn push(&mut self, domain: DomainId, one: &PushSubscription, states: &States) -> Result<()> {
-        let changes = states.since(&one.notified, one.types.as_deref());
+    async fn push(&mut self, account: &Account, one: &PushSubscription, states: &States) -> Result<()> {
+        let mut changes = states.since(&one.notified, one.types.as_deref());
+        let mut position = None;
+        if webmail::is_subscriber(account, one) {
+            (changes, position) =
+                Box::pin(webmail::changes(&self.context.store, account.id, one, states)).await?;
+        }
+        let record = |all: &mut PushSubscriptions| {
+            for stored in all.list.iter_mut().filter(|stored| stored.id == one.id) {
+                stored.notified = states.hashes();
+                stored.notified.extend(position);
+            }
+        };
         if changes.is_empty() {
-            return Ok(());
+            let has_moved = position.is_some_and(|position| !one.notified.contains(&position));
+            return if has_moved { self.change(record).await } else { Ok(()) };
         }
         if self.retries.get(&one.id).is_some_and(|(_, at)| *at > Instant::now())
             || one.expires <= Timestamp::now()
@@ -213,7 +228,9 @@ impl Notifier {
         }
         let mut sent = Ok(());
         for accounts in changes.chunks(PUSH_MESSAGE_ACCOUNTS) {
-            sent = self.context.client.send(domain, &one.url, one.keys.as_ref(), message(accounts)).await;
+            let is_urgent = accounts.iter().any(|(_, types)| types.contains_key("EmailDelivery"));
+            let new = PushMessage { text: message(accounts), topic: Some(topic(one, accounts)), is_urgent };
+            sent = self.context.client.send(account.domain, &one.url, one.keys.as_ref(), new).await;
             if sent.is_err() {
                 break;
             }
@@ -222,11 +239,6 @@ impl Notifier {
             Ok(()) => {
                 self.retries.remove(&one.id);
                 Duty::Push.count_done(1);
-                let record = |all: &mut PushSubscriptions| {
-                    for stored in all.list.iter_mut().filter(|stored| stored.id == one.id) {
-                        stored.notified = states.hashes();
-                    }
-                };
                 self.change(record).await
             }
             Err(PushError::Gone) => self.destroy(one, "the push service reports it as gone").await,
@@ -251,6 +263,19 @@ impl Notifier {
     async fn change(&mut self, change: impl Fn(&mut PushSubscriptions) + Send + Sync) -> Result<()> {
         self.context.store.change_push_subscriptions(self.account, change).await
     }
+}
+
+/// Returns the topic of a message. It replaces only one with the same accounts and types, so that a device that was
+/// offline misses no change. The subscription's random id keeps them from the push service.
+fn topic(one: &PushSubscription, changes: &[AccountChange]) -> String {
+    let mut hasher = blake3::Hasher::new();
+    hasher.update(&one.id);
+    for (account, types) in changes {
+        for name in types.keys() {
+            hasher.update(format!("{account} {name} ").as_bytes());
+        }
+    }
+    hasher.finalize().to_hex()[..TOPIC_CHARACTERS].to_owned()
 }
 
 /// Returns a `StateChange` as text. The state strings grow with the number of mailboxes. If they are too long

@@ -20,7 +20,7 @@ use crate::protocol::dates;
 use crate::protocol::error::{MethodError, MethodResult, SetError};
 use crate::protocol::error_type::ErrorType;
 use crate::request::{Request, arguments};
-use crate::web_push::{PushClient, WatchLimit, parse_keys};
+use crate::web_push::{PushClient, PushMessage, WatchLimit, parse_keys};
 
 /// Maximum number of push subscriptions of one account.
 ///
@@ -284,7 +284,8 @@ async fn send_verification(client: PushClient, account: Arc<Account>, new: PushS
         "pushSubscriptionId": shown_id(&new),
         "verificationCode": new.verification_code,
     });
-    if let Err(error) = client.send(account.domain, &new.url, new.keys.as_ref(), message.to_string()).await {
+    let message = PushMessage { text: message.to_string(), topic: None, is_urgent: false };
+    if let Err(error) = client.send(account.domain, &new.url, new.keys.as_ref(), message).await {
         tracing::info!(account = %account.address, ?error, "cannot send the push verification code");
     }
 }

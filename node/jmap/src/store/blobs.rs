@@ -7,6 +7,7 @@
 //! | upload | `U`, then the mailbox id and the UID under which the store retains the upload |
 //! | Sieve script | `V`, then the digits of its id and of the hash of its text |
 //! | part of a message | the message's identifier, then `_` and a part number for each level of nesting |
+//! | [unwrapped](sterna_gateway_message::unwrap) message | the message's identifier, then `_u` |
 //!
 //! An identifier reaches the messages that `Email/get` shows to the user in the named account, and the user's
 //! own uploads, which are stored in the user's account whichever account is named. It does not reach deleted
@@ -21,7 +22,7 @@ use data_encoding::HEXLOWER;
 use futures::stream::{self, BoxStream};
 use futures::{StreamExt as _, TryStreamExt as _};
 use sterna_gateway_message::transfer_encoding::{Decoder, decode_part};
-use sterna_gateway_message::{Part, Summary};
+use sterna_gateway_message::{Part, Summary, unwrap};
 use sterna_gateway_net::budget::Budget;
 use sterna_gateway_sieve::SIEVE_SCRIPT_OCTETS;
 use sterna_node_mailbox::body_stream;
@@ -41,6 +42,9 @@ use crate::protocol::request_budget::{Held, RequestBudget, in_pieces};
 /// Maximum number of nested parts in a blob id. Parts are nested when, for example, an attached message has
 /// an attachment of its own.
 const JMAP_BLOB_LEVELS: usize = 8;
+
+/// Stands for the unwrapped message among the numbers of parts.
+const UNWRAPPED: usize = usize::MAX;
 
 /// Memory of an upload in progress: a frame of plain text, and the frames that wait for the commit.
 pub(crate) const UPLOAD_BUFFER_OCTETS: usize = 512 << 10;
@@ -77,6 +81,11 @@ impl BlobId {
         Self { source: BlobSource::Upload(mailbox, uid), parts: Vec::new() }
     }
 
+    /// Returns the identifier of the message of which this is a part.
+    pub(crate) fn container(&self) -> Option<Self> {
+        self.parts.split_last().map(|(_, outer)| Self { source: self.source, parts: outer.to_vec() })
+    }
+
     /// Returns whether the identifier names a whole message or upload, as opposed to a part.
     pub(crate) fn is_whole(&self) -> bool {
         self.parts.is_empty()
@@ -90,7 +99,10 @@ impl fmt::Display for BlobId {
             BlobSource::Upload(mailbox, uid) => write!(f, "U{}-{uid}", mailbox.0)?,
             BlobSource::Script(name) => write!(f, "V{}", HEXLOWER.encode_display(&name))?,
         }
-        self.parts.iter().try_for_each(|part| write!(f, "_{part}"))
+        self.parts.iter().try_for_each(|part| match *part {
+            UNWRAPPED => f.write_str("_u"),
+            part => write!(f, "_{part}"),
+        })
     }
 }
 
@@ -109,7 +121,8 @@ impl FromStr for BlobId {
             let uid = uid.parse().ok().and_then(Uid::new).ok_or(())?;
             BlobSource::Upload(MailboxId(mailbox.parse().map_err(|_| ())?), uid)
         };
-        let parts = parts.take(JMAP_BLOB_LEVELS).map(str::parse);
+        let parts =
+            parts.take(JMAP_BLOB_LEVELS).map(|part| if part == "u" { Ok(UNWRAPPED) } else { part.parse() });
         let id = Self { source, parts: parts.collect::<Result<_, _>>().map_err(|_| ())? };
         // A file has one identifier, so that repetitions in a list can be recognized.
         if id.to_string() == text { Ok(id) } else { Err(()) }
@@ -142,6 +155,13 @@ pub(crate) async fn hold_summary(budget: &RequestBudget, message: &[u8]) -> Meth
     /// The parser limits the numbers of parts and of addresses.
     const MAX_STRUCTURE_OCTETS: usize = 24 << 20;
     budget.hold(message.len() + MAX_STRUCTURE_OCTETS.min(message.len() * OCTETS_PER_OCTET)).await
+}
+
+/// Returns the unwrapped form of a message. It stays charged until it is dropped.
+pub(crate) async fn unwrapped(budget: &RequestBudget, message: &[u8]) -> MethodResult<Bytes> {
+    let _parsed = hold_summary(budget, message).await?;
+    let held = budget.hold(unwrap::memory_octets(message.len())).await?;
+    Ok(held.attach(unwrap::unwrapped(message)))
 }
 
 /// Finishes `writer`, and stores its content as an upload of the account.
@@ -178,6 +198,9 @@ impl BlobReader<'_> {
         let Some((first, inner)) = id.parts.split_first() else {
             return Ok(Some(Blob::whole(reader)));
         };
+        if *first == UNWRAPPED {
+            return Box::pin(self.open_within(Blob::whole(reader), &id.parts)).await;
+        }
         let account = record.account;
         let mailbox = record.mailbox;
         let added = u64::from(record.local_header_octets);
@@ -188,9 +211,17 @@ impl BlobReader<'_> {
         let Some(part) = summary.structure.parts().get(*first) else { return Ok(None) };
         let range = part.body.start + added..part.body.end + added;
         let decoder = Decoder::new(&part.encoding).unwrap_or_else(Decoder::identity);
-        let mut blob = Blob::Stored { reader, range, decoder };
-        for number in inner {
+        Box::pin(self.open_within(Blob::Stored { reader, range, decoder }, inner)).await
+    }
+
+    /// Opens a nested part of a file. `numbers` begin with the outermost.
+    async fn open_within(&self, mut blob: Blob, numbers: &[usize]) -> MethodResult<Option<Blob>> {
+        for number in numbers {
             let octets = self.load(blob).await?;
+            if *number == UNWRAPPED {
+                blob = Blob::Loaded(unwrapped(self.budget, &octets).await?);
+                continue;
+            }
             let _parsed = hold_summary(self.budget, &octets).await?;
             let summary = Summary::from_message(&octets);
             let Some(part) = summary.structure.parts().get(*number) else { return Ok(None) };
@@ -323,7 +354,8 @@ mod tests {
     #[test]
     fn blob_identifiers_round_trip() {
         let email = "0123456789abcdef".repeat(3);
-        for text in [format!("B{email}"), format!("B{email}_2_0"), "U5-17".to_owned(), "U5-17_3".to_owned()] {
+        for text in [format!("B{email}"), format!("B{email}_2_0"), "U5-17".to_owned(), "U5-17_u_3".to_owned()]
+        {
             let id: BlobId = text.parse().expect("valid");
             assert_eq!((id.to_string(), id.is_whole()), (text.clone(), !text.contains('_')));
         }

@@ -74,14 +74,15 @@ pub(crate) fn role(special_use: SpecialUse) -> &'static str {
         SpecialUse::Flagged => "flagged",
         SpecialUse::Junk => "junk",
         SpecialUse::Sent => "sent",
+        SpecialUse::Snoozed => "snoozed",
         SpecialUse::Trash => "trash",
     }
 }
 
 /// Returns the special use for a role, or `None` if that role cannot be assigned to a mailbox.
 pub(crate) fn special_use(wanted: &str) -> Option<SpecialUse> {
-    use SpecialUse::{All, Archive, Drafts, Flagged, Junk, Sent, Trash};
-    [All, Archive, Drafts, Flagged, Junk, Sent, Trash].into_iter().find(|one| role(*one) == wanted)
+    use SpecialUse::{All, Archive, Drafts, Flagged, Junk, Sent, Snoozed, Trash};
+    [All, Archive, Drafts, Flagged, Junk, Sent, Snoozed, Trash].into_iter().find(|one| role(*one) == wanted)
 }
 
 async fn visible_mailboxes(store: &MailStore, viewer: Viewer) -> Result<Vec<(Mailbox, Rights)>> {

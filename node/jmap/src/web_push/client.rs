@@ -30,6 +30,16 @@ pub struct PushClient {
     pub(crate) watches: WatchLimit,
 }
 
+/// A message for a push service.
+pub struct PushMessage {
+    /// The JSON text.
+    pub(crate) text: String,
+    /// The message replaces a waiting one with the same topic (RFC 8030 §5.4).
+    pub(crate) topic: Option<String>,
+    /// Whether a device that saves power is woken for it (RFC 8030 §5.3).
+    pub(crate) is_urgent: bool,
+}
+
 /// Why a push service has not accepted a message.
 #[derive(Debug)]
 pub enum PushError {
@@ -67,21 +77,28 @@ impl PushClient {
         self.client.check(url).await
     }
 
-    /// Posts a JSON text for an account of `domain`. It is encrypted if the subscription has keys.
+    /// Posts a message for an account of `domain`. It is encrypted if the subscription has keys.
     pub async fn send(
         &self,
         domain: DomainId,
         url: &str,
         keys: Option<&Keys>,
-        message: String,
+        message: PushMessage,
     ) -> Result<(), PushError> {
+        let PushMessage { text, topic, is_urgent } = message;
         let _slot = self.requests.take(Some(domain)).await;
         let post = self.client.post(url, |url, request| {
             let signed = self.key.authorization(url).ok_or_else(|| PostError::new("cannot sign"))?;
             let request = request.header(CONTENT_TYPE, "application/json");
-            let request = request.header("TTL", PUSH_TTL.as_secs()).header(AUTHORIZATION, signed);
-            let Some(keys) = keys else { return Ok(request.body(message)) };
-            let body = encrypt(keys, message.as_bytes()).ok_or_else(|| PostError::new("invalid key"))?;
+            let mut request = request.header("TTL", PUSH_TTL.as_secs()).header(AUTHORIZATION, signed);
+            if let Some(topic) = topic {
+                request = request.header("Topic", topic);
+            }
+            if is_urgent {
+                request = request.header("Urgency", "high");
+            }
+            let Some(keys) = keys else { return Ok(request.body(text)) };
+            let body = encrypt(keys, text.as_bytes()).ok_or_else(|| PostError::new("invalid key"))?;
             Ok(request.header(CONTENT_ENCODING, "aes128gcm").body(body))
         });
         post.await.map_err(|PostError { reason, status, retry_after }| match status {

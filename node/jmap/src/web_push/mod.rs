@@ -8,7 +8,7 @@ mod vapid;
 mod watch_limit;
 
 pub use client::PushClient;
-pub(crate) use client::PushError;
+pub(crate) use client::{PushError, PushMessage};
 pub(crate) use encryption::{PLAINTEXT_OCTETS, parse_keys};
 pub use vapid::VapidKey;
 pub(crate) use watch_limit::WatchLimit;

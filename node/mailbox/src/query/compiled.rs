@@ -7,7 +7,7 @@
 use std::sync::Arc;
 
 use sterna_gateway_message::search::{Needle, Simplifier, TextMatch, TextNeedle, push_part_names};
-use sterna_gateway_message::{Structure, Summary, date};
+use sterna_gateway_message::{Summary, date};
 use sterna_storage_mail::mailstore::{MessageEntry, MessageMetadata};
 use sterna_storage_types::calendar::Day;
 use sterna_storage_types::{Keyword, ModSeq, SystemFlag, Timestamp, Uid, UidSet};
@@ -41,6 +41,7 @@ enum Key {
     /// The number is the index into [`CompiledQuery::envelopes`].
     Envelope(EnvelopeField, Arc<Needle>, usize),
     PartName(Box<TextNeedle>),
+    FileName(Box<TextNeedle>),
     /// Index into [`CompiledQuery::fields`].
     Field(usize),
     /// Index into [`CompiledQuery::texts`].
@@ -78,6 +79,8 @@ pub struct CompiledQuery {
     has_sent: bool,
     /// Whether any key needs the names of attachments.
     has_part_names: bool,
+    /// Whether any key needs the names of the files within wrappers.
+    pub(super) has_file_names: bool,
     /// Number of keys, including nested keys.
     pub(super) keys: usize,
 }
@@ -104,6 +107,7 @@ impl CompiledQuery {
             envelopes: Vec::new(),
             has_sent: false,
             has_part_names: false,
+            has_file_names: false,
             keys: query.count(),
             fields: Vec::new(),
             texts: Vec::new(),
@@ -157,6 +161,12 @@ impl CompiledQuery {
                 self.has_part_names = true;
                 Key::PartName(Box::new(TextNeedle::new(&text)))
             }
+            Criterion::FileName(text) => {
+                self.summaries = true;
+                self.has_part_names = true;
+                self.has_file_names = true;
+                Key::FileName(Box::new(TextNeedle::new(&text)))
+            }
             Criterion::Body(text) => self.text(&text, false),
             Criterion::Text(text) => self.text(&text, true),
         }
@@ -197,6 +207,7 @@ impl CompiledQuery {
             summary: None,
             sent: None,
             part_names: None,
+            unwrapped_names: None,
             envelopes: None,
             header: None,
             fields: None,
@@ -208,7 +219,7 @@ impl CompiledQuery {
     /// long, the keys in `envelopes` stay undecided.
     pub(super) fn add_summary<'e>(&self, known: &mut KnownData<'e>, summary: &'e Summary<'e>, octets: usize) {
         known.sent = self.has_sent.then(|| sent_day(summary));
-        known.part_names = self.has_part_names.then_some(&summary.structure);
+        known.part_names = self.has_part_names.then_some(summary);
         known.summary = (octets <= known.longest_value_octets).then_some(summary);
     }
 
@@ -255,8 +266,10 @@ pub(super) struct KnownData<'e> {
     pub(super) summary: Option<&'e Summary<'e>>,
     /// The day of the Date field, if the message has a valid one.
     pub(super) sent: Option<Option<Day>>,
-    /// The structure with the names of attachments.
-    pub(super) part_names: Option<&'e Structure<'e>>,
+    /// The summary with the names of attachments, however long it is.
+    pub(super) part_names: Option<&'e Summary<'e>>,
+    /// The folded names of the files of the unwrapped message.
+    pub(super) unwrapped_names: Option<&'e str>,
     /// For each envelope key, whether its text was found in the message; `None` if the header must be read.
     pub(super) envelopes: Option<&'e [Option<bool>]>,
     pub(super) header: Option<&'e [u8]>,
@@ -354,15 +367,27 @@ impl Key {
             },
             Self::PartName(needle) => {
                 let mut names = String::new();
-                push_part_names(of.part_names?, &mut names);
-                let mut search = TextMatch::new(needle);
-                search.push(Simplifier::default().push(&names));
-                search.is_found()
+                push_part_names(&of.part_names?.structure, &mut names);
+                is_in_names(needle, &names)
+            }
+            Self::FileName(needle) if of.part_names?.may_wrap_files() => {
+                is_in_names(needle, of.unwrapped_names?)
+            }
+            Self::FileName(needle) => {
+                let mut names = String::new();
+                of.part_names?.push_file_names(&mut names);
+                is_in_names(needle, &names)
             }
             Self::Field(number) => of.fields?.get(*number).copied().unwrap_or(false),
             Self::Text(number) => of.texts?.get(*number).copied().unwrap_or(false),
         })
     }
+}
+
+fn is_in_names(needle: &TextNeedle, names: &str) -> bool {
+    let mut search = TextMatch::new(needle);
+    search.push(Simplifier::default().push(names));
+    search.is_found()
 }
 
 /// Returns the day of the Date field, without regard to time and zone (RFC 9051 §6.4.4).

@@ -46,8 +46,10 @@ pub enum Criterion {
         /// Substring to find.
         text: String,
     },
-    /// The name of an attachment contains this text.
+    /// The name or the description of a part contains this text.
     PartName(String),
+    /// The name of a file contains this text. Files within a signature or a `winmail.dat` count too.
+    FileName(String),
     /// The body contains this text.
     Body(String),
     /// The header or the body contains this text.

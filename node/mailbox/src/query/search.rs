@@ -2,7 +2,8 @@
 //! messages that neither of them covers.
 
 use sterna_gateway_message::search::{RawCharset, RegionKind, SEARCHED_FILE_OCTETS, TextMatch, regions};
-use sterna_gateway_message::{Section, Summary};
+use sterna_gateway_message::{Section, Summary, unwrap};
+use sterna_gateway_net::budget;
 use sterna_storage_bodies::{BODY_READ_AHEAD_OCTETS, Extent, FixedMemory};
 use sterna_storage_mail::mailstore::{MessageEntry, MessageMetadata, MessageReader, Snapshot};
 use sterna_storage_types::{AccountId, Error, MailboxKey, UidSet, boxed};
@@ -264,6 +265,14 @@ async fn matches(
         return Ok(answer);
     }
     let reader = &reader?;
+    let names;
+    if query.has_file_names && summary.may_wrap_files() {
+        names = Box::pin(unwrapped_names(loader.context, summary, reader)).await?;
+        evidence.unwrapped_names = Some(&names);
+        if let Some(answer) = query.matches(&evidence) {
+            return Ok(answer);
+        }
+    }
     let _held = memory::hold(loader.context.budget, reading_octets(summary, reader)).await?;
     let (header, mut fields, mut decided);
     if query.headers || envelopes.contains(&None) {
@@ -298,6 +307,25 @@ async fn matches(
     indexed.complete(record, &mut texts);
     evidence.texts = Some(&texts);
     Ok(query.matches(&evidence).unwrap_or(false))
+}
+
+/// Returns the names of the files of the unwrapped message. If that can never fit into memory, returns those of the
+/// message as it is.
+async fn unwrapped_names(
+    context: MailboxContext<'_>,
+    summary: &Summary<'_>,
+    reader: &MessageReader,
+) -> MailboxResult<String> {
+    let mut names = String::new();
+    let needed = unwrap::memory_octets(reader.len() as usize);
+    if needed > context.budget.empty_reservation().max_octets() {
+        summary.push_file_names(&mut names);
+        return Ok(names);
+    }
+    let _held = memory::hold(context.budget, needed).await?;
+    let message = reader.read_all(0..reader.len()).await?;
+    budget::compute(|| Summary::from_message(&unwrap::unwrapped(&message)).push_file_names(&mut names)).await;
+    Ok(names)
 }
 
 /// Returns which of the texts the message contains. All texts are searched for in one pass.

@@ -177,7 +177,7 @@ impl Indexer {
         }
         while let Some(merged) = to_merge(&self.store.index_parts(mailbox).await?) {
             self.pace
-                .run(|| self.store.messages_stored(), Box::pin(self.store.merge_index_parts(merged)))
+                .run(|| self.store.messages_handled(), Box::pin(self.store.merge_index_parts(merged)))
                 .await?;
             if slice.is_over() {
                 return Ok(Err(Interruption::Slice));
@@ -215,7 +215,7 @@ impl Indexer {
             // Waiting for the stores takes no processor time, so it earns no pause.
             let batch = self.store.command(Box::pin(self.load(mailbox, batch))).await?;
             let add = Box::pin(self.add(&job, batch, &mut writer, &mut end));
-            let added = self.pace.run(|| self.store.messages_stored(), add).await?;
+            let added = self.pace.run(|| self.store.messages_handled(), add).await?;
             if let Err(interruption) = added
                 && end != Some(last)
             {
@@ -226,7 +226,7 @@ impl Indexer {
             }
             if let Some(end) = end.take_if(|end| writer.is_full() && *end < last) {
                 self.pace
-                    .run(|| self.store.messages_stored(), Box::pin(writer.commit(first..=end, replaced)))
+                    .run(|| self.store.messages_handled(), Box::pin(writer.commit(first..=end, replaced)))
                     .await?;
                 if job.replaced.is_some() {
                     return Ok(Ok(()));

@@ -1,4 +1,4 @@
-//! Limits the CPU time of the indexer, so that it does not slow down deliveries.
+//! Limits the CPU time of the indexer, so that it does not slow down deliveries and downloads.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -7,7 +7,7 @@ use parking_lot::Mutex;
 use sterna_gateway_net::budget::long_work;
 use tokio::time::{Instant, sleep};
 
-/// While a node stores more messages a second than this, its indexer makes longer pauses.
+/// While a node stores or serves by IMAP more messages a second than this, its indexer makes longer pauses.
 const INDEXER_BURST_MESSAGES_PER_SECOND: u32 = 500;
 /// Longest time by which a burst of mail extends one pause of the indexer.
 const INDEXER_BURST_PAUSE: Duration = Duration::from_secs(2);
@@ -28,22 +28,22 @@ pub(super) struct Pace {
 
 impl Pace {
     /// Runs `work`, and then pauses for as long as the work took. At the beginning of a burst of mail, the pause is
-    /// extended until the burst ends, by at most [`INDEXER_BURST_PAUSE`]. `stored` returns the number of messages
-    /// that this node has stored so far.
+    /// extended until the burst ends, by at most [`INDEXER_BURST_PAUSE`]. `handled` returns the number of messages
+    /// that this node has stored or served so far.
     ///
     /// `work` is declared as long. Otherwise it would put the account in debt, and every command of the
     /// account's sessions would have to leave the async workers.
-    pub(super) async fn run<T>(&self, stored: impl Fn() -> u64, work: impl Future<Output = T>) -> T {
+    pub(super) async fn run<T>(&self, handled: impl Fn() -> u64, work: impl Future<Output = T>) -> T {
         let mut since = Instant::now();
-        let mut before = stored();
+        let mut before = handled();
         let result = long_work(work).await;
         sleep(since.elapsed()).await;
         let deadline = Instant::now() + INDEXER_BURST_PAUSE;
-        while is_burst(stored() - before, since.elapsed())
+        while is_burst(handled() - before, since.elapsed())
             && self.note_burst() < INDEXER_BURST_PATIENCE
             && Instant::now() < deadline
         {
-            (since, before) = (Instant::now(), stored());
+            (since, before) = (Instant::now(), handled());
             sleep(CHECK_INTERVAL).await;
         }
         result
@@ -73,8 +73,8 @@ mod tests {
     /// Returns the length of the pause, if `rate` messages a second arrive until `load` has passed.
     async fn pause_under(rate: u32, load: Duration) -> Duration {
         let began = Instant::now();
-        let stored = || (began.elapsed().min(load) * rate).as_secs();
-        Pace::default().run(stored, sleep(WORK)).await;
+        let handled = || (began.elapsed().min(load) * rate).as_secs();
+        Pace::default().run(handled, sleep(WORK)).await;
         began.elapsed() - WORK
     }
 
@@ -111,14 +111,14 @@ mod tests {
     async fn long_burst_shares_processor_with_indexer() {
         let pace = Pace::default();
         let began = Instant::now();
-        let stored = || (began.elapsed() * BURST).as_secs();
+        let handled = || (began.elapsed() * BURST).as_secs();
         while began.elapsed() < INDEXER_BURST_PATIENCE + INDEXER_BURST_PAUSE {
-            pace.run(stored, sleep(WORK)).await;
+            pace.run(handled, sleep(WORK)).await;
         }
         for (gap, pause) in [(Duration::ZERO, WORK), (BURST_GAP, WORK + INDEXER_BURST_PAUSE)] {
             sleep(gap).await;
             let start = Instant::now();
-            pace.run(stored, sleep(WORK)).await;
+            pace.run(handled, sleep(WORK)).await;
             assert_eq!(start.elapsed() - WORK, pause);
         }
     }

@@ -37,6 +37,8 @@ pub struct RestoreOutcome {
     pub later_point: Option<Timestamp>,
     /// Whether damaged metadata was read from its spare.
     pub has_used_spare: bool,
+    /// Whether the backup is a snapshot of one moment.
+    pub is_exact: bool,
     /// What was restored.
     pub totals: RestoreTotals,
 }
@@ -389,6 +391,7 @@ impl BackupService {
             is_point: backup.is_point,
             later_point,
             has_used_spare,
+            is_exact: backup.summary.is_exact,
             totals,
         })
     }

@@ -163,9 +163,10 @@ impl Merger<'_> {
     }
 }
 
-fn is_private(address: &IpAddr) -> bool {
+pub(super) fn is_private(address: &IpAddr) -> bool {
     match address {
-        IpAddr::V4(address) => address.is_private(),
+        // 100.64.0.0/10 (RFC 6598)
+        IpAddr::V4(address) => address.is_private() || matches!(address.octets(), [100, 64..=127, ..]),
         IpAddr::V6(address) => address.is_unique_local(),
     }
 }

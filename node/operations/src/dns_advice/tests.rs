@@ -1,6 +1,6 @@
 //! Tests the merging of SPF records. `cluster-tests/tests/admin/dns_advice.rs` tests the advice with name servers.
 
-use super::spf::{combine, insert};
+use super::spf::{combine, insert, is_private};
 
 fn merged(published: &[&str], ends_in_error: bool) -> String {
     let mut terms = combine(&published.iter().map(|text| (*text).to_owned()).collect::<Vec<_>>());
@@ -31,4 +31,11 @@ fn merged_record_keeps_published_terms() {
 #[test]
 fn own_terms_precede_an_error() {
     assert_eq!(merged(&["v=spf1 include:gone.test -all"], true), "OWN include:gone.test -all");
+}
+
+#[test]
+fn shared_address_space_is_private() {
+    let addresses = ["100.63.255.255", "100.64.0.0", "100.127.255.255", "100.128.0.0"];
+    let found = addresses.map(|address| is_private(&address.parse().expect("an address")));
+    assert_eq!(found, [false, true, true, false]);
 }

@@ -1,4 +1,4 @@
-//! Checks that backups are set up, that the last one is recent, and that none is known to be damaged.
+//! Checks that backups are set up, that the last one is recent and exact, and that none is known to be damaged.
 
 use std::time::Duration;
 
@@ -54,7 +54,7 @@ pub async fn check_backups(backups: &BackupService) -> Finding {
                     .with_values(["future"])
                     .with_cure(text!("run `sterna backup run`"))
             }
-            Ok(age) => judge_age(age, backups.interval()),
+            Ok(age) => judge_last(age, backups.interval(), state.last.is_none_or(|last| last.is_exact)),
             Err(error) => finding(State::Unknown, Text::verbatim(error)),
         },
     }
@@ -98,6 +98,20 @@ async fn judge_damage(backups: &BackupService, state: &BackupState) -> Result<Op
     Ok((!is_accepted).then(|| finding(State::Problem, text).with_values(["incomplete"]).with_cure(cure)))
 }
 
+/// Judges the last backup. A late one is the greater problem.
+fn judge_last(age: Option<Duration>, interval: Option<Duration>, is_exact: bool) -> Finding {
+    let by_age = judge_age(age, interval);
+    if is_exact || by_age.state != State::Ok {
+        return by_age;
+    }
+    finding(
+        State::Problem,
+        text!("the last backup is inexact: it can lack mail that was moved or delivered while it ran"),
+    )
+    .with_values(["inexact"])
+    .with_cure(text!("see docs/operate/backup.md"))
+}
+
 fn judge_age(age: Option<Duration>, interval: Option<Duration>) -> Finding {
     let cure = text!("run `sterna backup run`");
     let Some(age) = age else {
@@ -130,5 +144,13 @@ mod tests {
         ] {
             assert_eq!(judge_age(hours(age), hours(interval)).state, expected, "{age:?} {interval:?}");
         }
+    }
+
+    #[test]
+    fn inexact_backup_is_problem() {
+        let hour = Duration::from_secs(3600);
+        let judge = |age: Duration, is_exact: bool| judge_last(Some(age), Some(hour), is_exact);
+        assert_eq!([judge(hour, true).state, judge(hour, false).state], [State::Ok, State::Problem]);
+        assert_eq!(judge(26 * hour, false), judge(26 * hour, true));
     }
 }

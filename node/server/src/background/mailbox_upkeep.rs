@@ -13,7 +13,7 @@ use sterna_storage_directory::{Account, AgeLimit, Domain, NEW_DOMAIN_TRASH_DAYS}
 use sterna_storage_kv::shards::{Duty, FailureLog, Outcome, Shard, ShardSet, Worker};
 use sterna_storage_kv::{Database, idempotency};
 use sterna_storage_mail::mailstore::{ExpiryTime, Mailbox, SpecialUse};
-use sterna_storage_types::{Error, OperationId, Result, Timestamp};
+use sterna_storage_types::{Error, MailboxKey, OperationId, Result, Timestamp};
 
 use super::spared_accounts::SparedAccounts;
 
@@ -188,11 +188,8 @@ fn log_report(domain: &str, DomainReport { expired, failed, first_failure }: Dom
 }
 
 /// Deletes the messages that are older than the age limit of their folder. A folder in Junk or Trash has their limit,
-/// once it has been there for as long. Returns how many were deleted.
+/// once it has been there for as long. Returns how many were deleted. Also sets the timers of snoozed mail again.
 async fn expire(stores: &Stores, domain: &Domain, account: &Account, expiry: Expiry<'_>) -> Result<usize> {
-    if domain.trash_days.is_none() && domain.age_limits.is_empty() {
-        return Ok(0);
-    }
     let Expiry { now, spared } = expiry;
     let is_stricter =
         !domain.age_limits.is_empty() || domain.trash_days.is_some_and(|days| days < NEW_DOMAIN_TRASH_DAYS);
@@ -210,13 +207,16 @@ async fn expire(stores: &Stores, domain: &Domain, account: &Account, expiry: Exp
             .iter()
             .find(|limit| applies(limit, mailbox) || bin.is_some_and(|bin| applies(limit, bin)));
         let days = limit.map(|limit| limit.days).or(trash_days.filter(|_| is_bin(mailbox) || bin.is_some()));
+        if mailbox.special_use == Some(SpecialUse::Snoozed) {
+            let key = MailboxKey { account: account.id, mailbox: mailbox.id };
+            stores.mail.review_snoozed(key, days.map(|days| now.minus(DAY * days).wall)).await?;
+        }
         let Some(days) = days else { continue };
         let before = now.minus(DAY * days);
-        if let Some(bin) = bin.filter(|_| !limit.is_some_and(|limit| applies(limit, mailbox))) {
-            let since = stores.mail.inferior_since(account.id, mailbox.id, bin.id).await?;
-            if since.is_none_or(|since| since >= before.wall) {
-                continue;
-            }
+        if let Some(bin) = bin.filter(|_| !limit.is_some_and(|limit| applies(limit, mailbox)))
+            && !stores.mail.is_inferior_since(account.id, mailbox.id, bin.id, before).await?
+        {
+            continue;
         }
         expired += stores.mail.expire(account.id, mailbox.id, before).await?;
     }
@@ -245,8 +245,11 @@ async fn warn_of_quota(stores: &Stores, account: &Arc<Account>, notices: Option<
 #[cfg(test)]
 mod tests {
     use bytes::Bytes;
+    use sterna_node_mailbox::email_facts;
     use sterna_storage_directory::{AdminRole, Alias, NewAccount, NewDomain};
-    use sterna_storage_mail::mailstore::{MailboxName, NewMessage, Quota};
+    use sterna_storage_mail::mailstore::{
+        MailStore, MailStoreConfig, MailboxName, NewMessage, Quota, SNOOZED_MESSAGES,
+    };
     use sterna_storage_types::{DomainName, Flags};
 
     use super::*;
@@ -335,17 +338,19 @@ mod tests {
             append(&stores, &account, name).await;
         }
         let filled = Timestamp::now().plus(Duration::from_millis(10));
+        let filled_by_store = stores.mail_db.now().await.expect("read").plus(Duration::from_millis(10));
         tokio::time::sleep(Duration::from_millis(20)).await;
         let [from, to] = ["Moved", "Trash/Moved"].map(|name| name.parse::<MailboxName>().expect("a name"));
         stores.mail.rename_mailbox(account.id, &from, &to).await.expect("renamed");
-        for (days, left) in [(29, 4), (30, 2), (31, 1)] {
-            look_after_all(&stores, usual(), ShardSet::ALL, by_both_clocks(filled.plus(DAY * days)), None)
-                .await
-                .expect("done");
+        // In the third step, the wall clock has been put forward by a year since the move.
+        for (days, wall_days, left) in [(29, 29, 4), (30, 30, 2), (30, 395, 2), (31, 31, 1)] {
+            let now =
+                ExpiryTime { wall: filled.plus(DAY * wall_days), store: filled_by_store.plus(DAY * days) };
+            look_after_all(&stores, usual(), ShardSet::ALL, now, None).await.expect("done");
             assert_eq!(
                 stores.mail.usage(account.id).await.expect("read").messages,
                 left,
-                "after {days} days"
+                "after {days} days, {wall_days} by the wall clock"
             );
         }
     }
@@ -395,6 +400,59 @@ mod tests {
             left.sort();
             assert_eq!(left.join(" "), expected, "after {days} days");
         }
+    }
+
+    #[tokio::test]
+    async fn age_limit_returns_all_of_overfull_snooze_folder() {
+        let folder = tempfile::tempdir().expect("a folder");
+        let mut stores = Stores::in_memory(folder.path()).await;
+        // Snoozed messages return by way of the index of Emails.
+        let config =
+            MailStoreConfig { describe_email: Some(email_facts::describe), ..MailStoreConfig::default() };
+        stores.mail = MailStore::new(stores.mail_db.clone(), stores.bodies.clone(), config);
+        let name: DomainName = "a.example".parse().expect("a name");
+        stores.directory.create_domain(NewDomain::named(name.clone())).await.expect("made");
+        let new = NewAccount::at("ann@a.example".parse().expect("an address"));
+        let mailboxes = |id, domain| stores.mail.init_account(id, domain);
+        let account = stores.directory.create_account(new, mailboxes).await.expect("made");
+        let limit = |domain: &mut Domain| {
+            domain.age_limits = vec!["Snoozed=1".parse().expect("a limit")];
+            Ok(())
+        };
+        stores.directory.update_domain(&name, limit).await.expect("changed");
+        let snoozed: MailboxName = "Snoozed".parse().expect("a name");
+        let snoozed = stores
+            .mail
+            .create_mailbox(account.id, &snoozed, Some(SpecialUse::Snoozed))
+            .await
+            .expect("made")
+            .id;
+        let time = ["year-2999", "month-01", "day-01", "hour-00", "minute-00"];
+        let keywords = time.iter().map(|field| format!("$snooze-{field}").parse().expect("an atom"));
+        let flags = Flags { keywords: keywords.collect(), ..Flags::default() };
+        let mut messages = Vec::new();
+        for number in 0..=SNOOZED_MESSAGES {
+            let text = format!("Subject: {number}\r\n\r\n");
+            messages.push(NewMessage {
+                body: stores.bodies.write(account.domain, text.as_bytes()).await.expect("stored").into(),
+                local_header: Bytes::new(),
+                summary: Bytes::new(),
+                flags: flags.clone(),
+                internal_date: Timestamp::now(),
+            });
+        }
+        stores.mail.append(account.id, snoozed, messages, Quota::default()).await.expect("stored");
+        let now = by_both_clocks(Timestamp::now().plus(DAY * 2));
+        let left = async || stores.mail.status(account.id, snoozed).await.expect("read").messages;
+        // An upkeep ends early while the account is being indexed.
+        for _ in 0..30 {
+            look_after_all(&stores, usual(), ShardSet::ALL, now, None).await.expect("done");
+            if left().await == 0 {
+                break;
+            }
+        }
+        assert_eq!(left().await, 0);
+        assert_eq!(stores.mail.usage(account.id).await.expect("read").messages, SNOOZED_MESSAGES as u64 + 1);
     }
 
     #[tokio::test]

@@ -10,6 +10,7 @@ use sterna_node_groupware::record_restore;
 use sterna_node_operations::backups::open_target;
 use sterna_storage_bodies::objects::{BucketOwnerId, set_owner};
 use sterna_storage_bodies::{Bucket, UncopiedObjects};
+use sterna_storage_directory::end_restored_sessions;
 use sterna_storage_kv::data_loss::record_data_losses;
 use sterna_storage_transfer::backup::{
     BackupContents, BackupSummary, BackupTarget, MetadataHealth, ObjectRestore,
@@ -326,6 +327,7 @@ impl Restore<'_> {
             record_data_losses(&databases.config, losses).await?;
         }
         record_restore(&databases.mail).await?;
+        end_restored_sessions(&databases.config).await?;
         let is_counted = is_trial || target.note_restore(&databases.mail).await.unwrap_or(false);
         mover.activate_target(true).await.map_err(into_anyhow)?;
         Ok(Filled { lost, deferred_objects, is_counted })

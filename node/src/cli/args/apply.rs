@@ -22,4 +22,7 @@ pub struct ApplyArgs {
     /// the files list under [domains]
     #[arg(long, requires = "prune")]
     pub prune_accounts: bool,
+    /// Leave suspended accounts and domains suspended, unless the files say `enabled = true` for them
+    #[arg(long, env = "STERNA_KEEP_SUSPENDED")]
+    pub keep_suspended: bool,
 }

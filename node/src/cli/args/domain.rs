@@ -8,7 +8,7 @@ use clap::{Args, Subcommand, ValueEnum};
 use sterna_node_api::byte_size::Quota;
 use sterna_node_api::{AlgorithmView, DnsStage, DomainChange, RelayTarget, TypedAddress};
 use sterna_storage_directory::{
-    AgeLimit, DigestLanguage, FailureAction, ListedAction, MailRule, QuarantineDigest, StsMode,
+    AgeLimit, DigestLanguage, FailureAction, LanguageTag, ListedAction, MailRule, QuarantineDigest, StsMode,
 };
 use sterna_storage_types::DomainName;
 
@@ -290,7 +290,7 @@ pub struct DomainChanges {
     /// Show users their quarantine, and send them a daily digest of it
     #[arg(long, value_enum, value_name = "MODE")]
     pub quarantine_digest: Option<DigestChoice>,
-    /// Language of the digests
+    /// Language of the digests, if the domain has no --language
     #[arg(long, value_enum, value_name = "LANGUAGE")]
     pub digest_language: Option<LanguageChoice>,
     /// Check incoming mail for names of colleagues, look-alike domains and misleading links
@@ -384,6 +384,12 @@ pub struct DomainChanges {
     /// Leave the company
     #[arg(long)]
     pub no_company: bool,
+    /// Language of digests, invitations and notices, for users that have chosen none: a tag such as en or de
+    #[arg(long, value_name = "LANGUAGE", conflicts_with = "no_language")]
+    pub language: Option<LanguageTag>,
+    /// Remove the language
+    #[arg(long)]
+    pub no_language: bool,
 }
 
 impl DomainChanges {
@@ -422,6 +428,7 @@ impl DomainChanges {
             display_name: value_or_none(self.display_name.clone(), self.no_display_name),
             company: value_or_none(self.company.clone(), self.no_company),
             new_accounts_on_old_server: switch(self.new_accounts_on_old_server, self.new_accounts_here),
+            language: value_or_none(self.language.clone(), self.no_language),
         }
     }
 }

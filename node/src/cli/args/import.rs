@@ -60,6 +60,18 @@ pub enum ImportCommand {
         #[arg(long, value_name = "NAME", value_parser = encoding)]
         encoding: Option<&'static Encoding>,
     },
+    /// Add the settings from `sterna export`: filters, signatures, lists of senders, preferences and others
+    ///
+    /// Import the mail and the calendars first. What the account has set stays as it is.
+    Settings {
+        /// Account that receives the settings
+        account: Address,
+        /// Folder of the export, or its file settings.json
+        path: PathBuf,
+        /// Also share the folders, calendars and address books with the addresses that the export names
+        #[arg(long)]
+        shares: bool,
+    },
     /// Copy the calendars and contacts of an account of any CalDAV or CardDAV server
     Dav {
         /// The account and what to copy.

@@ -35,6 +35,14 @@ const RESTORED_COLUMNS: &[ApiColumn<RestoredMailboxView>] = &[
 const USED_SPARE: &str =
     "Some metadata of the backup is damaged, and was read from its spare. Run `sterna backup verify`.";
 
+/// Warns of an inexact backup, which `name` names.
+fn warn_of_inexact(output: &Output, name: &str) -> std::io::Result<()> {
+    output.warn(format!(
+        "Mail that was moved or delivered during {name} may be missing in it: see \"Inexact backups\" in \
+         docs/operate/backup.md."
+    ))
+}
+
 /// Formats milliseconds since 1970.
 fn time(millis: i64) -> String {
     format_value("at", &serde_json::Value::from(millis))
@@ -136,6 +144,9 @@ fn report_restore(
     let moment = restored.summary.at.as_millis();
     output.say(format!("Restored from {}", source_name(moment, restored.is_point)))?;
     warn_if_earlier(output, moment, wanted_ms)?;
+    if !restored.summary.is_exact {
+        warn_of_inexact(output, &source_name(moment, restored.is_point))?;
+    }
     if restored.has_used_spare {
         output.warn(USED_SPARE)?;
     }
@@ -207,6 +218,9 @@ impl ApiCommands {
                     self.output
                         .warn(format!("This backup is {state}: see docs/operate/backup-faults.md."))?;
                 }
+                if matches!(field!(made, exact).parse(), Ok(false)) {
+                    warn_of_inexact(&self.output, "this backup")?;
+                }
                 Ok(self.output.warn(
                     "Without cluster.key from the data folder, no backup can be read. Keep a copy of it in another place.",
                 )?)
@@ -221,6 +235,12 @@ impl ApiCommands {
                 let times: Vec<i64> = items.iter().map(|item| field!(item, at).or_default()).collect();
                 let points: Vec<i64> = field!(backups, restore_points).or_default();
                 show_points(&self.output, &points, &times)?;
+                for (item, at) in items.iter().zip(times) {
+                    // An unreadable backup is not listed as exact either.
+                    if shown!(item, state) != "damaged" && matches!(field!(item, exact).parse(), Ok(false)) {
+                        warn_of_inexact(&self.output, &source_name(at, false))?;
+                    }
+                }
                 if let Some(restore) = field!(backups, restore).present() {
                     let at = shown!(restore, at);
                     let left: u64 = field!(restore, remaining_objects).or_default();
@@ -273,7 +293,11 @@ impl ApiCommands {
         };
         let report = self.follow(&requests::restore(&query), "messages").await?;
         let at: i64 = field!(report, at).or_default();
+        let source = source_name(at, field!(report, restore_point).or_default());
         warn_if_earlier(&self.output, at, query.at)?;
+        if field!(report, inexact).or_default() {
+            warn_of_inexact(&self.output, &source)?;
+        }
         let later_point: Option<i64> = field!(report, later_point).or_default();
         if let Some(newest) = later_point.map(time) {
             self.output
@@ -309,6 +333,10 @@ impl ApiCommands {
             self.output
                 .say("Its mail filter is inactive, because it may forward mail and was changed since.")?;
         }
+        let left_out: Vec<String> = field!(report, left_out).or_default();
+        for what in left_out {
+            self.output.say(format!("Not restored: {what}"))?;
+        }
         self.output.table(&mailboxes, RESTORED_COLUMNS)?;
         let objects: u64 = field!(report, objects_restored).or_default();
         if objects > 0 {
@@ -320,7 +348,6 @@ impl ApiCommands {
                 .warn(format!("{failed} events, tasks and contacts are damaged or exceed a limit."))?;
         }
         let count = shown!(report, restored);
-        let source = source_name(at, field!(report, restore_point).or_default());
         self.output.say(format!("{count} messages restored from {source}"))?;
         ensure_all_read(unreadable)
     }

@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use sterna_node_api::AccountSettingsView;
 use sterna_node_api::client::requests;
 use sterna_node_import::collections::{DavServer, files, server};
 use sterna_node_import::copy::Follow;
@@ -12,7 +13,7 @@ use sterna_storage_types::Address;
 
 use crate::cli::api_commands::ApiCommands;
 use crate::cli::args::{ImapServerArgs, ImportArgs, ImportCommand, OtherLoginArgs};
-use crate::cli::mail_import::{ImportOptions, copy_collections, message_limit, run};
+use crate::cli::mail_import::{ImportOptions, copy_collections, copy_settings, message_limit, run};
 use crate::cli::password;
 
 impl ApiCommands {
@@ -20,13 +21,13 @@ impl ApiCommands {
         match command {
             ImportCommand::Maildir { what, path } => {
                 let mut source = Maildir::open(&path)?;
-                self.mention_collections(&path)?;
+                self.mention_others(&path)?;
                 run(&self.client, &self.output, &mut source, &options(what)).await
             }
             ImportCommand::Mbox { what, path, quoting, into } => {
                 let limit_octets = message_limit(&self.client, &what.account).await?;
                 let mut source = Mbox::open(&path, quoting, limit_octets, into.is_none())?;
-                self.mention_collections(source.unpacked_path().unwrap_or(&path))?;
+                self.mention_others(source.unpacked_path().unwrap_or(&path))?;
                 run(&self.client, &self.output, &mut source, &ImportOptions { into, ..options(what) }).await
             }
             ImportCommand::Imap { what, server } => {
@@ -39,6 +40,9 @@ impl ApiCommands {
                 // This request is not retried, so that a wrong address or token is reported at once.
                 self.client.send(&requests::import_target(&what.account)).await?;
                 copy_collections(&self.client, &self.output, files::open(&path, encoding)?, &what).await
+            }
+            ImportCommand::Settings { account, path, shares } => {
+                copy_settings(&self.client, &self.output, &account, &path, shares).await
             }
             ImportCommand::Dav { what, url, login } => {
                 self.client.send(&requests::import_target(&what.account)).await?;
@@ -57,7 +61,10 @@ impl ApiCommands {
         }
     }
 
-    fn mention_collections(&self, folder: &Path) -> std::io::Result<()> {
+    fn mention_others(&self, folder: &Path) -> std::io::Result<()> {
+        if folder.join(AccountSettingsView::FILE_NAME).exists() {
+            self.output.warn("there are also settings: copy them with `sterna import settings`")?;
+        }
         match files::are_below(folder) {
             true => self
                 .output

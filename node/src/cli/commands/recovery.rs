@@ -3,8 +3,8 @@
 
 use anyhow::{Context, bail};
 use serde_json::json;
-use sterna_node_cluster::recovery;
 use sterna_node_cluster::regions::record_promotion;
+use sterna_node_cluster::{ClusterFolder, recovery};
 use sterna_node_config::{Config, MetadataEngine};
 use sterna_storage_raft::membership::quorum_loss::SurvivorState;
 use sterna_storage_raft::{GroupConfig, ReplicaFolder};
@@ -35,6 +35,11 @@ pub(in crate::cli) async fn recover(
         )?;
         return Ok(());
     }
+    ensure_alone(config).await?;
+    // The marker comes first, so that no crash leaves a recovered node with the old sessions. Without the recovery it
+    // only logs users out once.
+    let marked = ClusterFolder::below(&config.server.data).set_recovered(true);
+    marked.context("noting the recovery in the data folder")?;
     continue_alone(config, &remains, output).await?;
     output.say(
         "This node alone is the cluster now. Start it, then join other nodes with new data folders. Keep their old \
@@ -82,6 +87,7 @@ pub(in crate::cli) async fn promote(
         return Ok(());
     }
     let former_voters = recovery::other_voters(config, &remains)?;
+    ensure_alone(config).await?;
     continue_alone(config, &remains, output).await?;
     if record_promotion(config, former_voters)? {
         output.say("Message bodies are read from this region's bucket and stored there from now on.")?;
@@ -146,12 +152,8 @@ async fn shown_remains(
     Ok(remains)
 }
 
-/// Makes this node the only node of its cluster. Fails if other nodes are still running.
-async fn continue_alone(
-    config: &Config,
-    remains: &[(GroupConfig, SurvivorState)],
-    output: &Output,
-) -> anyhow::Result<()> {
+/// Fails if other nodes are still running.
+async fn ensure_alone(config: &Config) -> anyhow::Result<()> {
     let others = recovery::reachable_nodes(config).await?;
     if !others.is_empty() {
         bail!(
@@ -159,6 +161,15 @@ async fn continue_alone(
             others.join(", ")
         );
     }
+    Ok(())
+}
+
+/// Makes this node the only node of its cluster. Must follow [`ensure_alone`].
+async fn continue_alone(
+    config: &Config,
+    remains: &[(GroupConfig, SurvivorState)],
+    output: &Output,
+) -> anyhow::Result<()> {
     if config.metadata.engine == MetadataEngine::FoundationDb {
         return recovery::remove_other_nodes(config).await;
     }

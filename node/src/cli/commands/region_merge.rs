@@ -93,7 +93,7 @@ impl ApiCommands {
         }
         if !unmerged.is_empty() {
             self.output.say(match is_dry_run {
-                true => "Only in the former region. A merge applies the changes that took access away:",
+                true => "Only in the former region. A merge applies what took access away, and most changes of users:",
                 false => "Not merged:",
             })?;
             self.say_unmerged(&unmerged)?;

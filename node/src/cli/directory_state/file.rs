@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, bail};
 use serde::Serialize;
+use serde::de::DeserializeOwned;
 use serde_json::{Map, Value};
 use sterna_node_config::toml_text;
 use sterna_node_import::directory_files::utf8::read_text;
@@ -14,13 +15,16 @@ use sterna_node_provision::model::{AccountState, DirectoryState, DomainState, Gr
 use sterna_node_provision::plan::fields;
 use sterna_storage_directory::GroupSenders;
 
+use super::suspensions::StatedSwitches;
 use crate::cli::commands::import::open;
 
 /// Reads several files that together describe one directory of domains and accounts.
-pub(super) fn read(files: &[PathBuf]) -> anyhow::Result<DirectoryState> {
+pub(super) fn read(files: &[PathBuf]) -> anyhow::Result<(DirectoryState, StatedSwitches)> {
     let mut all = DirectoryState::default();
+    let mut switches = StatedSwitches::default();
     for file in files {
-        let part = read_one(file).with_context(|| file.display().to_string())?;
+        let (part, stated) = read_one(file).with_context(|| file.display().to_string())?;
+        switches.add(stated);
         if part.settings.is_some() && all.settings.is_some() {
             bail!("{}: another file has [settings] too", file.display());
         }
@@ -30,13 +34,14 @@ pub(super) fn read(files: &[PathBuf]) -> anyhow::Result<DirectoryState> {
         merge(&mut all.accounts, part.accounts, file)?;
         merge(&mut all.aliases, part.aliases, file)?;
         merge(&mut all.groups, part.groups, file)?;
+        all.exported_on_old_server.extend(part.exported_on_old_server);
     }
     let addresses = all.accounts.keys().chain(all.aliases.keys()).chain(all.groups.keys());
     let mut seen = std::collections::BTreeSet::new();
     if let Some(twice) = addresses.into_iter().find(|address| !seen.insert(*address)) {
         bail!("{twice} is defined twice: an address can belong to only one account, alias or group");
     }
-    Ok(all)
+    Ok((all, switches))
 }
 
 fn merge<K: Ord + ToString, T>(
@@ -53,19 +58,23 @@ fn merge<K: Ord + ToString, T>(
     Ok(())
 }
 
-fn read_one(file: &Path) -> anyhow::Result<DirectoryState> {
+fn parse<T: DeserializeOwned>(text: &str) -> anyhow::Result<T> {
+    Ok(match text.trim_start().starts_with('{') {
+        true => serde_json::from_str(text)?,
+        false => toml_text::parse(text)?,
+    })
+}
+
+fn read_one(file: &Path) -> anyhow::Result<(DirectoryState, StatedSwitches)> {
     let text = read_text(open(file)?)?;
-    let mut state: DirectoryState = match text.trim_start().starts_with('{') {
-        true => serde_json::from_str(&text)?,
-        false => toml_text::parse(&text)?,
-    };
+    let mut state: DirectoryState = parse(&text)?;
     for (address, group) in &mut state.groups {
         if group.owners.is_empty() {
             bail!("group {address} needs owners");
         }
         group.senders.get_or_insert(if group.list { GroupSenders::Members } else { GroupSenders::Anyone });
     }
-    Ok(state)
+    Ok((state, parse(&text)?))
 }
 
 /// Returns the text of the file that describes `state`. Fields that have their default value are left out.
@@ -143,7 +152,7 @@ members = ["ann@a.example", "bob@c.example"]
             fs::write(&file, text).expect("written");
             file
         };
-        read(&texts.iter().enumerate().map(write).collect::<Vec<_>>())
+        read(&texts.iter().enumerate().map(write).collect::<Vec<_>>()).map(|(state, _)| state)
     }
 
     #[test]

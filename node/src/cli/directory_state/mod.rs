@@ -3,9 +3,10 @@
 //!
 //! The content of the file and the planner are in `sterna_node_provision`. Reading order: `file` (reads and writes
 //! the file), `current` (reads the same state from a running server), `run` (prints and applies the differences),
-//! `hmailserver` (reads the state from a backup of hMailServer).
+//! `suspensions` (keeps those made outside the files), `hmailserver` (reads the state from a backup of hMailServer).
 
 mod current;
 mod file;
 mod hmailserver;
 mod run;
+mod suspensions;

@@ -6,7 +6,7 @@ use futures::{StreamExt, stream};
 use serde::Deserialize as _;
 use serde_json::{Map, Value, json};
 use sterna_node_api::PropagationView;
-use sterna_node_api::client::Request;
+use sterna_node_api::client::{Refusal, Request, requests};
 use sterna_node_api::routes::{self, RouteId};
 use sterna_node_import::directory_files::quota::SMALLEST_QUOTA_OCTETS;
 use sterna_node_provision::model::DirectoryState;
@@ -45,9 +45,28 @@ impl ApiCommands {
             if state.domains.get(address.domain()).is_none_or(|domain| domain.relay_to.is_none()) {
                 account.on_old_server = None;
             }
+            if let Some(is_there) = account.on_old_server {
+                state.exported_on_old_server.insert(address.clone(), is_there);
+            }
         }
         for domain in state.domains.values_mut() {
             domain.new_accounts_on_old_server = domain.new_accounts_on_old_server.filter(|is_set| *is_set);
+        }
+        for domain in state.domains.keys() {
+            for script in self.client.send(&requests::domain_scripts(domain)).await?.parse()? {
+                let name = script.name;
+                self.output
+                    .warn(format!("not exported: the script {name} of {domain}; use `sterna sieve get`"))?;
+            }
+            let logo = match self.client.send(&requests::logo(domain)).await {
+                // A server of an earlier release has no logos.
+                Err(error) if Refusal::is(&error, "not_found") => None,
+                reply => reply?.parse()?.logo,
+            };
+            if logo.is_some() {
+                self.output
+                    .warn(format!("not exported: the logo of {domain}; use `sterna domain set-logo`"))?;
+            }
         }
         match self.output.json {
             true => Ok(self.output.value(&serde_json::to_value(&state)?)?),
@@ -57,8 +76,21 @@ impl ApiCommands {
 
     /// Changes the directory of domains and accounts so that it matches the files.
     pub(in crate::cli) async fn apply(&self, arguments: ApplyArgs) -> anyhow::Result<()> {
-        let wanted = file::read(&arguments.files)?;
+        let (mut wanted, switches) = file::read(&arguments.files)?;
         let found = current(&self.client, Some(&domains(&wanted))).await?;
+        if arguments.keep_suspended {
+            for name in switches.keep_suspended(&found, &mut wanted) {
+                self.output
+                    .warn(format!("{name} stays suspended: `enabled = true` in its entry resumes it"))?;
+            }
+        }
+        for address in keep_switches(&found, &mut wanted) {
+            self.output.warn(format!(
+                "{address} was switched after the export, and stays where it is: see exported_on_old_server in \
+                 docs/admin/directory-files.md"
+            ))?;
+        }
+        place_new_accounts(&found, &mut wanted);
         let removal = Removal { addresses: arguments.prune, accounts: arguments.prune_accounts };
         let (steps, kept) = plan(&found, &wanted, removal)?;
         steps.iter().try_for_each(check_quota)?;
@@ -137,6 +169,36 @@ impl ApiCommands {
             reply = self.client.send(&request).await?.into_json();
         }
         Ok(reply)
+    }
+}
+
+/// Drops each `on_old_server` that is as it was exported, if the account has been switched since. Returns the addresses.
+fn keep_switches(found: &DirectoryState, wanted: &mut DirectoryState) -> Vec<String> {
+    let mut kept = Vec::new();
+    for (address, exported) in std::mem::take(&mut wanted.exported_on_old_server) {
+        if let Some(account) = wanted.accounts.get_mut(&address)
+            && account.on_old_server == Some(exported)
+            && found.accounts.get(&address).is_some_and(|now| now.on_old_server.unwrap_or(false) != exported)
+        {
+            account.on_old_server = None;
+            kept.push(address.to_string());
+        }
+    }
+    kept
+}
+
+/// States `on_old_server` for the new accounts of a domain that is yet to get `new_accounts_on_old_server`. If the
+/// domain's step failed, they would otherwise be created here, and stay here when the command is repeated.
+fn place_new_accounts(found: &DirectoryState, wanted: &mut DirectoryState) {
+    for (address, account) in &mut wanted.accounts {
+        let [now, later] = [&found.domains, &wanted.domains].map(|domains| {
+            domains
+                .get(address.domain())
+                .is_some_and(|domain| domain.new_accounts_on_old_server == Some(true))
+        });
+        if later && !now && !found.accounts.contains_key(address) {
+            account.on_old_server.get_or_insert(true);
+        }
     }
 }
 

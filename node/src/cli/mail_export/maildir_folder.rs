@@ -10,9 +10,11 @@ use std::time::{Duration, UNIX_EPOCH};
 use anyhow::Context as _;
 use sterna_gateway_message::raw_files;
 use sterna_node_api::ExportedMessageView;
+use sterna_node_import::maildir::FURTHER_KEYWORDS;
 use sterna_storage_types::Timestamp;
 
-/// Maximum number of keywords in a folder. File names encode each keyword as one lower-case letter.
+/// Number of keywords that the file names of a folder can encode, each as one lower-case letter. The others go into
+/// [`FURTHER_KEYWORDS`].
 const KEYWORDS: usize = 26;
 
 /// A Maildir folder, with the messages that it already contains.
@@ -131,7 +133,25 @@ impl MaildirFolder {
         let seconds = message.internal_date.as_secs().max(0);
         let unique = format!("{seconds}.U{}V{}.sterna", message.uid, self.uid_validity);
         let letters = self.letters(&message.flags)?;
+        self.add_further_keywords(&unique, &message.flags)?;
         NewFile::begin(&self.path, &unique, &letters, message.internal_date)
+    }
+
+    /// Records the keywords of a message that have no letter. Call this before the message is written.
+    fn add_further_keywords(&self, unique: &str, flags: &[String]) -> anyhow::Result<()> {
+        let has_letter = |flag: &str| {
+            flag.starts_with('\\') || self.keywords.iter().any(|known| known.eq_ignore_ascii_case(flag))
+        };
+        let further: Vec<&str> = flags.iter().map(String::as_str).filter(|flag| !has_letter(flag)).collect();
+        if further.is_empty() {
+            return Ok(());
+        }
+        let path = self.path.join(FURTHER_KEYWORDS);
+        // The line begins anew, in case an interruption has cut off the last one.
+        let line = format!("\n{unique} {}", further.join(" "));
+        let file = File::options().create(true).append(true).open(&path);
+        file.and_then(|mut file| file.write_all(line.as_bytes()))
+            .with_context(|| format!("writing {}", path.display()))
     }
 
     /// Returns the letters of the flags, in the order that Maildir demands.

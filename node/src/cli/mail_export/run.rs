@@ -7,8 +7,8 @@ use std::path::Path;
 use anyhow::bail;
 use bytes::Bytes;
 use serde_json::{Value, json};
-use sterna_node_api::MailboxView;
 use sterna_node_api::client::{Client, Refusal, Request, requests};
+use sterna_node_api::{AccountSettingsView, MailboxView};
 use sterna_storage_mail::mailstore::MailboxName;
 use sterna_storage_types::Address;
 
@@ -31,7 +31,7 @@ struct Totals {
     failed_collections: Vec<Value>,
 }
 
-/// Writes all mail, calendars and contacts of the account into a Maildir. With `with_deleted`, also writes
+/// Writes all mail, calendars, contacts and settings of the account into a Maildir. With `with_deleted`, also writes
 /// what is deleted and still retained.
 pub(in crate::cli) async fn run(
     client: &Client,
@@ -80,7 +80,40 @@ pub(in crate::cli) async fn run(
             }
         }
     }
-    export.totals.print(output)
+    let settings = write_settings(client, output, account, root).await;
+    let hold = name_hold(client, output, account).await;
+    export.totals.print(output).and(settings).and(hold)
+}
+
+/// Warns of a legal hold, if the caller may see it. The settings do not name it, because the user can read them.
+async fn name_hold(client: &Client, output: &Output, account: &Address) -> anyhow::Result<()> {
+    let hold = match client.send(&requests::hold(account)).await {
+        Err(error) if Refusal::is(&error, "forbidden") || Refusal::is(&error, "not_found") => return Ok(()),
+        reply => reply?.parse()?,
+    };
+    if hold.held {
+        output.warn("not exported: the legal hold; use `sterna account hold`")?;
+    }
+    Ok(())
+}
+
+/// Writes the account's settings beside its mail, and names what they lack.
+async fn write_settings(
+    client: &Client,
+    output: &Output,
+    account: &Address,
+    root: &Path,
+) -> anyhow::Result<()> {
+    let settings: AccountSettingsView = match client.send(&requests::export_settings(account)).await {
+        Err(error) if Refusal::is(&error, "not_found") => {
+            return Ok(output.warn("not exported: the settings, because the server has an earlier release")?);
+        }
+        reply => reply?.parse()?,
+    };
+    for what in &settings.left_out {
+        output.warn(format!("not exported: {what}"))?;
+    }
+    replace(&root.join(AccountSettingsView::FILE_NAME), &serde_json::to_string_pretty(&settings)?)
 }
 
 struct Export<'a> {

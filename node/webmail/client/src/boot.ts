@@ -1,7 +1,7 @@
 // The page's inline script. It sets the colours before anything is drawn, and sends the first requests while the program
 // is still loading, which saves a round trip.
 
-import { CHINESE_PATH, DARK_QUERY, LANGUAGE_KEY, languageOf, SCHEME_KEY, schemeOf } from "./core/appearance";
+import { DARK_QUERY, LANGUAGE_KEY, languageOf, SCHEME_KEY, schemeOf, textsPath } from "./core/appearance";
 import { CAPABILITY } from "./core/jmap/capabilities";
 import { start } from "./core/start";
 import { readLocal } from "./core/storage";
@@ -13,17 +13,19 @@ function request(path: string, json?: unknown): Promise<unknown> {
     .catch(() => undefined);
 }
 
-const language = languageOf(readLocal(LANGUAGE_KEY));
+const language = languageOf(readLocal(LANGUAGE_KEY), start.preferences.language);
+const texts = textsPath(language);
 globalThis.sternaEarly = {
   session: request("/jmap/session"),
   mailboxes: request("/jmap/api", {
     using: [CAPABILITY.core, CAPABILITY.mail],
     methodCalls: [["Mailbox/get", { accountId: start.accountId, ids: null }, "0"]],
   }),
-  chinese: language === "zh" ? request(CHINESE_PATH) : undefined,
+  texts: texts ? request(texts) : undefined,
 };
 
 const scheme = schemeOf(readLocal(SCHEME_KEY));
 const isDark = scheme === "system" ? matchMedia(DARK_QUERY).matches : scheme === "dark";
 document.documentElement.dataset.scheme = isDark ? "dark" : "light";
-document.documentElement.lang = language;
+document.documentElement.lang = language.tag;
+document.documentElement.dir = language.direction;

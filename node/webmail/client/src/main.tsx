@@ -9,6 +9,8 @@ import { CAPABILITY, connection, handleKey, hasCapability, loadSession, startPus
 import { watchConnection } from "./core/connection";
 import { loadLanguage } from "./core/language";
 import { startMail } from "./mail";
+import { watchCopies } from "./safe";
+import "./settings/installation";
 import { startWorker } from "./settings/worker";
 import { App } from "./shell/app";
 import { followState } from "./shell/document";
@@ -27,7 +29,7 @@ async function main(root: HTMLElement): Promise<void> {
     if (state === "otherAccount") switchAccount();
   });
   try {
-    await Promise.all([loadSession(), loadLanguage()]);
+    await Promise.all([loadSession(), loadLanguage((error) => toastError(error))]);
   } catch (error) {
     return render(<main class="shell"><Failure error={error} onRetry={() => location.reload()} /></main>, root);
   }
@@ -37,6 +39,7 @@ async function main(root: HTMLElement): Promise<void> {
   render(<App />, root);
   render(<ToastHost />, placeToastHost());
   document.addEventListener("keydown", handleKey);
+  watchCopies(document);
   followState();
   followLogins();
   watchPreferences((error) => toastError(error, t("The setting was not saved.")));

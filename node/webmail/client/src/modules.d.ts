@@ -2,7 +2,5 @@
 
 declare module "*.css";
 
-/** The union of the `zh.ts` of all folders. */
-declare module "sterna:chinese" {
-  export const chinese: Record<string, string>;
-}
+/** A hash of the files that run together in a page, from tools/build.mjs. */
+declare const BUILD_VERSION: string;

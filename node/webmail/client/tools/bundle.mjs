@@ -21,28 +21,11 @@ export function sources(pattern) {
   return below("src").filter((path) => pattern.test(path)).sort();
 }
 
-/**
- * Provides the module `sterna:chinese`, which joins the `zh.ts` of all folders.
- * @type {import("esbuild").Plugin}
- */
-const chinese = {
-  name: "chinese",
-  setup(build) {
-    build.onResolve({ filter: /^sterna:chinese$/ }, () => ({ path: "chinese", namespace: "sterna" }));
-    build.onLoad({ filter: /^chinese$/, namespace: "sterna" }, () => {
-      const files = sources(/\/zh\.ts$/);
-      const imports = files.map((file, index) => `import { zh as zh${index} } from "./${file}";`);
-      const all = files.map((_, index) => `...zh${index}`);
-      return { contents: `${imports.join("\n")}\nexport const chinese = { ${all.join(", ")} };`, resolveDir: client };
-    });
-  },
-};
-
 /** @satisfies {import("esbuild").BuildOptions} */
 export const shared = {
   absWorkingDir: client,
   bundle: true,
   charset: "utf8",
   logLevel: "warning",
-  plugins: [eventCalendar, chinese],
+  plugins: [eventCalendar],
 };

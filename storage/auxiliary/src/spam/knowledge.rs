@@ -195,6 +195,9 @@ impl SpamStore {
 
     /// Deletes what an owner has learned. An account keeps its lists of senders.
     pub async fn forget(&self, owner: Owner) -> Result<()> {
+        if let Owner::Account(account) = owner {
+            self.count_reset(account).await?;
+        }
         self.delete_examples(owner).await?;
         let forget = async |tx: &mut Transaction| {
             if let Owner::Account(account) = owner {

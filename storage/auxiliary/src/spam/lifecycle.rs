@@ -1,7 +1,8 @@
 //! Deletes the records of an account or domain, and restores those of an account from a backup. Each record is
 //! bound to its account's id and encrypted with a key of the backup, so it is decrypted there and written anew.
 //!
-//! A sender that was no longer allowed at the deletion is not allowed again (invariant I13).
+//! A sender that was no longer allowed at the deletion is not allowed again, and what the filter was made to forget
+//! does not return (invariant I13).
 
 use std::collections::HashSet;
 
@@ -13,10 +14,19 @@ use super::knowledge::CONTACT_RECORDS;
 use super::records::{AllowedRecord, ContactsRecord, ExampleClass, Learner, Mark, Owner, SenderLists};
 use super::sealing::split;
 use super::store::SpamStore;
-use super::tables::{LAST_ALLOWED_SENDERS, SENDER_LISTS, SPAM_CONTACTS, knowledge_of};
+use super::tables::{LAST_ALLOWED_SENDERS, SENDER_LISTS, SPAM_CONTACTS, SPAM_RESETS, knowledge_of};
 
 /// Number of examples that one transaction restores.
 const RESTORED_TOGETHER: usize = 100;
+
+/// What a restore has left out.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct SpamOmissions {
+    /// The senders that a purged account has blocked after the backup. Only their digests are known.
+    pub blocked_senders: usize,
+    /// Whether the examples and contacts are left out, because the filter was made to forget them.
+    pub is_forgotten: bool,
+}
 
 fn mark_of(sender: &str) -> Mark {
     Mark::of("allowed", sender.as_bytes())
@@ -33,18 +43,42 @@ impl SpamStore {
         old: AccountId,
         learner: Learner,
         predecessor: Option<AccountId>,
-    ) -> Result<()> {
+    ) -> Result<SpamOmissions> {
         let mut lists = backup.sender_lists(old).await?;
+        let mut omissions = SpamOmissions::default();
         if let Some(predecessor) = predecessor {
-            self.restrict_lists(&mut lists, predecessor).await?;
+            omissions.blocked_senders = self.restrict_lists(&mut lists, predecessor).await?;
+            omissions.is_forgotten = self.resets(old).await? > backup.resets(old).await?
+                || (predecessor != old && self.resets(predecessor).await? > 0);
         }
         self.create_lists(learner, &lists).await?;
-        self.restore_contacts(backup, old, learner).await?;
-        self.restore_examples(backup, old, learner).await
+        if omissions.is_forgotten {
+            // It also counts for the next restore from the same backup.
+            self.count_reset(learner.account).await?;
+        } else {
+            self.restore_contacts(backup, old, learner).await?;
+            self.restore_examples(backup, old, learner).await?;
+        }
+        Ok(omissions)
+    }
+
+    /// Notes that an account's filter forgets what it has learned.
+    pub(super) async fn count_reset(&self, account: AccountId) -> Result<()> {
+        let count = async |tx: &mut Transaction| {
+            if tx.may_write(DataFormat::DAILY_TOOLS) {
+                SPAM_RESETS.at(account).add(tx, 1);
+            }
+            Ok(())
+        };
+        self.mail.run_idempotent(count).await
+    }
+
+    async fn resets(&self, account: AccountId) -> Result<u64> {
+        Ok(SPAM_RESETS.at(account).get_snapshot(&mut self.mail.begin()).await?.unwrap_or_default().0)
     }
 
     /// Deletes all records of a deleted account or domain, and the keys of a domain. Of an account, only digests of
-    /// its allowed senders stay, for [`Self::restore`].
+    /// its listed senders stay, for [`Self::restore`].
     pub async fn delete(&self, owner: Owner) -> Result<()> {
         if let Owner::Account(account) = owner {
             self.record_allowed(account).await?;
@@ -57,16 +91,19 @@ impl SpamStore {
         }
     }
 
-    /// Records the senders that an account allows, before its lists are deleted.
+    /// Records the senders that an account allows and blocks, before its lists are deleted.
     async fn record_allowed(&self, account: AccountId) -> Result<()> {
         let value = SENDER_LISTS.at(account).get_snapshot(&mut self.config.begin()).await?;
         let Some((domain, _)) = value.as_deref().and_then(split) else { return Ok(()) };
-        let mut senders = self.sender_lists(account).await?.senders;
-        senders.retain(|_, is_allowed| *is_allowed);
+        let senders = self.sender_lists(account).await?.senders;
         if senders.is_empty() || !self.config.formats().includes(DataFormat::LAST_ALLOWED_SENDERS) {
             return Ok(());
         }
-        let record = AllowedRecord { marks: senders.keys().map(|sender| mark_of(sender)).collect() };
+        let mut record = AllowedRecord::default();
+        for (sender, is_allowed) in &senders {
+            let marks = if *is_allowed { &mut record.marks } else { &mut record.blocked };
+            marks.push(mark_of(sender));
+        }
         let sealing = self.sealer.for_writing(domain).await?;
         let set = async |tx: &mut Transaction| {
             sealing.set(tx, LAST_ALLOWED_SENDERS.key(account), &record);
@@ -75,13 +112,16 @@ impl SpamStore {
         self.mail.run_idempotent(set).await
     }
 
-    /// Removes the allowed senders that a deleted account no longer allowed. Until its purge, also adds the senders
-    /// that it has blocked.
-    async fn restrict_lists(&self, lists: &mut SenderLists, deleted: AccountId) -> Result<()> {
+    /// Removes the allowed senders that a deleted account no longer allowed, and blocks those that it has blocked.
+    /// Returns how many of these are unknown: after a purge, only the backup has names.
+    async fn restrict_lists(&self, lists: &mut SenderLists, deleted: AccountId) -> Result<usize> {
         // A purge writes its record before it deletes the lists, so one of the two reads finds them.
         let last = self.sender_lists(deleted).await?.senders;
         let key = LAST_ALLOWED_SENDERS.key(deleted);
         let purged: AllowedRecord = self.sealer.get(&mut self.mail.begin(), &key).await?;
+        for (sender, is_allowed) in &mut lists.senders {
+            *is_allowed &= !purged.blocked.contains(&mark_of(sender));
+        }
         lists.senders.retain(|sender, is_allowed| {
             !*is_allowed || last.get(sender) == Some(&true) || purged.marks.contains(&mark_of(sender))
         });
@@ -93,7 +133,8 @@ impl SpamStore {
                 lists.senders.remove(&sender);
             }
         }
-        Ok(())
+        let known: HashSet<Mark> = lists.senders.keys().map(|sender| mark_of(sender)).collect();
+        Ok(purged.blocked.iter().filter(|mark| !known.contains(*mark)).count())
     }
 
     /// Stores the lists unless the account has any, even empty ones. Those are newer.

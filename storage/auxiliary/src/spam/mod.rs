@@ -22,6 +22,7 @@ mod tests;
 
 pub use examples::{ExampleIndex, NewExample};
 pub use knowledge::{Knowledge, SENDER_LIST_ENTRIES};
+pub use lifecycle::SpamOmissions;
 pub use merge::{CONFIG_RANGE, ConfigMerger};
 pub use records::{
     Contributors, Evidence, ExampleClass, ExampleEntry, Learner, Mark, MovedMessage, Owner, Reputation,

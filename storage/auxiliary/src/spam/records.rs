@@ -172,10 +172,12 @@ pub struct SenderLists {
     pub senders: BTreeMap<String, bool>,
 }
 
-/// The senders that an account allowed when it was purged.
+/// The senders that an account allowed and blocked when it was purged.
 #[derive(Default, Serialize, Deserialize)]
 pub(super) struct AllowedRecord {
     pub(super) marks: Vec<Mark>,
+    #[serde(default)]
+    pub(super) blocked: Vec<Mark>,
 }
 
 /// The keys of a domain.

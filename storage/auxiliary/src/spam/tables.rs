@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use sterna_storage_kv::mark::Token;
 use sterna_storage_kv::table::facts::whole_value;
-use sterna_storage_kv::table::{Fates, Prefix, presets};
+use sterna_storage_kv::table::{Counter, Fates, Prefix, presets};
 use sterna_storage_kv::{KeyRange, fates, key_part, tables};
 use sterna_storage_types::{AccountId, DomainId};
 
@@ -44,8 +44,8 @@ tables! {
     pub(crate) SENDER_LISTS: Bytes {
         key: [b"dSa", account: AccountId, b"l\0"],
         database: Config, stripe: Subspace, owner: Account,
-        merge: Reported(whole_value), deletion: By("SpamStore::delete"),
-        export: Dropped("neither form of export has the lists"),
+        merge: Applied(whole_value), deletion: By("SpamStore::delete"),
+        export: Mail,
         ..LEARNED
     }
     /// The model of an account.
@@ -106,13 +106,21 @@ tables! {
         database: Mail, stripe: Kind, owner: Account,
         ..presets::TASK
     }
-    /// The senders that a purged account allowed last, as an `AllowedRecord`.
+    /// The senders that a purged account allowed and blocked last, as an `AllowedRecord`.
     pub(crate) LAST_ALLOWED_SENDERS: Bytes {
         key: [b"nl", account: AccountId],
         database: Mail, stripe: Kind, owner: Account,
         restore: Dropped("only a purged account has one"), merge: Dropped("without it, a restore allows no sender"),
         deletion: Kept("it restricts a restore from any backup, and has only encrypted digests"),
         ..LEARNED
+    }
+    /// How often an account's filter was made to forget. A restore compares it with the backup's number.
+    pub(crate) SPAM_RESETS: Counter {
+        key: [b"nf", account: AccountId],
+        database: Mail, stripe: Kind, owner: Account,
+        restore: Dropped("it describes the account with the old id"),
+        deletion: Kept("it restricts a restore from any backup, and has only a number"),
+        ..presets::INTERNAL
     }
 }
 

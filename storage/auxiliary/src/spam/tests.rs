@@ -145,7 +145,10 @@ async fn records_are_encrypted_and_deleted_with_owner() {
     assert_eq!(tasks.iter().map(|task| task.kind).collect::<Vec<_>>(), [TaskKind::Domain]);
     store.finish(&tasks).await.unwrap();
     store.delete(Owner::Domain(ANN.domain)).await.unwrap();
-    let [(key, value)] = &pairs(&store).await[..] else { panic!("only the allowed senders' digests stay") };
+    let [(resets, _), (key, value)] = &pairs(&store).await[..] else {
+        panic!("only what restricts a restore stays")
+    };
+    assert_eq!(*resets, tables::SPAM_RESETS.key(ANN.account));
     assert_eq!(*key, tables::LAST_ALLOWED_SENDERS.key(ANN.account));
     assert!(store.sealer.open(&store.config, key, value).await.unwrap().is_none(), "their key is erased");
 }
@@ -236,7 +239,7 @@ async fn repeated_restore_keeps_what_is_newer() {
 async fn restore_allows_only_senders_allowed_at_deletion() {
     let cases: [(bool, &[(&str, bool)]); 2] = [
         (false, &[("bore", false), ("kept", true), ("turned", false)]),
-        (true, &[("bore", false), ("kept", true)]),
+        (true, &[("bore", false), ("kept", true), ("turned", false)]),
     ];
     for (is_purged, expected) in cases {
         let [backup, store] = [(); 2].map(|()| new_store(&ClusterKey::random()));
@@ -255,4 +258,17 @@ async fn restore_allows_only_senders_allowed_at_deletion() {
             senders.iter().map(|(sender, is_allowed)| (sender.as_str(), *is_allowed)).collect();
         assert_eq!(found, expected);
     }
+}
+
+#[tokio::test]
+async fn forgotten_examples_are_not_restored() {
+    let [backup, store] = [(); 2].map(|()| new_store(&ClusterKey::random()));
+    fill(&backup).await;
+    store.forget(OWNER).await.unwrap();
+    change_lists(&store, ANN, &[("later", Some(false))]).await;
+    store.delete(OWNER).await.unwrap();
+    let omissions = store.restore(&backup, ANN.account, RESTORED, Some(ANN.account)).await.unwrap();
+    assert_eq!((omissions.is_forgotten, omissions.blocked_senders), (true, 1));
+    assert_eq!(store.index(RESTORED.account).await.unwrap().of(Junk).len(), 0);
+    assert_eq!(store.knowledge(Owner::Account(RESTORED.account)).await.unwrap().contacts.len(), 0);
 }

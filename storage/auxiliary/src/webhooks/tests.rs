@@ -3,12 +3,14 @@
 use std::time::Duration;
 
 use sterna_storage_kv::key::subspace;
+use sterna_storage_kv::record::Record as _;
 use sterna_storage_kv::reseal::reseal;
 use sterna_storage_kv::shards::{Shard, ShardSet};
 use sterna_storage_kv::{Database, KeyRange, MemoryEngine, RangeOptions};
 use sterna_storage_types::{ClusterKey, DomainId, QueueId, Timestamp};
 
-use super::backlog::DOMAIN_BACKLOG_OCTETS;
+use super::backlog::{DOMAIN_BACKLOG_OCTETS, EVENT_LIFETIME, SERVER_BACKLOG_OCTETS};
+use super::tables::{Counted, EventRecord, WEBHOOK_COUNTERS, WEBHOOK_EVENTS};
 use super::*;
 use crate::trace::{Step, TraceStore, TracedSteps};
 
@@ -124,6 +126,43 @@ async fn full_backlog_drops_and_deletion_purges() {
     assert_eq!(fixture.store.due(ShardSet::ALL).await.expect("reads").0, [(id, false)]);
     fixture.store.purge(id).await.expect("purged");
     assert_eq!(fixture.stored_keys().await, 1, "only the counter of creations stays");
+}
+
+#[tokio::test]
+async fn full_backlog_of_server_drops_further_events() {
+    let fixture = Fixture::new();
+    let webhook = Webhook::new(None, "https://a.example/".into(), String::new(), Vec::new());
+    fixture.store.create(&webhook).await.expect("created");
+    let mut tx = fixture.database.begin();
+    WEBHOOK_COUNTERS
+        .at(webhook.id, Counted::Octets)
+        .add(&mut tx, SERVER_BACKLOG_OCTETS.cast_signed() - 2_500);
+    tx.commit().await.expect("commits");
+    let dropped = fixture.store.add_events(&fixture.events(webhook.id, 3, 1_000).await).await.expect("added");
+    let kept = fixture.store.first_events(webhook.id, 9).await.expect("reads");
+    assert_eq!(kept.iter().map(|event| event.id[0]).collect::<Vec<_>>(), [0, 1]);
+    assert_eq!((dropped, fixture.store.status(webhook.id).await.expect("reads").dropped), (1, 1));
+}
+
+#[tokio::test]
+async fn only_expired_events_count_as_dropped() {
+    let fixture = Fixture::new();
+    let id = fixture.webhook().await;
+    fixture.store.add_events(&fixture.events(id, 2, 10).await).await.expect("added");
+    let mut tx = fixture.database.begin();
+    let pairs =
+        tx.range(WEBHOOK_EVENTS.of(id).range(), RangeOptions::SNAPSHOT).collect().await.expect("reads");
+    let ages = [EVENT_LIFETIME, EVENT_LIFETIME.saturating_sub(Duration::from_secs(3600))];
+    for ((key, value), age) in pairs.into_iter().zip(ages) {
+        let event = EventRecord::decode(&value).expect("decodes");
+        tx.set(key, EventRecord { created: event.created.minus(age), ..event }.encode());
+    }
+    tx.commit().await.expect("commits");
+    let finished = fixture.store.first_events(id, 9).await.expect("reads");
+    assert_eq!(finished.iter().map(|event| event.is_expired).collect::<Vec<_>>(), [true, false]);
+    fixture.store.finish_attempt(id, &Attempt { finished, ..Attempt::default() }).await.expect("stored");
+    let status = fixture.store.status(id).await.expect("reads");
+    assert_eq!((status.backlog, status.dropped), (0, 1));
 }
 
 #[tokio::test]

@@ -8,6 +8,7 @@ pub(crate) mod login_link;
 pub(crate) mod password_hint;
 pub(crate) mod password_link;
 pub(crate) mod recovery;
+pub(crate) mod restored;
 pub(crate) mod role_changes;
 pub(crate) mod scram;
 pub(crate) mod second_factor;

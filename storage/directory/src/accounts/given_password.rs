@@ -81,7 +81,7 @@ impl Directory {
         let is_removed = old.password_hash.is_some() && restored.password_hash.is_none();
         let has_ended = old.password_origin == PasswordOrigin::Helpdesk
             && (is_removed || restored.password_origin != PasswordOrigin::Helpdesk);
-        // A purge forgets whether the user has called the password a given one, so this errs towards true.
+        // A purge forgets the password's origin, so this errs towards true.
         let may_be_given =
             [old, restored].iter().any(|one| one.password_origin == PasswordOrigin::AfterHelpdesk)
                 && password_mark(old) != password_mark(restored);

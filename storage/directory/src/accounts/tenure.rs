@@ -15,7 +15,8 @@
 //! | is suspended by a sync or by SCIM | ends | ends | pauses | ends |
 //! | is deleted | ends | ends | ends | ends |
 //!
-//! What pauses works again once the change is undone. What ends does not. Nothing gains a right.
+//! What pauses works again once the change is undone. What ends does not. Nothing gains a right. Only the restore of an
+//! account from a backup can give a share back, to a new account (`ShareRestore` in the mail store).
 //! `each_change_ends_what_its_holder_has` tries each cell of this table, and compares it with the manual.
 //!
 //! Tokens are in the directory, so the change itself deletes them (`revocation`) or lowers their limit

@@ -10,7 +10,7 @@ use sterna_storage_types::{AccountId, Address, DomainId, Error, Result, Timestam
 use super::personal_alias::PersonalAlias;
 use super::resolve::is_role;
 use crate::groups::group::contains;
-use crate::groups::group_references::GroupPlaces;
+use crate::groups::group_references::{GroupPlaces, Spellings};
 use crate::model::{Account, AddressGroup};
 use crate::records::{FormerGroup, FormerPlace};
 use crate::store::{DIRECTORY_PAGE, DIRECTORY_PAGE_ITEMS, Directory};
@@ -100,6 +100,44 @@ impl Directory {
             }
         }
         database.clear_range_in_batches(FORMER_PLACES.of(account.id).range()).await
+    }
+
+    /// Gives an account that a restore has created the places in groups that `old` has in `backup` and still had at
+    /// its deletion. A suspended account gets none. Returns the groups in which it lacks a place.
+    pub async fn restore_groups(
+        &self,
+        backup: &Self,
+        old: &Account,
+        account: &Account,
+    ) -> Result<Vec<Address>> {
+        let last = self.last_access(old).await?.filter(|_| account.enabled);
+        let last = last.map(|last| last.groups).unwrap_or_default();
+        let mut lost = Vec::new();
+        let saved = backup.places_in_groups(&Spellings::new(backup, old.domain, &old.address)).await?;
+        for places in saved {
+            let mut former = FormerGroup::new(&places);
+            let group = self.group(&former.address).await?.filter(|group| group.id == former.id);
+            let Some(place) = group.and_then(|group| last.iter().find(|place| place.group == group.id))
+            else {
+                lost.push(places.group);
+                continue;
+            };
+            let saved = [former.is_owner, former.is_sender, former.member.is_some()];
+            former.is_owner &= place.is_owner;
+            former.is_only_owner = former.is_owner && place.is_only_owner;
+            former.is_sender &= place.is_sender;
+            former.member.take_if(|_| !place.is_member);
+            let is_complete = match self.rejoin(&account.address, &former, None).await {
+                Err(error) if error.is_temporary() => return Err(error),
+                joined => {
+                    joined.is_ok() && saved == [former.is_owner, former.is_sender, former.member.is_some()]
+                }
+            };
+            if !is_complete {
+                lost.push(places.group);
+            }
+        }
+        Ok(lost)
     }
 
     async fn rejoin(

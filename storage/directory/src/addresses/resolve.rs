@@ -59,6 +59,17 @@ pub struct ExternalForwards {
     pub accounts: Vec<Arc<Account>>,
 }
 
+/// A step by which mail passes from one local domain into another.
+#[derive(Debug, Clone)]
+pub struct Crossing {
+    /// The domain that passes the mail on.
+    pub from: DomainId,
+    /// The domain that receives it.
+    pub to: Arc<Domain>,
+    /// The address at which it arrives there.
+    pub address: Address,
+}
+
 /// Separates the user from the detail in a local part (RFC 5233 §1). The user may choose any detail.
 /// `ann+lists@` resolves to `ann@`, unless an address `ann+lists@` exists.
 const DETAIL_SEPARATOR: char = '+';
@@ -146,6 +157,40 @@ impl Directory {
         Ok((found, addresses))
     }
 
+    /// Returns the steps from one local domain into another that mail to an address takes, in no order. `from` is the
+    /// domain that has passed the mail to this address, if any. Does not expand groups to their members. Unlike
+    /// [`Self::resolve`], it does not fail at the limits of an expansion, but leaves out what is beyond them.
+    pub async fn crossings(&self, from: Option<DomainId>, address: &Address) -> Result<Vec<Crossing>> {
+        let lookup = self.lookup();
+        let start = lookup.place(address).await?;
+        let ExpansionNode::Here(first, _) = start else { return Ok(Vec::new()) };
+        let work = VecDeque::from([(start.clone(), 0)]);
+        let found = ExpansionResult::default();
+        let mut expansion =
+            Expansion { lookup: &lookup, address, within: None, exits: Vec::new(), work, found };
+        while let Some((place, depth)) = expansion.work.pop_front() {
+            if expansion.found.edges.len() >= EXPANSION_RECIPIENTS || depth > EXPANSION_DEPTH {
+                continue;
+            }
+            // Groups are not cached, so an expansion would cost a read for each.
+            if lookup.is_group(&place).await? {
+                expansion.found.reached.insert(place.clone());
+                expansion.found.edges.insert(place, Vec::new());
+            } else {
+                expansion.expand(place, depth).await?;
+            }
+        }
+        let mut crossings = Vec::new();
+        for (from, id, local_part) in expansion.found.crossings(from, first, &start) {
+            if let Some(to) = lookup.domain_by_id(id).await? {
+                let address = Address::new(local_part.as_str(), to.name.clone())
+                    .map_err(|error| Error::Corrupt(error.to_string().into()))?;
+                crossings.push(Crossing { from, to, address });
+            }
+        }
+        Ok(crossings)
+    }
+
     /// Returns whether an address that no account, alias or group has leads somewhere all the same: as a
     /// subaddress, a role address, the owner address of a group, or a recipient in a relay domain. A match by
     /// the catch-all does not count.
@@ -218,7 +263,7 @@ impl Lookup<'_> {
     /// find nothing.
     fn judge(&self, found: Resolution) -> Result<Resolution> {
         match found {
-            Resolution::Unknown if !self.is_current() => Err(cut_off()),
+            Resolution::Unknown if !self.knows_all_addresses() => Err(cut_off()),
             found => Ok(found),
         }
     }
@@ -235,7 +280,7 @@ impl Lookup<'_> {
     ) -> Result<(Resolution, Vec<ExpansionNode>)> {
         let place = self.place(address).await?;
         if let ExpansionNode::Elsewhere(_) = place {
-            return Ok((Resolution::NotLocal { is_current: self.is_current() }, Vec::new()));
+            return Ok((Resolution::NotLocal { is_current: self.knows_all_addresses() }, Vec::new()));
         }
         let work = VecDeque::new();
         let found = ExpansionResult::default();
@@ -340,6 +385,19 @@ impl Lookup<'_> {
             return self.role(&domain).await;
         }
         Ok(domain.catch_all.clone().map_or(ExpansionStep::Nothing, ExpansionStep::CatchAll))
+    }
+
+    /// Returns whether an address is that of a group in an enabled domain, without reading the group.
+    async fn is_group(&self, place: &ExpansionNode) -> Result<bool> {
+        let ExpansionNode::Here(id, local_part) = place else { return Ok(false) };
+        let mut record = self.address_record(*id, local_part.clone()).await?;
+        if record.is_none()
+            && let Some((base, _)) = local_part.split_once(DETAIL_SEPARATOR)
+        {
+            record = self.address_record(*id, base.to_owned()).await?;
+        }
+        let is_group = matches!(record.as_deref(), Some(AddressRecord::Group(_)));
+        Ok(is_group && self.domain_by_id(*id).await?.is_some_and(|domain| domain.enabled))
     }
 
     /// Finds an account or alias. The local part may include a detail.
@@ -588,6 +646,42 @@ impl ExpansionResult {
         if !self.accounts.iter().any(|known| known.id == account.id) {
             self.accounts.push(account.clone());
         }
+    }
+
+    /// Returns the domain that is left, the domain that is entered and the local part there, for each step of
+    /// [`Directory::crossings`]. `start` is the expanded address, and `first` its domain.
+    fn crossings(
+        &self,
+        from: Option<DomainId>,
+        first: DomainId,
+        start: &ExpansionNode,
+    ) -> HashSet<(DomainId, DomainId, String)> {
+        let mut found = HashSet::new();
+        let mut add = |from: DomainId, target: &ExpansionNode| {
+            if let ExpansionNode::Here(to, local_part) = target
+                && *to != from
+                && (self.reached.contains(target)
+                    || self.edges.get(target).is_some_and(|next| !next.is_empty()))
+            {
+                found.insert((from, *to, local_part.clone()));
+            }
+        };
+        if let Some(from) = from {
+            add(from, start);
+        }
+        let mut visited = HashSet::new();
+        for (place, targets) in &self.edges {
+            let ExpansionNode::Here(domain, _) = place else { continue };
+            visited.insert(*domain);
+            for target in targets {
+                add(*domain, target);
+            }
+        }
+        // An account can stand in for the postmaster of another domain, without a step to its own address.
+        for account in self.accounts.iter().filter(|account| !visited.contains(&account.domain)) {
+            found.insert((first, account.domain, folded(account.address.local_part())));
+        }
+        found
     }
 
     /// Completes the expansion. If none of the forwards of a forward-only account reaches a recipient

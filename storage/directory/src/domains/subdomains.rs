@@ -44,7 +44,7 @@ impl Lookup<'_> {
                 None => {}
                 Some(domain) if !domain.subdomains => break,
                 // The local replica may lack a nearer domain, which may be another customer's.
-                Some(_) if !self.is_current() => return Err(cut_off()),
+                Some(_) if !self.knows_all_addresses() => return Err(cut_off()),
                 Some(domain) => return Ok(Some(domain.id)),
             }
         }

@@ -7,25 +7,29 @@
 use bytes::Bytes;
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{RangeOptions, Transaction};
-use sterna_storage_types::{AccountId, Address, Result, boxed};
+use sterna_storage_types::{AccountId, Address, Result, Timestamp, boxed};
 
 use crate::access::second_factor::SecondFactor;
 use crate::accounts::rehash::form_of;
 use crate::links;
 use crate::model::{Account, Alias, ExternalIdentity};
-use crate::records::{AddressRecord, Digest, FactorState, Fate, LastAccess, ScriptRecord};
+use crate::records::{
+    AddressRecord, Digest, FactorState, Fate, FormerGroup, FormerPlace, LastAccess, LastPlace, ScriptRecord,
+};
 use crate::store::Directory;
 use crate::tables::{
-    ACTIVE_ACCOUNT_SCRIPTS, LAST_ACCESSES, PERSONAL_ALIASES_BY_OWNER, RESTORED_FROM, SECOND_FACTORS,
-    aliases_of_target, folded, script_name, scripts_of,
+    ACTIVE_ACCOUNT_SCRIPTS, FORMER_PLACES, LAST_ACCESSES, PERSONAL_ALIASES_BY_OWNER, RESTORED_FROM,
+    SECOND_FACTORS, aliases_of_target, folded, script_name, scripts_of,
 };
 
 /// Maximum ordinary aliases that are remembered. A restore creates no others, but most still exist anyway.
 const REMEMBERED_ALIASES: usize = 200;
+/// Maximum groups and personal aliases of which the places are remembered. A restore names the other groups.
+const REMEMBERED_PLACES: usize = 2_000;
 
 #[boxed]
 impl LastAccess {
-    /// Reads the access of an account that is not purged yet, except for its aliases.
+    /// Reads the access of an account that is not purged yet, except for its aliases and groups.
     pub(crate) async fn of(tx: &mut Transaction, account: &Account, fate: Fate) -> Result<Self> {
         let factor = SECOND_FACTORS.at(account.id).get(tx).await?;
         let factor = factor.filter(|factor| factor.is_confirmed).map(|factor| FactorState {
@@ -51,6 +55,8 @@ impl LastAccess {
             aliases: None,
             hidden: account.hidden,
             password_forms: account.password_forms.clone(),
+            groups: Vec::new(),
+            given_password_ended: Some(account.given_password_ended.unwrap_or(Timestamp::from_millis(0))),
         })
     }
 
@@ -64,6 +70,8 @@ impl LastAccess {
         factor: &mut Option<SecondFactor>,
     ) {
         self.restrict_settings(account);
+        let ended = self.given_password_ended.filter(|ended| ended.as_millis() > 0);
+        account.given_password_ended = account.given_password_ended.max(ended);
         if self.had_form(directory, account) {
             account.password_forms.clone_from(&self.password_forms);
         } else if password_digest(account) != self.password {
@@ -91,9 +99,16 @@ impl LastAccess {
         }
     }
 
-    /// Returns whether the account still had the password that `old` has in a backup, or still had none.
-    pub(crate) fn had_password(&self, directory: &Directory, old: &Account) -> bool {
-        self.had_form(directory, old) || password_digest(old) == self.password
+    /// Returns whether the user of `old`, an account in a backup, may have called a password a given one since,
+    /// although this record does not show it.
+    pub(crate) fn may_hide_given_password(&self, directory: &Directory, old: &Account) -> bool {
+        let is_changed = !self.had_form(directory, old) && password_digest(old) != self.password;
+        match self.given_password_ended {
+            // A restore in between may have had to guess the time.
+            Some(_) => is_changed && self.account != old.id,
+            // A password may have been set and removed again.
+            None => is_changed || old.password_hash.is_none(),
+        }
     }
 
     fn had_form(&self, directory: &Directory, old: &Account) -> bool {
@@ -122,6 +137,7 @@ impl LastAccess {
         self.password = None;
         self.password_forms.clear();
         self.forward.clear();
+        self.given_password_ended = None;
     }
 
     /// Returns whether the account still had this ordinary alias, with the same targets.
@@ -173,9 +189,23 @@ pub(crate) async fn record_purge(tx: &mut Transaction, account: &Account) -> Res
     if earlier.as_ref().is_none_or(|earlier| earlier.account == account.id) {
         let mut last = LastAccess::of(tx, account, Fate::Purged).await?;
         last.aliases = earlier.and_then(|earlier| earlier.aliases);
+        last.groups = last_places(tx, account.id).await?;
         tx.set(key, last.encode());
     }
     Ok(())
+}
+
+/// Returns the places in groups that a closed account has lost at its deletion.
+pub(crate) async fn last_places(tx: &mut Transaction, account: AccountId) -> Result<Vec<LastPlace>> {
+    let options = RangeOptions { limit: Some(REMEMBERED_PLACES), ..RangeOptions::SNAPSHOT };
+    let mut places = Vec::new();
+    for (_, value) in tx.range(FORMER_PLACES.of(account).range(), options).collect().await? {
+        if let FormerPlace::Group(former) = FormerPlace::decode(&value)? {
+            let FormerGroup { id: group, is_owner, is_only_owner, is_sender, member, .. } = former;
+            places.push(LastPlace { group, is_owner, is_only_owner, is_sender, is_member: member.is_some() });
+        }
+    }
+    Ok(places)
 }
 
 async fn alias_digests(tx: &mut Transaction, account: &Account) -> Result<Vec<Digest>> {

@@ -136,6 +136,7 @@ impl Directory {
             Some((_, closed)) => {
                 let mut last = LastAccess::of(&mut tx, closed, Fate::Purged).await?;
                 last.aliases = stored.and_then(|stored| stored.aliases);
+                last.groups = last_access::last_places(&mut tx, closed.id).await?;
                 last.restrict_settings(&mut account);
                 account.password_hash = closed.password_hash.clone().filter(|_| !account.shared);
                 account.password_forms.clone_from(&closed.password_forms);
@@ -159,10 +160,9 @@ impl Directory {
                 last
             }
         };
-        // A purge forgets whether the user has called a password a given one, so any change counts as that. The
-        // earliest possible time is assumed, because a later one would keep a merge from repeating a real change.
-        let is_never_purged = closed.as_ref().is_some_and(|(_, closed)| closed.id == old.id);
-        if !is_never_purged && last.as_ref().is_some_and(|last| !last.had_password(self, old)) {
+        // If in doubt, the user has called a password a given one. The earliest possible time is assumed, because a
+        // later one would keep a merge from repeating a real change.
+        if last.as_ref().is_none_or(|last| last.may_hide_given_password(self, old)) {
             let earliest = old.given_password_ended.map_or(1, |ended| ended.as_millis() + 1);
             account.given_password_ended =
                 account.given_password_ended.max(Some(Timestamp::from_millis(earliest)));

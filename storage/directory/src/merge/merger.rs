@@ -17,10 +17,11 @@ use super::credentials::{
     apply_recovery_address, apply_role, apply_second_factor, apply_session, apply_token_limit,
 };
 use super::deleted::Deleted;
+use crate::accounts::rehash::form_of;
 use crate::model::{Account, Domain};
 use crate::records::{
     AccountRecord, AddressRecord, ApiToken, AppPasswordRecord, DomainRecord, GroupMemberRecord, GroupRecord,
-    Link,
+    Link, ScriptRecord,
 };
 use crate::scim::{apply_scim, describe_scim};
 use crate::store::Directory;
@@ -69,6 +70,30 @@ impl DirectoryMerger<'_> {
         let record =
             self.value(ACCOUNTS.key(id)).await?.map(|value| AccountRecord::decode(&value)).transpose()?;
         Ok(record.map_or_else(|| format!("the deleted account {id}"), |record| record.address.to_string()))
+    }
+
+    /// Returns the domain of an open account that has the same access in both regions. Otherwise one of them may have
+    /// ended what the account has granted or received, and a merge must not add such a grant (invariant I13).
+    pub async fn undisturbed_domain(&self, id: AccountId) -> Result<Option<DomainId>> {
+        let here = ACCOUNTS.at(id).get_snapshot(&mut self.directory.shared.database.begin()).await?;
+        let former = ACCOUNTS.at(id).get_snapshot(&mut self.former.begin()).await?;
+        let (Some(here), Some(former)) = (here.map(Account::from), former.map(Account::from)) else {
+            return Ok(None);
+        };
+        let access =
+            |one: &Account| (one.domain, form_of(one), one.withdrawn, one.enabled, one.shared, one.has_left);
+        let is_same =
+            access(&here) == access(&former) && !here.has_shares_to_end && !former.has_shares_to_end;
+        Ok(is_same.then_some(here.domain))
+    }
+
+    /// Returns whether only the former region has the account, not even as a deleted one here. Its settings then need no
+    /// lines: the account has one, and the merge that follows its creation here names what it does not copy.
+    pub async fn is_only_in_former(&self, id: AccountId) -> Result<bool> {
+        let here = &self.directory.shared.database;
+        Ok(address_in(here, id).await?.is_none()
+            && address_in(self.former, id).await?.is_some()
+            && closed::key_of(here, id).await?.is_none())
     }
 
     async fn domain(&self, id: DomainId) -> Result<String> {
@@ -196,8 +221,13 @@ impl Merger for DirectoryMerger<'_> {
     }
 
     async fn retained(&self, key: &Bytes) -> Result<Option<Bytes>> {
-        let Ok(id) = ACCOUNTS.parse(key) else { return Ok(None) };
         let database = &self.directory.shared.database;
+        if let Ok((account, _)) = SCRIPTS_OF_ACCOUNTS.parse(key) {
+            // A deleted script counts as empty, so that the report names an edit in the former region.
+            let is_open = database.begin().get_snapshot(&ACCOUNTS.key(account)).await?.is_some();
+            return Ok(is_open.then(|| ScriptRecord { text: String::new(), id: None }.encode()));
+        }
+        let Ok(id) = ACCOUNTS.parse(key) else { return Ok(None) };
         let Some(key) = closed::key_of(database, id).await? else { return Ok(None) };
         database.begin().get_snapshot(&key).await
     }
@@ -212,6 +242,12 @@ impl Merger for DirectoryMerger<'_> {
 
     async fn describe(&self, change: &Change) -> Result<Option<String>> {
         let value = change.value();
+        let of_script = SCRIPTS_OF_ACCOUNTS.parse(&change.key).map(|(account, _)| account);
+        if let Ok(account) = of_script.or_else(|_| ACTIVE_ACCOUNT_SCRIPTS.parse(&change.key))
+            && self.is_only_in_former(account).await?
+        {
+            return Ok(None);
+        }
         Ok(Some(match &change.key[..] {
             key if ACCOUNTS.has(key) => return self.describe_account(change).await,
             key if RESTORABLE_ACCOUNTS.has(key) => return self.describe_closed(change).await,

@@ -274,7 +274,7 @@ macro_rules! domain_settings {
             format: (SELF_SERVICE, NOT_YET),
         }
 
-        /// Language of the digests, and of the notices of requests for a release: `en` or `zh`.
+        /// Language of the digests, and of the notices of requests for a release, if `language` is not set: `en` or `zh`.
         #[view(default)]
         digest_language: $crate::DigestLanguage {
             default: $crate::DigestLanguage::English, changed_by: Domain, needs_mail_access: Never,
@@ -318,6 +318,12 @@ macro_rules! domain_settings {
         #[view(default)]
         new_accounts_on_old_server: bool as Kept {
             default: false, changed_by: Domain, needs_mail_access: Always, format: (MOVING_IN, NOT_YET),
+        }
+
+        /// Language of digests, invitations and notices, for users that have chosen none: a tag such as `en` or `de`.
+        #[view(default)]
+        language: Option<$crate::LanguageTag> as Catalogued {
+            default: None, changed_by: Domain, needs_mail_access: Never, format: (DAILY_TOOLS, NOT_YET),
         }
     ]
     } };

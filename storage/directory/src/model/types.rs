@@ -57,6 +57,16 @@ pub enum DigestLanguage {
     Chinese,
 }
 
+impl DigestLanguage {
+    /// Returns its tag (RFC 5646).
+    pub fn tag(self) -> &'static str {
+        match self {
+            Self::English => "en",
+            Self::Chinese => "zh",
+        }
+    }
+}
+
 sterna_storage_types::string_schema!(DigestLanguage { "enum": ["en", "zh"] });
 
 /// A spam score in tenths of a point.
@@ -385,8 +395,17 @@ impl PasswordOrigin {
 
 /// Returns whether a filter script may send mail, or parts of it, to others than its sender. It errs towards true.
 pub fn may_send_mail_on(script: &str) -> bool {
+    may_have_command(script, ["redirect", "notify", "include"])
+}
+
+/// Returns whether a filter script itself may discard or refuse mail. It errs towards true.
+pub fn may_drop_mail(script: &str) -> bool {
+    may_have_command(script, ["discard", "reject", "ereject"])
+}
+
+fn may_have_command(script: &str, commands: [&str; 3]) -> bool {
     let text = script.to_ascii_lowercase();
-    let mut found = ["redirect", "notify", "include"].into_iter().flat_map(|word| text.match_indices(word));
+    let mut found = commands.into_iter().flat_map(|word| text.match_indices(word));
     // A command never follows a word or a quote on its line (RFC 5228 §8.2), unlike the name of an extension, or
     // "please notify" in the text of a reply.
     found.any(|(at, _)| {

@@ -47,6 +47,36 @@ pub struct LastAccess {
     /// The encrypted forms of `password`. An older release drops the field when it changes the record.
     #[serde(default)]
     pub(crate) password_forms: Vec<u8>,
+    /// Its places in groups, from its purge or its restore on. If an older release drops the field, none returns.
+    #[serde(default)]
+    pub(crate) groups: Vec<LastPlace>,
+    /// When its user last called a password a given one, or zero if never. `None` if that is unknown, for example
+    /// because an older release has dropped the field.
+    #[serde(default)]
+    pub(crate) given_password_ended: Option<Timestamp>,
+}
+
+/// A [`FormerGroup`] without addresses. This struct is stored inside a record, so its fields must not change.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct LastPlace {
+    pub(crate) group: u64,
+    pub(crate) is_owner: bool,
+    pub(crate) is_only_owner: bool,
+    pub(crate) is_sender: bool,
+    pub(crate) is_member: bool,
+}
+
+impl LastPlace {
+    /// Returns this place without the rights that `other`, a place in the same group, lacks.
+    pub(crate) fn shared_with(self, other: Self) -> Self {
+        Self {
+            group: self.group,
+            is_owner: self.is_owner && other.is_owner,
+            is_only_owner: self.is_only_owner && other.is_owner,
+            is_sender: self.is_sender && other.is_sender,
+            is_member: self.is_member && other.is_member,
+        }
+    }
 }
 
 impl Record for LastAccess {

@@ -8,11 +8,11 @@ use sterna_storage_types::{Address, DomainId, DomainName, Secret, Timestamp};
 use crate::mail_rule::MailRule;
 use crate::model::{
     DEFAULT_QUARANTINE_DAYS, DigestLanguage, DkimAlgorithm, DkimKey, DkimOrigin, Domain, DomainRelay,
-    FailureAction, InactiveKey, InactiveState, ListedAction, QuarantineDigest, StsMode, Tenths,
+    FailureAction, InactiveKey, InactiveState, LanguageTag, ListedAction, QuarantineDigest, StsMode, Tenths,
 };
 
 /// Octets that the fields after `dkim_origins` take in a [`DomainRecord`].
-const LATER_FIELDS_OCTETS: usize = 8;
+const LATER_FIELDS_OCTETS: usize = 9;
 
 #[derive(Serialize, Deserialize)]
 pub(crate) struct DomainRecord {
@@ -103,6 +103,9 @@ pub(crate) struct DomainRecord {
     /// Requires `DataFormat::MOVING_IN`.
     #[serde(default)]
     new_accounts_on_old_server: bool,
+    /// Requires `DataFormat::DAILY_TOOLS`.
+    #[serde(default)]
+    language: Option<String>,
 }
 
 impl Record for DomainRecord {
@@ -203,6 +206,7 @@ impl From<&Domain> for DomainRecord {
             company: domain.company.clone(),
             hold_executables: domain.hold_executables,
             new_accounts_on_old_server: domain.new_accounts_on_old_server,
+            language: domain.language.as_ref().map(|tag| tag.as_str().to_owned()),
         }
     }
 }
@@ -261,6 +265,7 @@ impl From<DomainRecord> for Domain {
             company: record.company,
             hold_executables: record.hold_executables,
             new_accounts_on_old_server: record.new_accounts_on_old_server,
+            language: record.language.map(LanguageTag::stored),
         }
     }
 }

@@ -22,7 +22,7 @@ pub(crate) use credential::{
     factor_context,
 };
 pub use deleted::LastAccess;
-pub(crate) use deleted::{Digest, FactorState, Fate, FormerGroup, FormerPlace};
+pub(crate) use deleted::{Digest, FactorState, Fate, FormerGroup, FormerPlace, LastPlace};
 pub use domain::DkimTask;
 pub(crate) use domain::DomainRecord;
 pub(crate) use group::{GroupMemberRecord, GroupRecord};

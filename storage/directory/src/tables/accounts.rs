@@ -81,7 +81,7 @@ tables! {
     pub(crate) FORMER_PLACES: FormerPlace {
         key: [b"dQ", account: AccountId, address: Text],
         database: Config, stripe: Subspace, owner: Account,
-        restore: Dropped("only an undelete gives places back"), merge: By("Deleted::restrict_places"), deletion: Cleared,
+        restore: Dropped("only a deleted account has them"), merge: By("Deleted::restrict_places"), deletion: Cleared,
         undelete: By("Directory::restore_places"),
         ..presets::INTERNAL
     }

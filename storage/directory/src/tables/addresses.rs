@@ -13,7 +13,7 @@ use crate::records::{AddressRecord, GroupMemberRecord, GroupRecord, PersonalAlia
 
 /// What belongs to a group. An account's place in it is bound to the account's id.
 const OF_GROUP: Fates = fates! {
-    backup: Copied, migration: Copied, restore: Dropped("a restored account has a new id, and joins no group"),
+    backup: Copied, migration: Copied, restore: By("Directory::restore_groups"),
     merge: Applied(facts::group), deletion: Cleared, undelete: By("Directory::restore_places"),
     rename: By("Directory::replace_in_groups"), export: Directory, rotation: Plain,
 };
@@ -52,7 +52,7 @@ tables! {
         database: Config, stripe: Subspace, owner: Account,
         backup: Copied, migration: Copied, restore: By("AccountRestore::restore_aliases"), merge: Derived("ADDRESSES"),
         deletion: By("Directory::forget_deleted_account"), undelete: By("Directory::restore_places"), rename: Kept,
-        export: Dropped("users make personal aliases, so a file of the directory must not remove them"), rotation: Plain,
+        export: Mail, rotation: Plain,
     }
     /// The keys of [`PERSONAL_ALIAS_OWNERS`] by owner.
     pub(crate) PERSONAL_ALIASES_BY_OWNER: Bytes {

@@ -16,7 +16,7 @@ use crate::records::{
 
 /// What the deletion of an account takes away for good (invariant I13).
 const REVOKED: Fates = fates! {
-    backup: Copied, migration: Copied, restore: Dropped("the deletion has revoked it"), merge: Applied(existence),
+    backup: Copied, migration: Copied, restore: Reported("the deletion has revoked it"), merge: Applied(existence),
     deletion: Cleared, undelete: Cleared("the deletion revokes it"), rename: Kept, export: Dropped("it is a secret"),
     rotation: Plain,
 };

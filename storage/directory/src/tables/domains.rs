@@ -23,7 +23,7 @@ tables! {
         key: [b"d9", domain: DomainId],
         database: Config, stripe: Subspace, owner: Domain,
         backup: Copied, migration: Copied, restore: Unaffected, merge: Reported(whole_value), deletion: Cleared,
-        undelete: Kept, rename: Kept, export: Dropped("the export of the directory is text"), rotation: Plain,
+        undelete: Kept, rename: Kept, export: Reported("the export of the directory is text"), rotation: Plain,
     }
     /// What a name refers to. Domains and alias domains share one namespace.
     pub(crate) DOMAIN_NAMES: NameRecord {

@@ -5,7 +5,9 @@ use sterna_storage_kv::record::Record;
 use sterna_storage_kv::table::facts::Facts;
 use sterna_storage_types::Result;
 
-use crate::model::{Account, AddressGroup, AdminRole, DigestLanguage, Domain, QuarantineDigest, RoleParts};
+use crate::model::{
+    Account, AddressGroup, AdminRole, DigestLanguage, Domain, LanguageTag, QuarantineDigest, RoleParts,
+};
 use crate::records::{
     AccountRecord, AddressRecord, ApiToken, DomainRecord, GroupRecord, Link, NameRecord, RecoveryRecord,
     ScimResource, ScriptRecord, SecondFactorRecord, decode_parts,
@@ -139,6 +141,7 @@ pub(super) fn domain(_: &[u8], value: &[u8]) -> Result<Option<Facts>> {
         hold_executables: false,
         quarantine_digest: QuarantineDigest::Off,
         digest_language: DigestLanguage::English,
+        language: None,
         external_forwarding: true,
         login_networks: Vec::new(),
         catch_all: None,
@@ -158,6 +161,7 @@ pub(super) fn domain(_: &[u8], value: &[u8]) -> Result<Option<Facts>> {
         .with_each(PASSWORD_RESET, domain.password_reset.then_some(true))
         .with_each(DIGEST, digest)
         .with_each("language of digests", language)
+        .with_each("language", domain.language.as_ref().map(LanguageTag::as_str))
         .with_each("display name", &domain.display_name)
         .with_each(COMPANY, &domain.company)
         .with_each("executables held", domain.hold_executables.then_some(true))

@@ -11,7 +11,7 @@ use crate::records::{ActiveScriptRecord, ScriptRecord};
 
 const OF_ACCOUNT: Fates = fates! {
     backup: Copied, migration: Copied, restore: By("AccountRestore::restore_scripts"), merge: Reported(facts::script),
-    deletion: Cleared, undelete: Kept, rename: Kept, export: Dropped("neither form of export has scripts"),
+    deletion: Cleared, undelete: Kept, rename: Kept, export: Mail,
     rotation: Plain,
 };
 
@@ -22,27 +22,28 @@ tables! {
     pub(crate) SCRIPTS_OF_ACCOUNTS: ScriptRecord {
         key: [b"df", account: AccountId, name: Text],
         database: Config, stripe: Subspace, owner: Account,
+        merge: Applied(facts::script),
         ..OF_ACCOUNT
     }
     /// The script that filters an account's mail. An account that is undeleted as suspended has none.
     pub(crate) ACTIVE_ACCOUNT_SCRIPTS: ActiveScriptRecord {
         key: [b"dF", account: AccountId],
         database: Config, stripe: Subspace, owner: Account,
-        merge: Reported(whole_value), undelete: By("Directory::reopen"),
+        merge: Applied(whole_value), undelete: By("Directory::reopen"),
         ..OF_ACCOUNT
     }
     /// A script of a domain.
     pub(crate) SCRIPTS_OF_DOMAINS: ScriptRecord {
         key: [b"de", domain: DomainId, name: Text],
         database: Config, stripe: Subspace, owner: Domain,
-        restore: Unaffected,
+        restore: Unaffected, export: Reported("a file of the directory has no scripts"),
         ..OF_ACCOUNT
     }
     /// The script that runs before or after those of a domain's accounts.
     pub(crate) ACTIVE_DOMAIN_SCRIPTS: ActiveScriptRecord {
         key: [b"dE", domain: DomainId, stage: ScriptStage],
         database: Config, stripe: Subspace, owner: Domain,
-        restore: Unaffected, merge: Reported(whole_value),
+        restore: Unaffected, merge: Reported(whole_value), export: Reported("a file of the directory has no scripts"),
         ..OF_ACCOUNT
     }
 }

@@ -34,6 +34,19 @@ async fn change_invalidates_cache_of_other_node() {
 }
 
 #[tokio::test]
+async fn own_change_is_new_generation_at_once() {
+    let here = two_domains().await;
+    let ann = account(&here, "ann@a.example").await;
+    for _ in 0..3 {
+        let latest = here.latest_version().await.expect("reads");
+        later(&here, latest - 1).await;
+        let before = here.generation();
+        here.end_sessions(ann.id, None).await.expect("ended");
+        assert_ne!(here.generation(), before);
+    }
+}
+
+#[tokio::test]
 async fn account_subscriber_receives_only_its_changes() {
     let (here, database) = empty().await;
     here.create_domain(NewDomain::named(name("a.example"))).await.expect("created");

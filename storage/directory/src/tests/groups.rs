@@ -10,6 +10,7 @@ use sterna_storage_types::Error;
 use super::fixture::*;
 use crate::groups::group::LIST_NAME_OCTETS;
 use crate::groups::group_members::{LIST_BOUNCE_DAYS, LIST_BOUNCE_MEMORY};
+use crate::tables::GROUPS;
 use crate::{GroupSenders, MemberToken, NewGroup};
 
 const DAY: Duration = Duration::from_secs(25 * 60 * 60);
@@ -133,6 +134,27 @@ async fn concurrent_bounces_report_one_suspension() {
     };
     let (winner, loser) = tokio::join!(winner, slow.record_member_bounce(&group, &bob));
     assert_eq!((winner.expect("recorded"), loser.expect("recorded")), (true, false));
+}
+
+#[tokio::test]
+async fn crossings_read_no_group() {
+    let (directory, database) = empty().await;
+    for domain in ["a.example", "b.example"] {
+        directory.create_domain(NewDomain::named(name(domain))).await.expect("created");
+    }
+    account(&directory, "ann@a.example").await;
+    group(&directory, "dev@a.example", false).await;
+    alias(&directory, "info@b.example", &["dev+x@a.example"]).await;
+    let dev = directory.group(&address("dev@a.example")).await.expect("reads").expect("exists");
+    // A read of this record fails.
+    let mut tx = database.begin();
+    tx.set(GROUPS.key(dev.domain, dev.id), vec![0xff_u8]);
+    tx.commit().await.expect("commits");
+    let info = address("info@b.example");
+    assert!(directory.resolve(&info).await.is_err());
+    let crossings = directory.crossings(None, &info).await.expect("reads no group");
+    let entered: Vec<Address> = crossings.into_iter().map(|crossing| crossing.address).collect();
+    assert_eq!(entered, addresses(&["dev+x@a.example"]));
 }
 
 #[tokio::test]

@@ -20,6 +20,7 @@ mod recovery;
 mod referrers;
 mod rename;
 mod resolve;
+mod restored_rights;
 mod revisions;
 mod scripts;
 mod settings;

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::fixture::{account, address, empty, name, two_domains};
-use crate::NewDomain;
+use crate::{NewDomain, end_restored_sessions};
 
 const CODE: [u8; 32] = [1; 32];
 
@@ -63,4 +63,25 @@ async fn address_that_has_changed_hands_gets_no_link() {
     account(&directory, "home+ann@b.example").await;
     assert!(directory.create_reset_link(ann.id).await.expect("reads").is_none());
     assert!(!directory.recovery_address(ann.id).await.expect("reads").expect("an address").is_confirmed);
+}
+
+#[tokio::test]
+async fn restore_ends_links_that_set_passwords() {
+    let (directory, database) = empty().await;
+    directory.create_domain(NewDomain::named(name("a.example"))).await.expect("created");
+    let ann = account(&directory, "ann@a.example").await;
+    directory.start_recovery_address(&ann, &address("ann@home.example"), &CODE).await.expect("stored");
+    directory.confirm_recovery_address(ann.id, &CODE).await.expect("stored");
+    let reset = directory.create_reset_link(ann.id).await.expect("reads").expect("a link").secret;
+    let given = directory.create_password_link(&ann, Duration::from_hours(1)).await.expect("stored");
+    let are_valid = async || {
+        [
+            directory.account_of_reset_link(ann.id, reset.expose()).await.is_ok(),
+            directory.account_of_password_link(ann.id, given.expose()).await.is_ok(),
+        ]
+    };
+    assert_eq!(are_valid().await, [true; 2]);
+    end_restored_sessions(&database).await.expect("ended");
+    assert_eq!(are_valid().await, [false; 2]);
+    assert!(directory.create_reset_link(ann.id).await.expect("reads").is_some(), "the address stays");
 }

@@ -36,6 +36,26 @@ async fn only_default_is_stored_before_its_format() {
     directory.update_account(ann.id, restrict).await.expect("all nodes read it");
 }
 
+#[tokio::test]
+async fn language_waits_for_its_format() {
+    let formats = CommonFormat::single_node();
+    let directory =
+        Directory::open(Database::shared(MemoryEngine::new(), formats.clone())).await.expect("opens");
+    let domain = name("a.example");
+    directory.create_domain(NewDomain::named(domain.clone())).await.expect("created");
+    formats.set_running([DataFormat::MOVING_IN]);
+    let language = |tag: &'static str| {
+        move |domain: &mut Domain| -> Result<()> {
+            domain.language = Some(tag.parse()?);
+            Ok(())
+        }
+    };
+    let refused = directory.update_domain(&domain, language("de")).await.expect_err("too new");
+    assert!(refused.to_string().contains("needs all nodes"), "{refused}");
+    formats.set_running([DataFormat::CURRENT]);
+    directory.update_domain(&domain, language("de")).await.expect("all nodes read it");
+}
+
 #[test]
 fn released_settings_keep_their_rights() {
     let names = |is_meant: fn(&Setting) -> bool| {

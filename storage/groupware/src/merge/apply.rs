@@ -7,14 +7,17 @@ use std::collections::HashMap;
 use bytes::Bytes;
 use sterna_storage_kv::PageOptions;
 use sterna_storage_mail::mailstore::{CollectionId, Quota};
-use sterna_storage_types::{Error, Result, Timestamp, boxed};
+use sterna_storage_types::{AccountId, Error, Result, Timestamp, boxed};
 
 use super::gap::{Change, FormerCollection};
 use super::rules::{MergeRules, Rewritten, Side};
 use crate::changes::CHANGES_PER_PAGE;
 use crate::home::HomeEdit;
-use crate::model::{Attributes, CollectionKind, ETag, Edited, Lane, Memory, OBJECT_OCTETS, Object, ObjectId};
+use crate::model::{
+    Attributes, CollectionKind, ETag, Edited, Lane, Memory, OBJECT_OCTETS, Object, ObjectId, Properties,
+};
 use crate::records::RememberedRecord;
+use crate::restore::is_wider;
 use crate::tables::{DELETED_COLLECTIONS, GROUPWARE_OBJECTS, OBJECT_CHANGES};
 use crate::write::Target;
 
@@ -22,7 +25,7 @@ use crate::write::Target;
 /// the result's task.
 ///
 /// Past the limit: one version wins, and the report counts the other.
-/// No test: a comparison.
+/// Test: `larger_meeting_is_not_combined_but_kept`.
 const COMBINED_OCTETS: usize = OBJECT_OCTETS / 2;
 
 /// What has happened in this installation since the regions were separated.
@@ -55,6 +58,11 @@ impl Verdict {
     fn of(is_lost: bool) -> Self {
         if is_lost { Self::Superseded } else { Self::Applied }
     }
+}
+
+/// Returns the name of a former region's collection, if the one with its name has further readers here.
+pub(super) fn substitute_name(id: CollectionId) -> String {
+    format!("merged-{:x}", id.get())
 }
 
 fn rank(object: &Object) -> (u32, bool, Timestamp) {
@@ -124,13 +132,35 @@ impl HomeEdit<'_> {
                 Ok(Verdict::Internal)
             }
             Change::Task(task) => self.append_task(Lane::Outgoing, task).await.map(|_| Verdict::Internal),
+            Change::Sharee(owner, id, properties) => {
+                self.merge_sharee_properties(separation, *owner, *id, properties).await
+            }
+        }
+    }
+
+    /// Properties that were set here since the separation stay.
+    async fn merge_sharee_properties(
+        &mut self,
+        separation: &Separation<'_>,
+        owner: AccountId,
+        id: CollectionId,
+        properties: &Properties,
+    ) -> Result<Verdict> {
+        if let Some(here) =
+            self.sharee_record(owner, id).await?.filter(|here| here.sequence > separation.base)
+        {
+            return Ok(Verdict::of(here.properties != *properties));
+        }
+        match self.set_sharee_properties(owner, id, properties).await {
+            Err(Error::TooLarge(_)) => Ok(Verdict::Superseded),
+            set => set.map(|()| Verdict::Applied),
         }
     }
 
     /// Returns the collection that stands for a new one of the former region, because it has the same name. Both
     /// regions may have created the default collections.
     fn namesake(&self, separation: &Separation<'_>, former: &FormerCollection) -> Option<CollectionId> {
-        let FormerCollection { record, collection } = former;
+        let FormerCollection { record, collection, .. } = former;
         let is_new = record.created > separation.base && !self.collections.contains_key(&collection.id);
         self.collection_id(record.kind, &collection.settings.name).filter(|_| is_new)
     }
@@ -151,7 +181,7 @@ impl HomeEdit<'_> {
         separation: &Separation<'_>,
         former: &FormerCollection,
     ) -> Result<Option<CollectionId>> {
-        let FormerCollection { record, collection } = former;
+        let FormerCollection { record, collection, .. } = former;
         let id = collection.id;
         if self.collections.contains_key(&id) {
             return Ok(Some(id));
@@ -161,10 +191,14 @@ impl HomeEdit<'_> {
                 self.undelete_collection(id, Quota::default()).await
             }
             None if record.created > separation.base => {
+                let mut settings = self.settings_for_copy(collection);
                 if let Some(namesake) = self.namesake(separation, former) {
-                    return Ok(Some(namesake));
+                    if !is_wider(&self.acl(namesake).await?, &former.acl) {
+                        return Ok(Some(namesake));
+                    }
+                    settings.name = substitute_name(id);
                 }
-                self.create_collection_as(id, record.kind, &self.settings_for_copy(collection))
+                self.create_collection_as(id, record.kind, &settings)
             }
             _ => return Ok(None),
         };
@@ -188,6 +222,10 @@ impl HomeEdit<'_> {
         let present = self.describe(id, &here).await?.settings;
         if self.collection_id(here.kind, &settings.name).is_some() {
             settings.name.clone_from(&present.name);
+        }
+        // A substitute does not take the place of the default collection.
+        if present.name == substitute_name(id) {
+            settings.is_default = present.is_default;
         }
         if settings == present {
             return Ok(Verdict::Applied);

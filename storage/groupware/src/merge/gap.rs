@@ -4,17 +4,18 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use sterna_storage_kv::{KeyRange, PageOptions, Pager};
-use sterna_storage_mail::mailstore::CollectionId;
+use sterna_storage_mail::mailstore::{Acl, CollectionId};
 use sterna_storage_types::{AccountId, Error, Result, boxed};
 
 use crate::history::Version;
 use crate::home::Home;
-use crate::model::{Collection, Lane, Memory, Object, ObjectId};
+use crate::model::{Collection, Lane, Memory, Object, ObjectId, Properties};
 use crate::outbox::StoredTask;
-use crate::records::{CollectionRecord, Digest, RememberedRecord};
+use crate::records::{CollectionRecord, Digest, RememberedRecord, ShareeRecord};
 use crate::store::GroupwareStore;
 use crate::tables::{
     COLLECTIONS, DELETED_COLLECTIONS, MEETING_MEMORIES, OBJECT_CHANGES, OBJECT_VERSIONS, SCHEDULING_TASKS,
+    SHAREE_PROPERTIES,
 };
 
 /// Where a change is stored.
@@ -26,12 +27,15 @@ pub(super) enum Place {
     Version(u64),
     Memory(Digest),
     Task(u64),
+    /// The properties that the account has set for the collection of another.
+    Sharee(AccountId, CollectionId),
 }
 
 /// An existing or deleted collection of the former region.
 pub(super) struct FormerCollection {
     pub(super) record: CollectionRecord,
     pub(super) collection: Collection,
+    pub(super) acl: Acl,
 }
 
 /// A change with all that is needed to apply it.
@@ -43,6 +47,7 @@ pub(super) enum Change {
     Version(Version, Bytes, Option<Memory>, Option<FormerCollection>),
     Memory(RememberedRecord),
     Task(StoredTask),
+    Sharee(AccountId, CollectionId, Properties),
 }
 
 /// Returns the account's changes after the one with the number `after`, by their numbers.
@@ -90,6 +95,18 @@ pub(super) async fn list(
             }
         }
     }
+    let mut pager = Pager::new(SHAREE_PROPERTIES.of(account).range(), PageOptions::pairs(1_000));
+    while let Some(pairs) = pager.next(former.mail.database()).await? {
+        let mut tx = former.begin();
+        let home = former.open(&mut tx, account).await?;
+        for (key, value) in &pairs {
+            let (_, owner, id) = SHAREE_PROPERTIES.parse(key)?;
+            // A damaged colour must not hold up events.
+            if let Ok(record) = home.keys.unseal_record::<ShareeRecord>(key, value) {
+                places.insert(record.sequence, Place::Sharee(owner, id));
+            }
+        }
+    }
     Ok(places.split_off(&(after + 1)))
 }
 
@@ -128,7 +145,23 @@ impl Home<'_> {
                 }
                 Change::Task(task.ok_or_else(missing)?)
             }
+            Place::Sharee(owner, id) => Change::Sharee(
+                owner,
+                id,
+                self.sharee_record(owner, id).await?.ok_or_else(missing)?.properties,
+            ),
         })
+    }
+
+    #[boxed]
+    pub(super) async fn sharee_record(
+        &mut self,
+        owner: AccountId,
+        id: CollectionId,
+    ) -> Result<Option<ShareeRecord>> {
+        let key = SHAREE_PROPERTIES.key(self.account.id, owner, id);
+        let value = self.tx.get(&key).await?;
+        value.map(|value| self.keys.unseal_record(&key, &value)).transpose()
     }
 
     async fn former_collection(&mut self, id: CollectionId) -> Result<FormerCollection> {
@@ -141,6 +174,7 @@ impl Home<'_> {
             record => record,
         };
         let Some(record) = record else { return Ok(None) };
-        Ok(Some(FormerCollection { collection: self.describe(id, &record).await?, record }))
+        let acl = self.mail.collection_acl(self.tx, self.account.id, id).await?;
+        Ok(Some(FormerCollection { collection: self.describe(id, &record).await?, record, acl }))
     }
 }

@@ -7,7 +7,7 @@ use sterna_storage_kv::{PageOptions, Pager, Transaction};
 use sterna_storage_mail::mailstore::Quota;
 use sterna_storage_types::{AccountId, Error, Result, Timestamp, boxed};
 
-use super::apply::{Separation, Verdict};
+use super::apply::{Separation, Verdict, substitute_name};
 use super::gap::{self, Place};
 use super::rules::MergeRules;
 use crate::home::{Home, HomeEdit};
@@ -102,6 +102,30 @@ impl GroupwareStore {
             Ok(home.merge_record(era).superseded)
         };
         edit.run(note).await
+    }
+
+    /// Returns the names of the unshared collections that [`Self::merge`] has created, because those with the names of the
+    /// former region have further readers here.
+    pub async fn merge_substitutes(
+        &self,
+        former: &Self,
+        old: AccountId,
+        account: AccountId,
+    ) -> Result<Vec<String>> {
+        let mut tx = former.begin();
+        let there = former.open(&mut tx, old).await?;
+        let mut tx = self.begin();
+        let here = self.open(&mut tx, account).await?;
+        let mut names = Vec::new();
+        for (id, record) in &there.collections {
+            let name = substitute_name(*id);
+            if here.collection_id(record.kind, &name).is_some()
+                && there.collection_id(record.kind, &name).is_none()
+            {
+                names.push(name);
+            }
+        }
+        Ok(names)
     }
 
     /// Checks the bookings that either region has changed, the latest first.

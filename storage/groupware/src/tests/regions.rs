@@ -5,10 +5,13 @@ use sterna_storage_kv::merge::{EraVersion, note_promotion};
 use sterna_storage_kv::moving::DatabaseRole;
 use sterna_storage_mail::former_changes::{DatabasePair, FormerChanges, record_baseline};
 use sterna_storage_mail::mailstore::Grantee;
-use sterna_storage_types::Timestamp;
+use sterna_storage_types::{AccountId, Result, Timestamp, boxed};
 
 use super::{Region, change, event, read};
-use crate::{Attributes, Memory, MergedHome, NoMeetings, RestoredHome};
+use crate::{
+    Attributes, Memory, MergeRules, MergedHome, NoMeetings, OBJECT_OCTETS, Object, Properties, RestoredHome,
+    Rewritten, Side,
+};
 
 const CANCELLED: Memory = Memory { revision: 0, is_cancelled: true, details: Vec::new() };
 
@@ -47,6 +50,21 @@ async fn deletions_reach_calendar_of_same_name() {
     change!(south, south.ann, |home| home.delete_collection(gone).await).unwrap();
     north.merge(&south).await;
     assert_eq!(north.texts().await, ["gone/both=north", "gone/own=north", "kept/own=north"]);
+}
+
+#[tokio::test]
+async fn merge_gives_objects_no_new_readers() {
+    let south = Region::new().await;
+    let ann = south.ann;
+    let mut north = south.promoted().await;
+    let private = south.create("plans").await;
+    south.put_in(private, &event("secret"), "south").await;
+    north.calendar = north.create("plans").await;
+    north.share(Grantee::Domain, "lr").await.unwrap();
+    north.merge(&south).await;
+    let name = format!("merged-{:x}", private.get());
+    assert_eq!(north.texts().await, [format!("{name}/secret=south")]);
+    assert_eq!(north.store.merge_substitutes(&south.store, ann, ann).await.unwrap(), [name]);
 }
 
 #[tokio::test]
@@ -177,6 +195,43 @@ async fn later_change_wins_and_other_is_kept() {
     assert_eq!(north.history().await[4..], ["b south", "c south", "e south", "a north"]);
 }
 
+/// Combines any two versions, and takes the first octet of each.
+struct Initials;
+
+#[boxed]
+impl MergeRules for Initials {
+    async fn combine(&self, _: AccountId, here: &Object, sides: [Side<'_>; 2]) -> Result<Option<Rewritten>> {
+        let octets = sides.iter().map(|side| side.octets[0]).collect();
+        Ok(Some(Rewritten { attributes: here.attributes.clone(), octets, task: None, supersedes: false }))
+    }
+
+    async fn is_room(&self, _: AccountId) -> Result<bool> {
+        Ok(false)
+    }
+
+    async fn decline_overlap(&self, _: AccountId, _: &Object) -> Result<Option<Rewritten>> {
+        Ok(None)
+    }
+}
+
+#[tokio::test]
+async fn larger_meeting_is_not_combined_but_kept() {
+    let limit = OBJECT_OCTETS / 2;
+    for (octets, text, superseded) in [(limit, "work/a=sn", 0), (limit + 1, "work/a=north", 1)] {
+        let south = Region::new().await;
+        south.put_in(south.calendar, &meeting("a"), "old").await;
+        let north = south.promoted().await;
+        let tagged = |tag: &str| Attributes { schedule_tag: Some(tag.into()), ..event("a") };
+        south.put_in(south.calendar, &tagged("south"), &"s".repeat(octets)).await;
+        later().await;
+        north.put_in(north.calendar, &tagged("north"), "north").await;
+        let merged = north.store.merge(&south.store, south.ann, north.ann, &Initials).await.unwrap();
+        assert_eq!((merged.superseded, merged.failed), (superseded, 0));
+        assert_eq!(north.texts().await, [text]);
+        assert!(north.history().await.iter().any(|version| version.len() == octets));
+    }
+}
+
 #[tokio::test]
 async fn cancellations_of_gap_stay_in_force() {
     let south = Region::new().await;
@@ -198,7 +253,7 @@ async fn cancellations_of_gap_stay_in_force() {
 }
 
 #[tokio::test]
-async fn merge_withdraws_shares_and_grants_none() {
+async fn merge_withdraws_and_grants_shares_of_calendar() {
     let south = Region::new().await;
     let bob = south.account("bob@a.example").await;
     let cai = south.account("cai@a.example").await;
@@ -216,11 +271,49 @@ async fn merge_withdraws_shares_and_grants_none() {
     let pair =
         || DatabasePair { former: &south.database, former_version: EraVersion { era: 0, version: 2 }, here };
     let webhooks = &WebhookStore::new(here.clone(), north.key.clone());
-    let changes =
-        FormerChanges { config_db: pair(), mail_db: pair(), directory, mail, webhooks, is_dry_run: false };
-    let lines = changes.run().await.unwrap();
-    assert_eq!(lines[0].object, "shares of a calendar or address book of ann@a.example");
-    assert_eq!([north.rights_of(bob).await, north.rights_of(cai).await], ["l", ""]);
+    let changes = FormerChanges {
+        config_db: pair(),
+        mail_db: pair(),
+        directory,
+        mail,
+        webhooks,
+        cluster_key: &north.key,
+        former_key: &south.key,
+        is_dry_run: false,
+    };
+    assert_eq!(changes.run().await.unwrap().changes, []);
+    assert_eq!([north.rights_of(bob).await, north.rights_of(cai).await], ["l", "lr"]);
+}
+
+#[tokio::test]
+async fn merge_brings_own_colours_of_shared_calendars() {
+    let south = Region::new().await;
+    let set = async |region: &Region, owner: u64, colour: &str| {
+        let mut properties = Properties::from([("colour".to_owned(), colour.to_owned())]);
+        properties.retain(|_, value| !value.is_empty());
+        let id = south.calendar;
+        change!(region, region.ann, |home| home
+            .set_sharee_properties(AccountId(owner), id, &properties)
+            .await)
+        .unwrap();
+    };
+    for owner in [1, 2, 3, 5, 6] {
+        set(&south, owner, "old").await;
+    }
+    let north = south.promoted().await;
+    for owner in [1, 2, 4, 6] {
+        set(&south, owner, "south").await;
+    }
+    for owner in [2, 3] {
+        set(&north, owner, "north").await;
+    }
+    // A reset is a change like any other.
+    set(&south, 5, "").await;
+    set(&north, 6, "").await;
+    assert_eq!(north.merge(&south).await, MergedHome { applied: 3, superseded: 2, failed: 0 });
+    let all = read!(north, north.ann, |home| home.sharee_properties().await).unwrap();
+    let colours: Vec<_> = all.iter().map(|(.., properties)| properties["colour"].as_str()).collect();
+    assert_eq!(colours, ["south", "north", "north", "south"]);
 }
 
 #[tokio::test]

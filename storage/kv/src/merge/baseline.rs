@@ -8,10 +8,11 @@ use serde::{Deserialize, Serialize};
 use sterna_storage_types::{Result, boxed};
 
 use super::compared_range::ComparedRange;
-use super::pairs::MERGE_PAGE;
+use super::pairs::merge_page;
 use crate::data_loss::{IdAllocator, PendingSkip};
 use crate::moving::DatabaseRole;
 use crate::record::Record;
+use crate::table::facts::Facts;
 use crate::table::presets;
 use crate::{DataFormat, Database, KeyRange, Page, RangeOptions, Transaction, tables};
 
@@ -46,6 +47,7 @@ pub(crate) struct Progress {
     range: usize,
     /// The next key in that range; empty at its start.
     next: Vec<u8>,
+    /// Whether the ranges of `format` are recorded. Further ones may follow them.
     is_complete: bool,
 }
 
@@ -101,31 +103,39 @@ pub async fn note_new_form(tx: &mut Transaction, old: u64, new: u64) -> Result<(
 }
 
 /// Records the baseline of a pending data loss. Several nodes may do so at once, and a later call continues an
-/// interrupted one.
+/// interrupted one. Earlier releases record only `ranges`, so a baseline is complete without the `further` ones.
 #[boxed]
-pub async fn record(config: &Database, mail: &Database, ranges: &[ComparedRange]) -> Result<()> {
+pub async fn record(
+    config: &Database,
+    mail: &Database,
+    ranges: &[ComparedRange],
+    further: &[ComparedRange],
+) -> Result<()> {
     let Some(loss) = pending_loss(mail).await? else { return Ok(()) };
     let oldest = (loss + 1).saturating_sub(KEPT_BASELINES);
     for range in [BASELINES.prefix().before(oldest), BASELINE_DIGESTS.prefix().before(oldest)] {
         config.clear_range_in_batches(range).await?;
     }
+    let all = [ranges, further].concat();
+    let options = merge_page();
     loop {
         let before = config.run(async |tx| BASELINES.at(loss).get(tx).await).await?;
         let start = Progress { format: FACTS_FORMAT, range: 0, next: Vec::new(), is_complete: false };
         let mut after = before.clone().unwrap_or(start);
-        let is_open = !after.is_complete && after.format == FACTS_FORMAT;
-        let Some(range) = ranges.get(after.range).filter(|_| is_open) else { return Ok(()) };
+        let Some(range) = all.get(after.range).filter(|_| after.format == FACTS_FORMAT) else {
+            return Ok(());
+        };
         let whole = range.range();
         let unread = KeyRange::new(whole.begin.max(Bytes::from(after.next)), whole.end);
         let database = if range.role == DatabaseRole::Mail { mail } else { config };
-        let Page { pairs, rest } = database.begin().page(&unread, MERGE_PAGE).await?;
+        let Page { pairs, rest } = database.begin().page(&unread, options).await?;
         // A node of an earlier release may have finished the recovery, and its clients may have changed the pairs.
         if pending_loss(mail).await? != Some(loss) {
             return Ok(());
         }
         after.next = if pairs.is_empty() { Vec::new() } else { rest.begin.to_vec() };
         after.range += usize::from(pairs.is_empty());
-        after.is_complete = after.range == ranges.len();
+        after.is_complete = after.range >= ranges.len();
         let mut entries = Vec::new();
         let mut octets = 0;
         for (key, value) in &pairs {
@@ -156,6 +166,7 @@ pub async fn record(config: &Database, mail: &Database, ranges: &[ComparedRange]
 pub struct Baseline {
     config: Database,
     loss: u64,
+    ranges: usize,
 }
 
 #[boxed]
@@ -163,8 +174,23 @@ impl Baseline {
     /// Returns `None` if no release with the same facts has recorded one for the loss.
     pub async fn open(config: &Database, loss: u64) -> Result<Option<Self>> {
         let progress = BASELINES.at(loss).get(&mut config.begin()).await?;
-        let is_usable = progress.is_some_and(|it| it.is_complete && it.format == FACTS_FORMAT);
-        Ok(is_usable.then(|| Self { config: config.clone(), loss }))
+        let usable = progress.filter(|it| it.is_complete && it.format == FACTS_FORMAT);
+        Ok(usable.map(|it| Self { config: config.clone(), loss, ranges: it.range }))
+    }
+
+    /// Returns the number of ranges that it has, including further ones; see [`record`].
+    pub fn ranges(&self) -> usize {
+        self.ranges
+    }
+
+    /// Returns whether a record had exactly these facts.
+    pub async fn has(&self, key: &[u8], facts: &Facts) -> Result<bool> {
+        Ok(self.digests(key).await? == facts.digests())
+    }
+
+    /// Replaces the facts of a record that a merge has changed.
+    pub async fn replace(&self, key: &[u8], facts: &Facts) -> Result<()> {
+        self.advance(key, &facts.digests()).await
     }
 
     /// Returns the digests of a record; none if it did not exist.
@@ -189,7 +215,6 @@ impl Baseline {
 mod tests {
     use super::*;
     use crate::key::subspace;
-    use crate::table::facts::Facts;
     use crate::{MemoryEngine, record_data_loss};
 
     /// As many facts as the longest access control list has.
@@ -210,6 +235,18 @@ mod tests {
     }
 
     #[tokio::test]
+    async fn further_ranges_follow_complete_baseline() {
+        let database = Database::new(MemoryEngine::new());
+        record_data_loss(&database).await.expect("commits");
+        let ranges = [ComparedRange { role: DatabaseRole::Mail, prefix: &[subspace::ACL], read: many_facts }];
+        for count in 0..=1 {
+            record(&database, &database, &ranges, &ranges[..count]).await.expect("records");
+            let baseline = Baseline::open(&database, 1).await.expect("reads").expect("complete");
+            assert_eq!(baseline.ranges(), 1 + count);
+        }
+    }
+
+    #[tokio::test]
     async fn digests_may_exceed_one_transaction() {
         let database = Database::new(MemoryEngine::new());
         let keys: Vec<_> = (0..120).map(|number| Bytes::from(vec![subspace::ACL, number])).collect();
@@ -218,7 +255,7 @@ mod tests {
         tx.commit().await.expect("commits");
         record_data_loss(&database).await.expect("commits");
         let range = ComparedRange { role: DatabaseRole::Mail, prefix: &[subspace::ACL], read: many_facts };
-        record(&database, &database, &[range]).await.expect("records");
+        record(&database, &database, &[range], &[]).await.expect("records");
         let baseline = Baseline::open(&database, 1).await.expect("reads").expect("complete");
         for key in &keys {
             assert_eq!(baseline.digests(key).await.expect("reads").len(), 11_000);

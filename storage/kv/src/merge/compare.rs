@@ -1,5 +1,5 @@
-//! Finds the records that the former primary region has changed, lets their store apply what took access away,
-//! and reports the rest.
+//! Finds the records that the former primary region has changed, lets their store apply them, and reports the
+//! rest.
 
 use std::collections::BTreeSet;
 use std::fmt::Debug;
@@ -24,6 +24,7 @@ pub struct Change {
     pub here: Option<Bytes>,
     former_digests: BTreeSet<u64>,
     base_digests: BTreeSet<u64>,
+    is_left_alone: bool,
 }
 
 #[boxed]
@@ -32,7 +33,13 @@ impl Change {
     /// `former` there. The result has no values.
     pub async fn since(baseline: &Baseline, key: Bytes, former: &Facts) -> Result<Self> {
         let base_digests = baseline.digests(&key).await?;
-        Ok(Self { key, former: None, here: None, former_digests: former.digests(), base_digests })
+        let former_digests = former.digests();
+        Ok(Self { key, former: None, here: None, former_digests, base_digests, is_left_alone: false })
+    }
+
+    /// Returns whether [`Self::here`] is as it was at the promotion, or as an earlier merge has left it.
+    pub fn is_left_alone(&self) -> bool {
+        self.is_left_alone
     }
 
     /// Returns whether the record had this fact at the promotion, and has lost it in the former region. For the
@@ -92,11 +99,16 @@ impl Change {
 /// The part of a store in a merge.
 #[boxed]
 pub trait Merger: Sync {
-    /// Applies those parts of a change that take access away. Must be safe to repeat, also on several nodes at once.
+    /// Applies those parts of a change that need no operator. Must be safe to repeat, also on several nodes at once.
     async fn apply(&self, change: &Change) -> Result<()>;
 
     /// Names the record in a report. Returns `None` if its change needs no line.
     async fn describe(&self, change: &Change) -> Result<Option<String>>;
+
+    /// Returns whether the change is in force here, although under another key or with other octets.
+    async fn has_equivalent(&self, _change: &Change) -> Result<bool> {
+        Ok(false)
+    }
 
     /// Returns the value that a record that was deleted here would have after an undelete.
     async fn retained(&self, _key: &Bytes) -> Result<Option<Bytes>> {
@@ -128,6 +140,7 @@ pub fn unless_permanent(applied: Result<()>) -> Result<()> {
 }
 
 /// The comparison of one database with that of the former primary region.
+#[derive(Clone, Copy)]
 pub struct Comparison<'a> {
     /// The database of a node of the former region.
     pub former: &'a Database,
@@ -188,7 +201,9 @@ impl Comparison<'_> {
         if former_digests == base_digests {
             return Ok(None);
         }
-        let mut change = Change { key, former: value, here: present, former_digests, base_digests };
+        let is_left_alone = here.digests() == base_digests;
+        let mut change =
+            Change { key, former: value, here: present, former_digests, base_digests, is_left_alone };
         let applied = self.baseline.filter(|_| self.applies);
         if applied.is_some() {
             unless_permanent(merger.apply(&change).await)?;
@@ -197,7 +212,11 @@ impl Comparison<'_> {
         if change.here.is_none() && change.former.is_some() && !change.is_creation() {
             change.here = merger.retained(&change.key).await?;
         }
-        let here = range.facts(&change.key, change.here.as_ref());
+        let here = match merger.has_equivalent(&change).await {
+            Ok(true) => former.clone(),
+            Err(error) if error.is_temporary() => return Err(error),
+            Ok(false) | Err(_) => range.facts(&change.key, change.here.as_ref()),
+        };
         if let Some(baseline) = applied {
             baseline.advance(&identity, &change.advanced(&former, &here)).await?;
         }

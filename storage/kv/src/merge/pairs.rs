@@ -5,10 +5,16 @@ use std::collections::VecDeque;
 use bytes::Bytes;
 use sterna_storage_types::Result;
 
+use crate::test_limits::lowered;
 use crate::{Database, KeyRange, PageOptions, Pager};
 
-/// What a merge reads in one transaction.
-pub(super) const MERGE_PAGE: PageOptions = PageOptions::pairs(4096);
+/// Pairs that a merge reads in one transaction.
+const MERGE_PAGE_PAIRS: u64 = 4096;
+
+/// Returns the options of such a read.
+pub(super) fn merge_page() -> PageOptions {
+    PageOptions::pairs(lowered("merged_pairs", MERGE_PAGE_PAIRS).max(1) as usize)
+}
 
 /// The pairs of a range, in key order.
 pub(super) struct Pairs {
@@ -19,7 +25,7 @@ pub(super) struct Pairs {
 
 impl Pairs {
     pub(super) fn new(database: &Database, range: KeyRange) -> Self {
-        Self { database: database.clone(), pager: Pager::new(range, MERGE_PAGE), read: VecDeque::new() }
+        Self { database: database.clone(), pager: Pager::new(range, merge_page()), read: VecDeque::new() }
     }
 
     /// Returns the next key, and does not move past it.

@@ -2,7 +2,7 @@
 //!
 //! Some variants occur in several fates. `By` names the function that handles the table. `Derived` names the table,
 //! as in its declaration, that this one follows: the code that writes that table writes this one too. `Dropped` gives the
-//! reason why the operation may lose the data.
+//! reason why the operation may lose the data. What people have entered is kept or `Reported` instead.
 
 use bytes::Bytes;
 use futures::future::BoxFuture;
@@ -65,6 +65,8 @@ pub enum Restore {
     By(&'static str),
     /// The table follows this one.
     Derived(&'static str),
+    /// They cannot return, for this reason, and the restore names what is missing.
+    Reported(&'static str),
     /// The account's pairs do not return, for this reason.
     Dropped(&'static str),
 }
@@ -72,7 +74,7 @@ pub enum Restore {
 /// The fate of what a former primary region has changed.
 #[derive(Debug, Clone, Copy)]
 pub enum Merge {
-    /// These facts are compared. The store's `Merger` applies what takes access away, and the rest is reported.
+    /// These facts are compared. The store's `Merger` applies what needs no operator, and the rest is reported.
     Applied(ReadFacts),
     /// These facts are compared, and each change is reported.
     Reported(ReadFacts),
@@ -134,10 +136,12 @@ pub enum Rename {
 pub enum Export {
     /// The table has nothing that a user or an administrator has given.
     Internal,
-    /// The export of an account's mail has it.
+    /// The export of an account has it.
     Mail,
     /// The export of the directory has it.
     Directory,
+    /// No export has it, for this reason, and the export names what is missing.
+    Reported(&'static str),
     /// No export has it, for this reason.
     Dropped(&'static str),
 }

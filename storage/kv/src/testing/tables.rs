@@ -152,12 +152,12 @@ fn misfits(table: &Schema) -> Vec<String> {
     let has_range = table.owned_range(0).is_some();
     let lacks_reason = backup == Backup::Dropped("")
         || matches!(migration, Migration::Dropped("") | Migration::OnlyLive(""))
-        || restore == Restore::Dropped("")
+        || matches!(restore, Restore::Dropped("") | Restore::Reported(""))
         || matches!(merge, Merge::Dropped(""))
         || matches!(deletion, Deletion::Expires("") | Deletion::Kept(""))
         || matches!(undelete, Undelete::Dropped("") | Undelete::Cleared(""))
         || rename == Rename::Dropped("")
-        || export == Export::Dropped("");
+        || matches!(export, Export::Dropped("") | Export::Reported(""));
     let rules = [
         (lacks_reason, "a reason is empty"),
         (is_accounts && restore == Restore::Unaffected, "a restore affects the data of an account"),

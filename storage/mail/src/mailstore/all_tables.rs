@@ -36,6 +36,7 @@ pub(crate) static TABLES: Tables = Tables::Joined(&[
     &withheld::recalled::TABLES,
     &withheld::recall_marks::TABLES,
     &records::deferred_task::TABLES,
+    &records::snooze::TABLES,
     &records::at_loss::TABLES,
     &repacking::records::TABLES,
 ]);

@@ -205,6 +205,8 @@ pub enum SpecialUse {
     Sent,
     /// Trash.
     Trash,
+    /// Messages that return to INBOX later (RFC 9979 §8.1). Needs `DataFormat::DAILY_TOOLS`.
+    Snoozed,
 }
 
 impl SpecialUse {
@@ -227,6 +229,7 @@ impl SpecialUse {
             Self::Junk => "\\Junk",
             Self::Sent => "\\Sent",
             Self::Trash => "\\Trash",
+            Self::Snoozed => "\\Snoozed",
         }
     }
 }

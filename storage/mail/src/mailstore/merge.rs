@@ -1,28 +1,45 @@
 //! Legal holds, shares and push subscriptions in the merge of a former primary region.
 
+use bytes::Bytes;
 use sterna_storage_directory::DirectoryMerger;
 use sterna_storage_kv::merge::ComparedRange;
+use sterna_storage_kv::merge::baseline::Baseline;
 use sterna_storage_kv::merge::compare::{Change, Merger};
 use sterna_storage_kv::moving::DatabaseRole;
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::table::facts::Facts;
+use sterna_storage_kv::table::{Counter, Value as _};
 use sterna_storage_kv::{Database, Transaction};
-use sterna_storage_types::{AccountId, MailboxKey, Result, boxed};
+use sterna_storage_types::{AccountId, DomainId, MailboxKey, Result, boxed};
 
 use super::commands::push::{PUSH_SUBSCRIPTIONS, PushSubscriptions, SUBSCRIPTION};
 use super::records::hold::{LEGAL_HOLDS, LegalHold};
-use super::records::mailbox::{MAILBOXES, WHOLE_ACCOUNT, read_account};
-use super::sharing::acl::{Acl, AclChange, AclRecord, RightsChange};
+use super::records::mailbox::{MAIL_ACCOUNTS, MAILBOXES, WHOLE_ACCOUNT, read_account};
+use super::sharing::acl::{Acl, AclChange, AclRecord, Grantee, RightsChange};
 use super::sharing::acl_edit::{effective_acl, own_acl, write_acl};
 use super::sharing::collection_id::CollectionId;
+use super::sharing::last_acls::note_merged_acl;
 use super::sharing::rights::Rights;
-use super::sharing::tables::{ACLS, RIGHTS, rights_in};
+use super::sharing::tables::{ACL_REVISIONS, ACLS, RIGHTS, Right, rights_in};
 use super::{MailStore, MailboxName, TABLES};
 
 pub(crate) const ACCOUNT_RANGE: ComparedRange =
     ComparedRange { role: DatabaseRole::Mail, prefix: LEGAL_HOLDS.schema().prefix, read: facts };
 pub(crate) const ACL_RANGE: ComparedRange =
     ComparedRange { role: DatabaseRole::Mail, prefix: ACLS.schema().prefix, read: facts };
+/// Shows whether the lists of an account have changed here. Their content does not: a right may have been granted and
+/// ended again. Only the baseline has this range.
+pub(crate) const ACL_REVISION_RANGE: ComparedRange = ComparedRange {
+    read: |key, value| match ACL_REVISIONS.has(key) {
+        true => Ok(Some(revision_facts(Counter::from_value(&Bytes::copy_from_slice(value))?))),
+        false => Ok(None),
+    },
+    ..ACL_RANGE
+};
+
+pub(super) fn revision_facts(Counter(revision): Counter) -> Facts {
+    Facts::default().with_each("revision", (revision > 0).then_some(revision))
+}
 
 /// The records that a merge compares.
 enum Kind {
@@ -68,6 +85,52 @@ pub(crate) struct RightsMerger<'a> {
     pub(crate) directory: &'a DirectoryMerger<'a>,
     /// The former region's database of the mail store.
     pub(crate) former: &'a Database,
+    /// A baseline with [`ACL_REVISION_RANGE`]. Without one, no right is granted.
+    pub(crate) baseline: Option<&'a Baseline>,
+}
+
+/// What the former region has done with a list.
+struct FormerAcl<'a> {
+    mailbox: MailboxKey,
+    change: &'a Change,
+    /// `None` if it has deleted the list.
+    acl: Option<Acl>,
+    /// The rights that a new list has begun with.
+    copied: Vec<Right>,
+}
+
+impl FormerAcl<'_> {
+    /// Removes the rights that the former region has withdrawn, and adds those that it has denied.
+    fn restrict(&self, before: &Acl) -> Result<Acl> {
+        let former = self.acl.as_ref().map(rights_in).unwrap_or_default();
+        let mut acl = before.clone();
+        for right in rights_in(before) {
+            let (grantee, is_negative, bit) = right;
+            let is_withdrawn = self.change.removes(RIGHTS, right)
+                || (self.copied.contains(&right) && !former.contains(&right));
+            if is_withdrawn && !is_negative {
+                let rights = RightsChange::Remove(Rights::from_bits(bit));
+                acl.change(AclChange { grantee, is_negative, rights })?;
+            }
+        }
+        for (grantee, is_negative, bit) in former {
+            if is_negative && self.change.adds(RIGHTS, (grantee, is_negative, bit)) {
+                let rights = RightsChange::Add(Rights::from_bits(bit));
+                acl.change(AclChange { grantee, is_negative, rights })?;
+            }
+        }
+        Ok(acl)
+    }
+}
+
+/// Returns the grantees that have a right by `after` which they lack by `before`.
+fn gainers(before: &Acl, after: &Acl) -> Vec<Grantee> {
+    let [before, after] = [before, after].map(rights_in);
+    let granted = after.iter().filter(|right| !right.1 && !before.contains(right));
+    let no_longer_denied = before.iter().filter(|right| right.1 && !after.contains(right));
+    let mut grantees: Vec<_> = granted.chain(no_longer_denied).map(|right| right.0).collect();
+    grantees.dedup();
+    grantees
 }
 
 impl RightsMerger<'_> {
@@ -83,53 +146,97 @@ impl RightsMerger<'_> {
         Ok(())
     }
 
-    /// Removes the rights that the former region has withdrawn, and adds those that it has denied.
-    async fn restrict_acl(&self, mailbox: MailboxKey, change: &Change) -> Result<()> {
-        let former = change.former.as_deref().map(decode_acl).transpose()?.unwrap_or_default();
-        let former = rights_in(&former);
+    /// Copies the former region's list if no list of the account has changed here. Otherwise applies only what takes
+    /// rights away.
+    async fn merge_acl(&self, mailbox: MailboxKey, change: &Change) -> Result<()> {
+        let database = &self.mail.inner.db;
         // A mailbox's first list of its own begins as a copy of the one that it has inherited.
         let copied = match change.is_creation() {
             true => rights_in(&inherited(&mut self.former.begin(), mailbox).await?),
             false => Vec::new(),
         };
-        let restrict = self.mail.inner.db.run_idempotent(async |tx| {
-            let before = match own_acl(tx, mailbox).await? {
-                Some(own) => own,
-                None => inherited(tx, mailbox).await?,
-            };
-            let mut acl = before.clone();
-            for right in rights_in(&before) {
-                let (grantee, is_negative, bit) = right;
-                let is_withdrawn =
-                    change.removes(RIGHTS, right) || (copied.contains(&right) && !former.contains(&right));
-                if is_withdrawn && !is_negative {
-                    let rights = RightsChange::Remove(Rights::from_bits(bit));
-                    acl.change(AclChange { grantee, is_negative, rights })?;
-                }
-            }
-            let exists = match CollectionId::of_mailbox(mailbox.mailbox) {
-                Some(_) => !before.entries().is_empty(),
-                None => mailbox.mailbox == WHOLE_ACCOUNT || name_of(tx, mailbox).await?.is_some(),
-            };
-            if !exists {
-                return Ok(());
-            }
-            for &(grantee, is_negative, bit) in &former {
-                if is_negative && change.adds(RIGHTS, (grantee, is_negative, bit)) {
-                    acl.change(AclChange {
-                        grantee,
-                        is_negative,
-                        rights: RightsChange::Add(Rights::from_bits(bit)),
-                    })?;
-                }
-            }
+        let acl = change.former.as_deref().map(decode_acl).transpose()?;
+        let former = FormerAcl { mailbox, change, acl, copied };
+        let key = ACL_REVISIONS.key(mailbox.account);
+        let revision = ACL_REVISIONS.at(mailbox.account).get_snapshot(&mut database.begin()).await?;
+        let revision = revision.unwrap_or_default();
+        let mut unchanged = None;
+        if let Some(baseline) = self.baseline
+            && baseline.has(&key, &revision_facts(revision)).await?
+        {
+            unchanged = Some(revision);
+        }
+        let write = async |tx: &mut Transaction| self.write_merged(tx, &former, unchanged).await;
+        let is_only_change = database.run_idempotent(write).await?;
+        match self.baseline.filter(|_| is_only_change) {
+            Some(baseline) => baseline.replace(&key, &revision_facts(Counter(revision.0 + 1))).await,
+            None => Ok(()),
+        }
+    }
+
+    /// `unchanged` is the revision at which the account's lists have no change of this installation. Returns whether it
+    /// has written the list at that revision.
+    async fn write_merged(
+        &self,
+        tx: &mut Transaction,
+        former: &FormerAcl<'_>,
+        unchanged: Option<Counter>,
+    ) -> Result<bool> {
+        let mailbox = former.mailbox;
+        let own = own_acl(tx, mailbox).await?;
+        let before = match own.clone() {
+            Some(own) => own,
+            None => inherited(tx, mailbox).await?,
+        };
+        let exists = match CollectionId::of_mailbox(mailbox.mailbox) {
+            Some(_) => !before.entries().is_empty(),
+            None if mailbox.mailbox == WHOLE_ACCOUNT => MAIL_ACCOUNTS.at(mailbox.account).exists(tx).await?,
+            None => name_of(tx, mailbox).await?.is_some(),
+        };
+        if !exists {
+            return Ok(false);
+        }
+        // This read conflicts with the end of a given password.
+        let domain = read_account(tx, mailbox.account).await?.domain;
+        let revision = ACL_REVISIONS.at(mailbox.account).get(tx).await?.unwrap_or_default();
+        let is_unchanged = unchanged == Some(revision);
+        let acl = if let Some(acl) = &former.acl
+            && is_unchanged
+            && former.change.is_left_alone()
+            && own.as_ref() != Some(acl)
+            && self.may_grant(mailbox.account, domain, gainers(&before, acl)).await?
+        {
+            acl.clone()
+        } else {
+            let acl = former.restrict(&before)?;
             if acl == before {
-                return Ok(());
+                return Ok(false);
             }
-            let domain = read_account(tx, mailbox.account).await?.domain;
-            write_acl(tx, domain, mailbox, Some(&acl)).await
-        });
-        restrict.await
+            acl
+        };
+        write_acl(tx, domain, mailbox, Some(&acl)).await?;
+        Ok(is_unchanged)
+    }
+
+    /// Returns whether the owner and the grantees are in `domain`, and have the same access in both regions.
+    async fn may_grant(
+        &self,
+        owner: AccountId,
+        domain: DomainId,
+        mut grantees: Vec<Grantee>,
+    ) -> Result<bool> {
+        grantees.push(Grantee::Account(owner));
+        for grantee in grantees {
+            let is_undisturbed = match grantee {
+                Grantee::Account(id) => self.directory.undisturbed_domain(id).await? == Some(domain),
+                Grantee::Group(id) => self.directory.directory.group_by_id(domain, id).await?.is_some(),
+                Grantee::Domain => true,
+            };
+            if !is_undisturbed {
+                return Ok(false);
+            }
+        }
+        Ok(true)
     }
 }
 
@@ -144,7 +251,11 @@ impl Merger for RightsMerger<'_> {
                 };
                 self.mail.change_push_subscriptions(account, remove).await
             }
-            Some(Kind::Acl(mailbox)) => self.restrict_acl(mailbox, change).await,
+            Some(Kind::Acl(mailbox)) => {
+                let note = async |tx: &mut Transaction| note_merged_acl(tx, mailbox.account).await;
+                self.mail.inner.db.run_idempotent(note).await?;
+                self.merge_acl(mailbox, change).await
+            }
             Some(Kind::Push(_)) | None => Ok(()),
         }
     }

@@ -11,7 +11,7 @@
 //! - views: current snapshots of the open mailboxes
 //! - [`MailStore`] with one operation per file: accounts, mailboxes, subscriptions, delivery, APPEND, import,
 //!   STORE, EXPUNGE, COPY and MOVE, listing and reading, annotations, restore of deleted messages, legal
-//!   hold, recent logins, push subscriptions, maildrop locks
+//!   hold, recent logins, push subscriptions, maildrop locks, snoozed mail
 //! - the search index
 //! - the repacking of older mail by account
 //! - withheld mail: recall and quarantine
@@ -77,30 +77,36 @@ pub use commands::logins::RECENT_LOGINS;
 pub use commands::logins::{LoginHistory, RecentLogin};
 pub use commands::mailboxes::Mailbox;
 pub use commands::message_queue::MessageQueue;
+pub use commands::metadata::{FOLDED_FOLDERS, MetadataChange, MetadataEntry};
 pub use commands::metadata::{METADATA_OCTETS, METADATA_VALUE_OCTETS};
-pub use commands::metadata::{MetadataChange, MetadataEntry};
 pub use commands::moved_shares::{AppliedAcl, MovedAcl};
 pub use commands::push::{PushSubscription, PushSubscriptions};
 pub use commands::read_message::MessageReader;
 pub use commands::replace::Replacement;
+pub use commands::restore_shares::{LostShare, ShareRestore, SharedPart};
 pub use commands::shared_mailboxes::SharedMailbox;
+pub use commands::snooze::SNOOZED_MESSAGES;
 pub use commands::store_flags::{FlagChange, StoreFlags, StoreFlagsResult};
 
+pub use email_index::attention::InboxPosition;
 pub use email_index::reader::{EmailIndex, IndexPositions, ListedEmail};
 pub use email_index::view::{EmailView, IndexedEmail, MessageCopy, SharedView};
 pub use email_records::keys::{EmailKey, EmailList};
 pub use email_records::records::{DescribeEmail, EmailChange, EmailCounts, EmailFacts};
 pub use former::add::MergedCopy;
-pub use former::left::LeftChanges;
+pub(crate) use former::copied_acls::CopiedAcls;
+pub(crate) use former::folders::{FOLDER_RANGE, FolderMerger};
+pub(crate) use former::older::{LeftOfAccount, OlderMail};
 pub use former::origin::{CopyOrigin, Separation};
 pub use former::read::{RetainedCopy, RetainedMailbox};
+pub(crate) use former::settings::{SETTING_RANGES, SettingsMerger};
 pub use former::withheld::OpenRecalls;
 pub use import_step::{Applied, Difference, FolderStatus, Follow, FollowedFolder, Link, LinkName, LinkRole};
 pub use import_step::{ImportAction, ImportAnswer, ImportStep, Offer, Place, Presence, TextHashes};
 pub use imported_message::{ImportOutcome, ImportedMessage};
 pub use mailbox_name::{MAILBOX_NAME_LEVELS, MAILBOX_NAME_OCTETS};
 pub use mailbox_name::{MailboxName, SpecialUse};
-pub(crate) use merge::{ACCOUNT_RANGE, ACL_RANGE, RightsMerger};
+pub(crate) use merge::{ACCOUNT_RANGE, ACL_RANGE, ACL_REVISION_RANGE, RightsMerger};
 pub use message::{Arrival, CopySource, Quarantine};
 pub use message::{BodyRef, BodySource, Delivered, Delivery, MailboxTarget, MessageMetadata, NewMessage};
 pub use message::{KEYWORDS_PER_MESSAGE, SUMMARY_OCTETS, max_stored_octets};

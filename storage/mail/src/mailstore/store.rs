@@ -91,7 +91,7 @@ pub(super) struct Inner {
     // Distinguishes this process's bulk inserts from those of an earlier process.
     pub(super) incarnation: u64,
     pub(super) lanes: DeliveryBatches,
-    pub(super) messages_stored: AtomicU64,
+    pub(super) messages_handled: AtomicU64,
     // An entry may be out of date, since an account can move. It only says which keys to read ahead.
     pub(super) domains: Cache<AccountId, DomainId>,
     // An entry may be out of date, so check it in the transaction that uses it.
@@ -126,7 +126,7 @@ impl MailStore {
             current_indexes: CurrentIndexes::new(),
             incarnation: rand::random::<u64>() | 1,
             lanes: DeliveryBatches::default(),
-            messages_stored: AtomicU64::new(0),
+            messages_handled: AtomicU64::new(0),
             domains: Cache::new(ACCOUNTS_CACHED),
             inboxes: Cache::new(ACCOUNTS_CACHED),
             word_tables,
@@ -151,9 +151,14 @@ impl MailStore {
         self.inner.bodies.bucket().is_shared()
     }
 
-    /// Returns the number of messages that this process has tried to store, as a measure of its load.
-    pub fn messages_stored(&self) -> u64 {
-        self.inner.messages_stored.load(Ordering::Relaxed)
+    /// Returns the number of messages that this process has tried to store or has served, as a measure of its load.
+    pub fn messages_handled(&self) -> u64 {
+        self.inner.messages_handled.load(Ordering::Relaxed)
+    }
+
+    /// Counts a message in [`Self::messages_handled`] because a client downloads it.
+    pub fn count_served_message(&self) {
+        self.inner.messages_handled.fetch_add(1, Ordering::Relaxed);
     }
 
     /// Returns the database of the mailboxes, which also has the queue.

@@ -9,7 +9,7 @@ use super::records::{
     DELIVERY_STATUSES, DeliveryStatus, ENVELOPES, LogPosition, SUBMISSION_CHANGES, SUBMISSIONS, Statuses,
     SubmissionChange, SubmissionRecord, pieces, read_pieces, read_totals,
 };
-use super::scheduled::{self, Scheduled};
+use super::scheduled::{self, SCHEDULED_ENTRIES, Scheduled};
 use super::write;
 
 /// The submissions of all accounts; cheap to clone.
@@ -111,6 +111,13 @@ impl SubmissionStore {
     /// Fails with `Denied` if the account cannot schedule a further message of this size now.
     pub async fn check_schedule(&self, account: AccountId, octets: u64) -> Result<()> {
         scheduled::check(&mut self.db.begin(), account, Scheduled { octets, recipients: 0 }, 0).await
+    }
+
+    /// Returns how many messages of the account wait for their release.
+    pub async fn count_scheduled(&self, account: AccountId) -> Result<usize> {
+        let mut tx = self.db.begin();
+        let pairs = tx.range(SCHEDULED_ENTRIES.of(account).range(), RangeOptions::SNAPSHOT).collect().await?;
+        Ok(pairs.len())
     }
 
     /// Deletes a submission and returns it. Its delivery goes on. Fails with `NotFound` if there is none.

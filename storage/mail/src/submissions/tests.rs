@@ -4,7 +4,7 @@ use sterna_storage_kv::{Database, MemoryEngine};
 use sterna_storage_types::{AccountId, Error, QueueId, Timestamp};
 
 use super::scheduled::{self, SCHEDULED_MESSAGES};
-use super::write::KEPT_SUBMISSIONS;
+use super::write::{KEPT_SUBMISSION_OCTETS, KEPT_SUBMISSIONS};
 use super::*;
 
 const ANN: AccountId = AccountId(7);
@@ -40,6 +40,21 @@ async fn oldest_submissions_are_evicted_unless_pending() {
     let details = store.details(ANN, &[pending, oldest]).await.expect("reads");
     assert_eq!(details[0].as_ref().map(|details| details.envelope.to_vec()), Some(vec![1; 200_000]));
     assert_eq!(details[1], None);
+}
+
+#[tokio::test]
+async fn large_submissions_are_evicted_unless_pending() {
+    const OCTETS: usize = 500_000;
+    let db = Database::new(MemoryEngine::new());
+    let store = SubmissionStore::new(db.clone());
+    let fitting = KEPT_SUBMISSION_OCTETS / OCTETS as u64;
+    let mut ids = vec![submit(&db, 0, UndoStatus::Pending, vec![1; OCTETS]).await];
+    for number in 1..=fitting {
+        ids.push(submit(&db, number, UndoStatus::Final, vec![1; OCTETS]).await);
+    }
+    assert_eq!(store.list(ANN).await.expect("reads").1.len() as u64, fitting);
+    let details = store.details(ANN, &ids[..3]).await.expect("reads");
+    assert_eq!(details.iter().map(Option::is_some).collect::<Vec<_>>(), [true, false, true]);
 }
 
 #[tokio::test]

@@ -19,8 +19,8 @@ pub(super) const KEPT_SUBMISSIONS: u64 = 1_000;
 /// Size of the envelopes and statuses of JMAP submissions that are kept for an account, in octets.
 ///
 /// Past the limit: the oldest submission that is not pending is destroyed.
-/// No test: the same loop.
-const KEPT_SUBMISSION_OCTETS: u64 = 16 << 20;
+/// Test: `large_submissions_are_evicted_unless_pending`.
+pub(super) const KEPT_SUBMISSION_OCTETS: u64 = 16 << 20;
 /// Changes of an account's submissions that are kept. A submission usually has three or four.
 ///
 /// Past the limit: `cannotCalculateChanges` for older states of submissions.

@@ -75,12 +75,14 @@ pub(crate) enum Request {
     StoredVote(()),
     /// Asks for the digest of a range at a version. Unknown to releases up to Sterna 1.0.
     Digest(DigestRequest),
+    /// Unknown to releases before data format 20.
+    Scan(ScanRequest),
 }
 
 wire_variants!(Request {
     0 => Append, 1 => Vote, 2 => PreVote, 3 => Lead, 4 => Part, 5 => Introduce, 6 => ReadIndex, 7 => ReadVersion,
     8 => Get, 9 => Range, 10 => Commit, 11 => Watch, 12 => Manage, 13 => Read, 14 => Changes,
-    15 => ReadIndexWith, 16 => StoredVote, 17 => Digest,
+    15 => ReadIndexWith, 16 => StoredVote, 17 => Digest, 20 => Scan,
 });
 
 impl Request {
@@ -225,6 +227,28 @@ pub(crate) struct ReadBatch {
 }
 
 wire_fields!(ReadBatch { at, reads });
+
+/// A step of a scan that the receiver holds at one version.
+#[derive(Debug, Clone, PartialEq)]
+pub(crate) struct ScanRequest {
+    /// A random number that the sender has chosen for the scan.
+    pub(crate) id: u64,
+    pub(crate) step: ScanStep,
+}
+
+wire_fields!(ScanRequest { id, step });
+
+/// What a [`ScanRequest`] asks for.
+#[derive(Debug, Clone, PartialEq)]
+pub(crate) enum ScanStep {
+    /// The response has the scan's version.
+    Begin(()),
+    /// The response has the first pairs of the range.
+    Read(KeyRange),
+    End(()),
+}
+
+wire_variants!(ScanStep { 0 => Begin, 1 => Read, 2 => End });
 
 /// Asks for the digest of the range that begins with this key.
 #[derive(Debug, Clone, PartialEq)]

@@ -1,4 +1,5 @@
-//! Calls between members: messages, client, the sender of snapshots, and the router that finds the leader.
+//! Calls between members: messages, client, the sender of snapshots, the router that finds the leader, and the
+//! guard of a restarted voter's votes.
 
 pub(crate) mod client;
 pub(crate) mod coalescer;
@@ -7,3 +8,4 @@ pub(crate) mod message;
 pub(crate) mod openraft_network;
 pub(crate) mod router;
 pub(super) mod snapshot_sender;
+pub(crate) mod vote_guard;

@@ -18,6 +18,7 @@ use super::client::{GroupClient, Target};
 use super::commit_notices::{AwaitedCommits, merge_notices};
 use super::message::{LeaderTransfer, Request, Response, unexpected_response};
 use super::router::CALL_TIMEOUT;
+use super::vote_guard::{REFUSAL, VoteGuard};
 use crate::storage::entry_cache::octets_of;
 use crate::storage::snapshot::payload::SnapshotPayload;
 use crate::storage::snapshot::transfers::{SNAPSHOT_BACKOFF_MAX, SnapshotTransfers};
@@ -43,6 +44,7 @@ pub(crate) struct PeerFactory {
     pub(crate) exchange: Arc<GroupClient>,
     pub(crate) sending: Arc<SnapshotTransfers>,
     pub(crate) awaited: Arc<AwaitedCommits>,
+    pub(crate) vote_guard: Arc<VoteGuard>,
     pub(crate) notice_delay: Duration,
 }
 
@@ -52,6 +54,7 @@ pub(crate) struct Peer {
     sending: Arc<SnapshotTransfers>,
     to: Target,
     awaited: watch::Receiver<u64>,
+    vote_guard: Arc<VoteGuard>,
     notice_delay: Duration,
 }
 
@@ -66,7 +69,8 @@ impl RaftNetworkFactory<Types> for PeerFactory {
         let sending = self.sending.clone();
         let to = Target { node: NodeId(target), incarnation: voter.incarnation };
         let awaited = self.awaited.subscribe(to.node);
-        Peer { exchange, sending, to, awaited, notice_delay: self.notice_delay }
+        let vote_guard = self.vote_guard.clone();
+        Peer { exchange, sending, to, awaited, vote_guard, notice_delay: self.notice_delay }
     }
 }
 
@@ -140,6 +144,9 @@ impl RaftNetworkV2<Types> for Peer {
         request: RaftVoteRequest,
         option: RPCOption,
     ) -> Result<RaftVoteResponse, RPCError<Types>> {
+        if !self.vote_guard.allows(&request) {
+            return Err(unreachable(REFUSAL.to_owned()));
+        }
         match self.ask(Request::Vote(request), option.hard_ttl()).await? {
             Response::Balloted(balloted) => Ok(balloted),
             _ => Err(unexpected()),
@@ -151,6 +158,9 @@ impl RaftNetworkV2<Types> for Peer {
         request: RaftVoteRequest,
         option: RPCOption,
     ) -> Result<RaftVoteResponse, RPCError<Types>> {
+        if !self.vote_guard.allows(&request) {
+            return Err(unreachable(REFUSAL.to_owned()));
+        }
         match self.ask(Request::PreVote(request), option.hard_ttl()).await? {
             Response::Balloted(balloted) => Ok(balloted),
             _ => Err(unexpected()),

@@ -121,6 +121,10 @@ impl Router {
         known.voters = voters;
     }
 
+    pub(crate) fn voters(&self) -> Vec<NodeId> {
+        self.known.lock().voters.clone()
+    }
+
     pub(crate) fn knows_voters(&self) -> bool {
         !self.known.lock().voters.is_empty()
     }

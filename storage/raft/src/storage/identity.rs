@@ -2,8 +2,7 @@
 //! the folder is created. If a node restarts with an empty folder under its old id, the new folder has a
 //! different incarnation. The group then rejects the node's votes, because the node may have cast votes that
 //! were recorded only in the lost folder. A folder that replaces an old copy (an outdated folder of the same
-//! node) gets a slightly higher incarnation than that copy, so that all members know which of the two is
-//! newer.
+//! node) gets a higher incarnation than that copy, so that all members know which of the two is newer.
 
 use std::path::Path;
 
@@ -24,19 +23,33 @@ pub(crate) struct ReplicaIdentity {
 
 wire_fields!(ReplicaIdentity { group, node, incarnation });
 
-/// Maximum increase of the incarnation when an old copy is replaced. The actual increase is random, because
-/// two machines may hold the same old copy and both replace it. The two new folders must then get different
-/// incarnations.
-const SUCCESSOR_STEP: u64 = 1 << 32;
-/// A folder counts as the replacement of another one if its incarnation is higher by at most this amount. The
-/// amount allows for at least 65,536 successive replacements.
-const SUCCESSORS: u64 = SUCCESSOR_STEP << 16;
+/// Number of incarnations that belong to one generation of a node's data. A new folder gets a random one,
+/// because two machines may hold the same old copy and both replace it. The two new folders must then get
+/// different incarnations.
+const SUCCESSOR_STEP: u64 = 1 << 20;
+/// A folder counts as the replacement of another one if its incarnation is higher by at most this amount. All
+/// releases must agree on it.
+const SUCCESSORS: u64 = 1 << 48;
+/// The remainder of an incarnation by this number can stand for a generation. At one generation a minute, the
+/// remainders repeat after 127 years. The first such incarnation can be higher by this much, and so can the
+/// first after the count has begun again in a new bucket. [`SUCCESSORS`] leaves room for several of them.
+const GENERATION_CYCLE: u64 = SUCCESSORS / 4;
 
 impl ReplicaIdentity {
     /// Returns the identity of the folder that replaces this one.
     pub(crate) fn successor(self) -> Self {
         let step = rand::random_range(1..=SUCCESSOR_STEP);
         Self { incarnation: self.incarnation.wrapping_add(step).max(1), ..self }
+    }
+
+    /// Returns the identity of the folder that replaces this old copy when the node has reached `generation`.
+    ///
+    /// The copy does not know the folders that have replaced its original since, but the group accepts only a
+    /// higher incarnation than theirs. So the incarnation follows the generation, which rises after each
+    /// replacement.
+    pub(crate) fn successor_at(self, generation: u64) -> Self {
+        let distance = generation.wrapping_mul(SUCCESSOR_STEP).wrapping_sub(self.incarnation);
+        Self { incarnation: self.incarnation.wrapping_add(distance % GENERATION_CYCLE), ..self }.successor()
     }
 
     /// Writes the identity to a new folder.
@@ -120,5 +133,23 @@ mod tests {
             assert!(!has_replaced(next.incarnation, incarnation) && !has_replaced(incarnation, incarnation));
         }
         assert!(!has_replaced(0, 1));
+    }
+
+    #[test]
+    fn later_generation_replaces_successors_of_any_copy() {
+        for incarnation in [1, 0x7c65_61bd_7f8f_8d93, u64::MAX] {
+            let first = ReplicaIdentity { group: "mail".into(), node: 3, incarnation };
+            let rebuilt_by_1_0 =
+                ReplicaIdentity { incarnation: incarnation.wrapping_add(1 << 32), ..first.clone() };
+            let mut folders = vec![first.clone(), rebuilt_by_1_0];
+            for (copy, generation) in [(0, 500_000), (1, 500_002), (2, 500_004), (0, 3_000_000)] {
+                let next = folders[copy].clone().successor_at(generation);
+                assert!(folders.iter().all(|folder| has_replaced(folder.incarnation, next.incarnation)));
+                folders.extend([next.clone(), next.successor()]);
+            }
+            // The count begins again in a new bucket.
+            let next = folders.last().expect("a folder").clone().successor_at(3);
+            assert!(folders.iter().all(|folder| has_replaced(folder.incarnation, next.incarnation)));
+        }
     }
 }

@@ -113,10 +113,20 @@ impl ReplicaFolder {
         wal::accept_lost_end(&self.0.join("log"))
     }
 
-    /// Moves an old copy aside and puts an empty replica in its place. The new replica has the generation
+    /// Moves the replica aside and puts an empty replica in its place. The new replica has the generation
     /// [`Self::CURRENT`]. After a crash at any point, either the old copy is still in place, or
     /// [`ReplicaFolder::resume`] completes the replacement.
     pub fn replace(&self) -> Result<()> {
+        self.replace_with(&ReplicaIdentity::successor)
+    }
+
+    /// As [`Self::replace`], for an old copy of a node that has reached `generation`. The new replica also
+    /// succeeds the replicas that the node has had since the copy was made.
+    pub fn replace_at(&self, generation: u64) -> Result<()> {
+        self.replace_with(&|identity| identity.successor_at(generation))
+    }
+
+    fn replace_with(&self, successor: &dyn Fn(ReplicaIdentity) -> ReplicaIdentity) -> Result<()> {
         let Some(identity) = ReplicaIdentity::load(&self.0)? else {
             return Err(Error::Corrupt(format!("{} has no file \"identity\"", self.0.display()).into()));
         };
@@ -124,7 +134,7 @@ impl ReplicaFolder {
         remove(&unfinished.0)?;
         durable_fs::create_folder(&unfinished.0)?;
         unfinished.set_generation(Self::CURRENT)?;
-        identity.successor().save(&unfinished.0)?;
+        successor(identity).save(&unfinished.0)?;
         // An old copy from an earlier replacement is no longer needed, because the folder that replaced it
         // had already begun to receive the group's state.
         self.delete_old_copy()?;

@@ -1,4 +1,4 @@
-//! The calls of a node without a replica: batches of reads, the change feed, and voters of earlier releases.
+//! The calls of a node without a replica: batches of reads, scans, the change feed, and voters of earlier releases.
 
 use std::sync::Arc;
 
@@ -33,7 +33,7 @@ impl Transport for Recorder {
     ) -> Result<Bytes, CallError> {
         self.calls.lock().push((to, channel));
         let call = GroupRequest::decode(&request).expect("decodes").call;
-        if self.has_old_voters && matches!(call, Request::Read(_) | Request::Changes(_)) {
+        if self.has_old_voters && matches!(call, Request::Read(_) | Request::Changes(_) | Request::Scan(_)) {
             request.truncate(1);
         }
         self.transport.call(to, channel, request, timeouts).await
@@ -132,4 +132,34 @@ async fn old_voters_get_single_reads_and_watches() {
     assert!(watches.iter_mut().all(is_pending));
     let values = database.begin().get_many(&[0, 1, 2].map(key), false).await.expect("reads");
     assert!(values.iter().map(Option::is_some).eq([true, false, true]));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn scan_keeps_its_version_while_keys_move() {
+    const KEYS: u64 = 1_200;
+    let cluster = Cluster::of(3, 1).await;
+    let (database, _) = frontend(&cluster, false).await;
+    let keys = KeyRange::new(key(0), key(2 * KEYS));
+    let move_to = async |first: u64| {
+        let write = database.run_idempotent(async |tx| {
+            tx.clear_range(keys.clone());
+            (first..first + KEYS).for_each(|number| tx.set(key(number), "value"));
+            Ok(())
+        });
+        write.await.expect("commits");
+    };
+    move_to(KEYS).await;
+    let mut scan = database.full_scan().await.expect("begins").expect("a voter holds the scan");
+    move_to(0).await;
+    scan.seek(&keys);
+    let read = move || scan.map(|pair| pair.expect("reads").0).collect::<Vec<_>>();
+    let read = tokio::task::spawn_blocking(read).await.expect("joins");
+    assert_eq!(read, (KEYS..2 * KEYS).map(key).collect::<Vec<_>>());
+
+    // These are more scans than the voters hold at once, so the dropped ones must end.
+    for _ in 0..30 {
+        assert!(database.full_scan().await.expect("begins").is_some());
+    }
+    let (beside_old_voters, _) = frontend(&cluster, true).await;
+    assert!(beside_old_voters.full_scan().await.expect("answers").is_none());
 }

@@ -12,6 +12,7 @@ mod local_replica;
 mod log;
 mod membership;
 mod network;
+mod old_copies;
 mod read_index;
 mod released;
 mod serving;

@@ -20,15 +20,34 @@ use super::target::{BACKUP_CONCURRENCY, BackupTarget, METADATA, SPARE, TASKS, sk
 
 /// Returns the backups that `keep` does not retain, and the restore points before the oldest of the `keep.last`
 /// latest backups.
-fn expired(moments: &[Moment], keep: KeepRule) -> Vec<Moment> {
+fn expired(moments: &[Moment], keep: KeepRule, inexact: &[Timestamp]) -> Vec<Moment> {
     let backups: Vec<_> = moments.iter().filter(|moment| !moment.is_point).copied().collect();
     let times: Vec<_> = backups.iter().map(|moment| moment.at).collect();
-    let kept = keep.select(&times);
+    let kept = keep.select(&times, inexact);
     let Some(&recent) = backups.get(backups.len().saturating_sub(keep.last.max(1))) else {
         return Vec::new();
     };
     let is_kept = |moment: Moment| if moment.is_point { moment > recent } else { kept.contains(&moment.at) };
     moments.iter().copied().filter(|moment| !is_kept(*moment)).collect()
+}
+
+/// Returns what has [`expired`]. Reads the manifests only if an inexact one could keep another backup. An unreadable
+/// one counts as exact.
+async fn find_expired(target: &BackupTarget, moments: &[Moment], keep: KeepRule) -> Vec<Moment> {
+    let old = expired(moments, keep, &[]);
+    if [keep.daily, keep.weekly, keep.monthly] == [0; 3] || old.iter().all(|moment| moment.is_point) {
+        return old;
+    }
+    let target = target.with_brief_retries().with_spares();
+    let mut inexact = Vec::new();
+    for moment in moments {
+        if !moment.is_point
+            && target.manifest_of(*moment).await.is_ok_and(|manifest| !manifest.summary.is_exact)
+        {
+            inexact.push(moment.at);
+        }
+    }
+    expired(moments, keep, &inexact)
 }
 
 /// Removes from `old` each backup that may have mail which the later ones lack, in an object that was repacked since.
@@ -102,7 +121,7 @@ pub(super) async fn expire(
     }
     // Without its manifest, a spare protects nothing from deletion, and must not count as the newest moment.
     let is_orphan = |spare: Moment| moments.binary_search(&spare).is_err();
-    let mut old = expired(&moments, keep);
+    let mut old = find_expired(target, &moments, keep).await;
     keep_more_complete(target, db, &moments, &mut old).await?;
     keep_sound_keys(target, db, bodies, &moments, &mut old).await?;
     delete_manifests(target, &old, &is_orphan).await
@@ -122,7 +141,7 @@ pub(super) async fn expire_ahead(
     if let Some(place) = moments.iter().position(|moment| Some(moment.at) == last_success) {
         moments.truncate(place + 1);
     }
-    let mut old = expired(&moments, keep);
+    let mut old = find_expired(target, &moments, keep).await;
     keep_more_complete(target, db, &moments, &mut old).await?;
     keep_sound_keys(target, db, bodies, &moments, &mut old).await?;
     let newest = moments.iter().copied().rfind(|moment| !moment.is_point);

@@ -23,18 +23,23 @@ pub struct KeepRule {
 type Period = fn(i64) -> i64;
 
 impl KeepRule {
-    /// Returns the backups to keep. `times` are in the order in which the backups were made.
-    pub(super) fn select(&self, times: &[Timestamp]) -> HashSet<Timestamp> {
+    /// Returns the backups to keep. `times` are in the order in which the backups were made. If the last backup
+    /// of a period is `inexact`, the last exact one of that period is kept too.
+    pub(super) fn select(&self, times: &[Timestamp], inexact: &[Timestamp]) -> HashSet<Timestamp> {
         let mut kept: HashSet<_> = times.iter().rev().take(self.last.max(1)).copied().collect();
         let periods: [(usize, Period); 3] =
             [(self.daily, |day| day), (self.weekly, |day| (day + 3).div_euclid(7)), (self.monthly, month)];
         for (count, period) in periods {
             let mut seen = HashSet::new();
+            let mut seen_exact = HashSet::new();
             for at in times.iter().rev() {
-                if seen.insert(period(at.as_secs().div_euclid(24 * 60 * 60))) {
-                    if seen.len() > count {
-                        break;
-                    }
+                let number = period(at.as_secs().div_euclid(24 * 60 * 60));
+                let is_last = seen.insert(number);
+                if seen.len() > count {
+                    break;
+                }
+                let is_last_exact = !inexact.contains(at) && seen_exact.insert(number);
+                if is_last || is_last_exact {
                     kept.insert(*at);
                 }
             }
@@ -57,7 +62,7 @@ mod tests {
 
     fn selected(rule: KeepRule, hours: impl Iterator<Item = i64>) -> Vec<i64> {
         let times: Vec<_> = hours.map(|hour| Timestamp::from_secs(hour * HOUR)).collect();
-        let mut kept: Vec<_> = rule.select(&times).into_iter().map(|at| at.as_secs() / HOUR).collect();
+        let mut kept: Vec<_> = rule.select(&times, &[]).into_iter().map(|at| at.as_secs() / HOUR).collect();
         kept.sort_unstable();
         kept
     }

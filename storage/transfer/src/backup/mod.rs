@@ -9,11 +9,11 @@
 //! (layout of the bucket or folder), `table_writer`, `recent_blobs`, `pieces`, `layers`, `patch` and `object_list` (tables),
 //! `metadata_reader` and `inventory` (the source), `unfinished`, `survey` and `known_objects` (what the target has),
 //! `run` (one backup) with `snapshot`, `metadata_copier`, `copy_window`, `recorded_copier`, `copied_objects`,
-//! `keep_rule`, `lacked_objects`, `domain_keys`, `blob_filter`, `needed` and `expiry`;
+//! `keep_rule`, `lacked_objects`, `domain_keys`, `blob_filter`, `needed`, `expiry` and `marker_repair`;
 //! `tasks`, `backlog`, `sharing` and `task_worker` (other nodes take part: `docs/develop/decisions/0056`);
 //! `findings`, `plan`, `verify`, `scrub` and `affected` (find damage);
 //! `engine`, `contents` and `newest_state` (open a backup like a database),
-//! `foreign_message`, `missing`, `copied_tables`, `preferences`, `damaged_bodies` and `restore` (accounts),
+//! `foreign_message`, `missing`, `copied_tables`, `restored_settings`, `damaged_bodies` and `restore` (accounts),
 //! `restore_copier`, `restore_objects`, `shared_restore`, `gaps`, `damage` and `losses` (a whole installation);
 //! `state`, `lease` and `request` (shared by the nodes).
 
@@ -41,6 +41,7 @@ mod lacked_objects;
 mod layers;
 mod lease;
 mod losses;
+mod marker_repair;
 mod metadata_copier;
 mod metadata_reader;
 mod missing;
@@ -53,7 +54,6 @@ mod object_list;
 mod patch;
 mod pieces;
 mod plan;
-mod preferences;
 mod recent_blobs;
 mod recorded_copier;
 mod records;
@@ -62,6 +62,7 @@ mod restore;
 mod restore_copier;
 mod restore_objects;
 mod restored_bodies;
+mod restored_settings;
 mod run;
 mod scrub;
 mod sealing;

@@ -1,5 +1,5 @@
-//! A node without a replica cannot read the metadata at one version. So it asks a voter to make its backup,
-//! through a record in the database.
+//! A node without a replica reads all metadata over the network for each backup. So it asks a voter to make its
+//! backup, through a record in the database.
 
 use std::time::Duration;
 

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
 
 use futures::TryStreamExt;
-use sterna_storage_auxiliary::spam::{Learner, SpamStore};
+use sterna_storage_auxiliary::spam::{Learner, SpamOmissions, SpamStore};
 use sterna_storage_bodies::{BODIES_BATCH, BodyStore, Extent, FixedMemory};
 use sterna_storage_directory::{
     Account, Alias, DIRECTORY_PAGE_ITEMS, Directory, FilterScript, LastAccess, may_send_mail_on,
@@ -24,13 +24,16 @@ use super::copied_tables::copy_account;
 use super::damaged_bodies::{check_all, rewrite_from};
 use super::foreign_message::{self, MessageBatch, ensure_mailbox, has_text, hash, is_damage};
 use super::missing::{CopiesByText, MessageCopy, Unmatched, match_bodies};
-use super::preferences::restore_preferences;
 use super::restored_bodies::{RESTORE_AHEAD_OCTETS, RestoredBodies};
+use super::restored_settings::SettingsRestore;
 use crate::migrate::InstallationDatabases;
 
 /// Number of octets from the start of a message that a filter receives. These octets contain the header, or
 /// the first part of a very long header.
 const HEADER_OCTETS: u64 = 64 << 10;
+
+/// Maximum lines of [`RestoreTotals::left_out`]. A further one counts the rest.
+const LEFT_OUT_LINES: usize = 1_000;
 
 /// Decides from the first octets of a message whether the message is restored.
 pub type HeaderFilter = Arc<dyn Fn(&[u8]) -> bool + Send + Sync>;
@@ -77,6 +80,8 @@ pub struct RestoreTotals {
     pub is_password_removed: bool,
     /// Whether its active script is now inactive, because it may send mail and was changed since the backup.
     pub is_script_inactive: bool,
+    /// What that account had in the backup and has not got back, apart from messages.
+    pub left_out: Vec<String>,
     /// Why not all messages that the account still had were checked for damage.
     pub check_failure: Option<String>,
     /// The result for each mailbox.
@@ -167,13 +172,7 @@ impl AccountRestore<'_> {
             && !is_same_account(&old, &account)
             && self.directory.is_restore_unfinished(account.id).await?
         {
-            self.restore_spam_filter(old.id, &account).await?;
-            copy_account(self.tables, &self.backup.databases, old.id, self.databases, account.id).await?;
-            let last = self.directory.last_access(&old).await?;
-            totals.is_script_inactive = self.restore_scripts(old.id, account.id, last.as_ref()).await?;
-            self.restore_identities(&old, &account).await?;
-            restore_preferences(&self.backup.mail, old.id, self.mail, account.id).await?;
-            self.restore_aliases(&old, &account, last.as_ref()).await?;
+            self.restore_settings(&old, &account, selection, &mut totals).await?;
             self.directory.finish_restore(account.id).await?;
         }
         let present = self.mail.mailboxes(account.id).await?;
@@ -198,7 +197,7 @@ impl AccountRestore<'_> {
             results.insert(number, messages.restore_folder(folder, of_folder, &mut by_text).await?);
         }
         // They come last, so that damage to them keeps no mail from returning.
-        if selection.folder.is_none() && selection.filter.is_none() && selection.into.is_none() {
+        if selection.is_whole() {
             totals.groupware = self.groupware.restore(&self.backup.groupware, old.id, account.id).await?;
         }
         // The search for one message must not read all others.
@@ -300,9 +299,49 @@ impl AccountRestore<'_> {
         Ok(account)
     }
 
+    /// Gives a new account all but its messages, events and contacts.
+    async fn restore_settings(
+        &self,
+        old: &Account,
+        account: &Account,
+        selection: &RestoreSelection,
+        totals: &mut RestoreTotals,
+    ) -> Result<()> {
+        let Self { backup, directory, mail, groupware, .. } = *self;
+        let left_out = &mut totals.left_out;
+        let spam = self.restore_spam_filter(old.id, account).await?;
+        if spam.blocked_senders > 0 {
+            left_out.push(format!("senders that it has blocked after the backup: {}", spam.blocked_senders));
+        }
+        if spam.is_forgotten {
+            left_out.push("what its spam filter has learned, and was made to forget since".to_owned());
+        }
+        copy_account(self.tables, &backup.databases, old.id, self.databases, account.id).await?;
+        let last = directory.last_access(old).await?;
+        totals.is_script_inactive = self.restore_scripts(old.id, account.id, last.as_ref()).await?;
+        self.restore_identities(old, account, left_out).await?;
+        self.restore_aliases(old, account, last.as_ref(), left_out).await?;
+        let mut settings =
+            SettingsRestore { backup, directory, mail, groupware, old, account, left_out: &mut *left_out };
+        let restored = settings.run(selection.is_whole()).await;
+        match restored {
+            // Neither damage nor a full list must keep mail from returning.
+            Err(error) if is_damage(&error) || matches!(error, Error::TooLarge(_)) => {
+                left_out.push(format!("further groups, annotations, subscriptions and shares: {error}"));
+            }
+            restored => restored?,
+        }
+        if left_out.len() > LEFT_OUT_LINES {
+            let more = left_out.len() - LEFT_OUT_LINES;
+            left_out.truncate(LEFT_OUT_LINES);
+            left_out.push(format!("{more} more"));
+        }
+        Ok(())
+    }
+
     /// Adds the lists of senders, and what the spam filter has learned. Damage to them must not keep mail from
     /// returning.
-    async fn restore_spam_filter(&self, old: AccountId, account: &Account) -> Result<()> {
+    async fn restore_spam_filter(&self, old: AccountId, account: &Account) -> Result<SpamOmissions> {
         let learner = Learner { account: account.id, domain: account.domain };
         let predecessor = self.directory.predecessor_of(account.id).await?;
         match self.spam.restore(&self.backup.spam, old, learner, predecessor).await {
@@ -312,7 +351,7 @@ impl AccountRestore<'_> {
                 // Remedy: run `sterna backup verify`; let the user check the lists, and run
                 // `sterna spam learn`.
                 tracing::error!(account = %account.address, %error, "spam filter cannot be read in the backup");
-                Ok(())
+                Ok(SpamOmissions::default())
             }
             restored => restored,
         }
@@ -357,10 +396,17 @@ impl AccountRestore<'_> {
 
     /// Adds the identities that the account lacks, with their signatures. Leaves out a Reply-To and Bcc that
     /// have ended with a helpdesk's password.
-    async fn restore_identities(&self, old: &Account, account: &Account) -> Result<()> {
+    async fn restore_identities(
+        &self,
+        old: &Account,
+        account: &Account,
+        left_out: &mut Vec<String>,
+    ) -> Result<()> {
         let has_ended = self.directory.has_helpdesk_password_ended(old, account);
         for (id, mut identity) in self.backup.mail.identities(old.id).await? {
-            if has_ended {
+            let address = identity.email.clone().unwrap_or_else(|| old.address.to_string());
+            if has_ended && (identity.reply_to.is_some() || identity.bcc.is_some()) {
+                left_out.push(format!("Reply-To and Bcc of an identity of {address}"));
                 identity.reply_to = None;
                 identity.bcc = None;
             }
@@ -370,7 +416,7 @@ impl AccountRestore<'_> {
                 .await
             {
                 // The user's own identities have reached the limit.
-                Err(Error::OverQuota(_)) => {}
+                Err(Error::OverQuota(_)) => left_out.push(format!("an identity of {address}")),
                 stored => stored?,
             }
         }
@@ -383,10 +429,12 @@ impl AccountRestore<'_> {
         old: &Account,
         account: &Account,
         last: Option<&LastAccess>,
+        left_out: &mut Vec<String>,
     ) -> Result<()> {
         let personal = self.backup.directory.personal_aliases(old.id).await?;
         for alias in &personal {
             if last.is_some_and(|last| !last.had_personal_alias(&alias.address)) {
+                left_out.push(format!("the alias {}", alias.address));
                 continue;
             }
             self.directory.release_alias_of_deleted(account.domain, &alias.address).await?;
@@ -394,14 +442,24 @@ impl AccountRestore<'_> {
             // lowered after the backup. The alias is then skipped. An alias that has expired is created
             // anyway, and the cleanup deletes it within a minute.
             match self.directory.create_personal_alias(account.id, alias).await {
-                Err(Error::Exists(_) | Error::Denied(_) | Error::TooLarge(_)) => {}
+                Err(Error::Exists(_) | Error::Denied(_) | Error::TooLarge(_)) => {
+                    let own = self.directory.personal_aliases(account.id).await?;
+                    if own.iter().all(|own| own.address != alias.address) {
+                        left_out.push(format!("the alias {}", alias.address));
+                    }
+                }
                 created => created?,
             }
         }
         let mut ordinary = self.aliases_of(&old.address).await?;
         ordinary.retain(|alias| personal.iter().all(|own| own.address != alias.address));
-        ordinary.retain(|alias| last.is_none_or(|last| last.had_alias(alias)));
         for alias in ordinary {
+            if last.is_some_and(|last| !last.had_alias(&alias)) {
+                if self.directory.alias(&alias.address).await?.is_none() {
+                    left_out.push(format!("the alias {}", alias.address));
+                }
+                continue;
+            }
             match self.directory.create_alias(&alias).await {
                 Err(Error::Exists(_)) => {}
                 created => created?,
@@ -448,6 +506,10 @@ fn copy_of(place: usize, (uid, record): (Uid, MessageMetadata)) -> MessageCopy {
 }
 
 impl RestoreSelection {
+    fn is_whole(&self) -> bool {
+        self.folder.is_none() && self.filter.is_none() && self.into.is_none()
+    }
+
     fn includes(&self, name: &MailboxName) -> bool {
         self.folder.as_ref().is_none_or(|folder| name == folder || name.is_inferior_to(folder))
     }
@@ -575,6 +637,10 @@ impl Messages<'_> {
                 Ok(MessageState::Unwanted) => continue,
                 Ok(MessageState::Recalled) => {
                     result.recalled += 1;
+                    match self.keep_recalled(&mut folder, &record).await {
+                        Err(error) if is_damage(&error) => {}
+                        kept => kept?,
+                    }
                     continue;
                 }
                 Err(error) if is_damage(&error) => {
@@ -612,6 +678,18 @@ impl Messages<'_> {
         if folder.old.subscribed {
             mail.set_subscribed(self.account, name, true).await?;
         }
+        let annotations = self.restore.backup.mail.metadata(self.old, Some(folder.old.id), self.old).await;
+        match annotations {
+            Err(error) if is_damage(&error) => {}
+            entries => mail.add_metadata(self.account, Some(id), self.account, entries?).await?,
+        }
+        mail.add_properties(
+            self.account,
+            &mail.mailbox(self.account, name).await?,
+            None,
+            folder.old.sort_order,
+        )
+        .await?;
         folder.now = Some(id);
         Ok(id)
     }
@@ -648,6 +726,33 @@ impl Messages<'_> {
         let marked = mail.recalls_for(self.old, &[record.body]).await?.remove(&record.body);
         let is_recalled = marked.unwrap_or_else(|| self.listed_recalls.contains(&record.body));
         Ok(is_recalled && !is_archived(&backup.mail.local_header(record).await?))
+    }
+
+    /// Gives the account a withheld copy of a recalled message, if it has none and the recall can still be undone.
+    async fn keep_recalled(&self, folder: &mut Folder, record: &MessageMetadata) -> Result<()> {
+        let AccountRestore { backup, mail, .. } = self.restore;
+        let original = DeliveredBody { domain: self.domain, body: record.body };
+        if !self.listed_recalls.contains(&record.body)
+            || mail.has_recalled_copy(original, self.account).await?
+        {
+            return Ok(());
+        }
+        let mailbox = MailboxKey { account: self.account, mailbox: self.ensure_folder(folder).await? };
+        let stores = self.stores();
+        for body in stores.bodies_of(std::slice::from_ref(record), false).await? {
+            let message = foreign_message::with_body(&backup.mail, record, body?).await?;
+            mail.add_recalled(mailbox, &message, original).await?;
+        }
+        Ok(())
+    }
+
+    fn stores(&self) -> RestoredBodies<'_> {
+        RestoredBodies {
+            backup: &self.restore.backup.bodies,
+            installation: self.restore.bodies,
+            account: self.account,
+            domain: self.domain,
+        }
     }
 
     /// Recalls the added messages that a concurrent recall has missed. Each pair is a body in the backup, and the
@@ -713,12 +818,7 @@ impl Messages<'_> {
             let mut messages = Vec::with_capacity(records.len());
             let mut bodies = Vec::with_capacity(records.len());
             let mut unreadable = 0;
-            let stores = RestoredBodies {
-                backup: &self.restore.backup.bodies,
-                installation: self.restore.bodies,
-                account: self.account,
-                domain: self.domain,
-            };
+            let stores = self.stores();
             for (record, body) in records.iter().zip(stores.bodies_of(records, may_share).await?) {
                 let message = match body {
                     Ok(body) => foreign_message::with_body(&self.restore.backup.mail, record, body).await,

@@ -17,6 +17,7 @@ use super::domain_keys::repair_keys;
 use super::expiry::{delete_unneeded, expire, expire_ahead};
 use super::findings::Findings;
 use super::keep_rule::KeepRule;
+use super::marker_repair::repair_marker;
 use super::moment::{CLOCK_TOLERANCE, Moment, free_time};
 use super::records::{BackupProgress, BackupSummary, Lineage, Manifest};
 use super::sharing::withdraw_tasks;
@@ -36,6 +37,9 @@ const BACKUP_BASE_AGE: Duration = Duration::from_secs(7 * 24 * 60 * 60);
 /// may have deleted the object after the snapshot was taken. In that case a newer snapshot no longer refers
 /// to the object.
 const BACKUP_SNAPSHOTS: u32 = 4;
+/// Number of scans that may lose their version before a backup is stored inexact. Each reads only what has changed
+/// during the one before, and so does the next backup.
+const BACKUP_LOST_SCANS: u32 = 8;
 
 /// The installation to back up.
 #[derive(Clone)]
@@ -144,7 +148,12 @@ impl BackupRun<'_> {
             return Err(Error::Invalid("nothing to back up: this installation has no data yet".into()));
         };
         let is_known = !self.is_new_target && state.last.is_some() && state.target == target.name();
-        target.claim(&databases.mail, installation.cluster(), is_known).await
+        let id = installation.cluster();
+        let claimed = target.claim(&databases.mail, id, is_known).await;
+        if matches!(claimed, Err(Error::Invalid(_))) && Box::pin(repair_marker(target, id)).await? {
+            return Ok(());
+        }
+        claimed
     }
 
     /// Opens the copier. Lists the target if the last run was interrupted, to find what that run has copied.
@@ -236,7 +245,8 @@ fn needs_new_base(manifest: &Manifest) -> bool {
 
 /// Copies metadata and objects. If an object that the snapshot refers to has been deleted meanwhile, continues
 /// with a new snapshot. Takes at most [`BACKUP_SNAPSHOTS`] snapshots. The objects that are missing for the last one
-/// count as permanently lost.
+/// count as permanently lost. Up to [`BACKUP_LOST_SCANS`] snapshots that have lost their version do not count.
+/// After those, a backup stays inexact, because the installation may be too busy for any other. A restore point fails.
 async fn take_snapshot(
     copier: &mut SnapshotCopier<'_>,
     earlier: &[Moment],
@@ -244,6 +254,7 @@ async fn take_snapshot(
 ) -> Result<Option<Snapshot>> {
     let mut missing = BTreeSet::new();
     let mut snapshots = 1;
+    let mut lost_scans = 0;
     loop {
         let may_begin_era = copier.databases.mail.begin().may_write(DataFormat::BACKUP_ERAS);
         let at = free_time(earlier, Timestamp::now(), may_begin_era);
@@ -256,11 +267,24 @@ async fn take_snapshot(
             None if copier.is_point => return Ok(None),
             None => Box::pin(copier.copy_all(at)).await?,
         };
-        // The next scan reads only what has changed, so it is more likely to keep its version.
-        let may_become_exact = !snapshot.manifest.summary.is_exact && snapshot.manifest.lineage.is_some();
+        let is_exact = snapshot.manifest.summary.is_exact;
+        if !is_exact && snapshot.manifest.lineage.is_some() && lost_scans < BACKUP_LOST_SCANS {
+            lost_scans += 1;
+            last = Some(snapshot);
+            continue;
+        }
+        if !is_exact && copier.is_point {
+            let text = "cannot read the metadata at one version: it changes too fast, or its database fails";
+            return Err(Error::Unavailable(text.into()));
+        }
         // An object is lost if it was missing for an earlier snapshot and this snapshot still refers to
         // it. Garbage collection cannot be the cause, because it deletes only unreferenced objects.
-        if snapshot.gone.is_subset(&missing) && !may_become_exact || snapshots == BACKUP_SNAPSHOTS {
+        if snapshot.gone.is_subset(&missing) || snapshots == BACKUP_SNAPSHOTS {
+            if !is_exact {
+                // Meaning: the backup can lack mail that was moved or delivered while it ran.
+                // Remedy: see [inexact backups](docs/operate/backup.md#inexact-backups).
+                tracing::warn!("the backup could not read the metadata at one version");
+            }
             for name in &snapshot.gone {
                 // Meaning: found while a backup was made. The object may also give read errors.
                 // Remedy: run `sterna bodies verify`, then restore the mail from an [earlier

@@ -61,12 +61,12 @@ pub(super) const UNFINISHED: &str = "unfinished";
 pub(super) const TASKS: &str = "tasks";
 const DAMAGED: &str = "damaged";
 pub(super) const SPARE: &str = "spare";
-const MARKER: &str = "backup";
+pub(super) const MARKER: &str = "backup";
 /// Prefix of the text in the marker object `backup`. The id of the installation follows it.
 const MARKER_START: &str = "sterna backup of ";
 /// The prefix once the target may have lists in levels or layers. To an earlier release, such a target belongs to
 /// another installation, so that release neither writes nor deletes in it.
-const STREAMED_MARKER_START: &str = "sterna backup, version 2, of ";
+pub(super) const STREAMED_MARKER_START: &str = "sterna backup, version 2, of ";
 
 /// A bucket or folder with backups. Cheap to clone.
 #[derive(Clone)]
@@ -566,12 +566,12 @@ async fn names_former_id(db: &Database, marker: &[u8]) -> Result<bool> {
 }
 
 /// Returns the id of the installation that a target's marker names.
-fn id_in(marker: &[u8]) -> Option<BucketOwnerId> {
+pub(super) fn id_in(marker: &[u8]) -> Option<BucketOwnerId> {
     let text = str::from_utf8(marker.trim_ascii()).ok()?;
     text.strip_prefix(MARKER_START).or(text.strip_prefix(STREAMED_MARKER_START))?.parse().ok()
 }
 
-fn is_streamed(marker: &[u8]) -> bool {
+pub(super) fn is_streamed(marker: &[u8]) -> bool {
     marker.trim_ascii().starts_with(STREAMED_MARKER_START.as_bytes())
 }
 

@@ -25,6 +25,7 @@ use sterna_storage_types::{
 use tempfile::TempDir;
 
 mod faults;
+mod inexact;
 mod many_objects;
 mod scale;
 mod shared;
@@ -66,7 +67,10 @@ impl Installation {
     async fn new() -> Self {
         let folder = tempfile::tempdir().expect("a folder");
         let local = LocalConfig { path: folder.path().join("kv"), ..LocalConfig::default() };
-        let db = Database::new(LocalEngine::open(local).await.expect("opens"));
+        Self::with_database(Database::new(LocalEngine::open(local).await.expect("opens")), folder).await
+    }
+
+    async fn with_database(db: Database, folder: TempDir) -> Self {
         let objects = BodyStore::local_folder(folder.path().join("bodies")).await.expect("a folder");
         let bucket = Bucket::from(objects);
         let settings = BodyStoreConfig {
@@ -344,6 +348,7 @@ async fn repeated_restore_completes_scripts_and_aliases() {
     let personal = home.personal_alias(ann, None).await;
     let old = directory.account(ann).await.expect("reads").expect("exists");
     let backup = home.back_up().await;
+    home.mail.change_metadata(ann, None, &[preference(ann, "imagesenders", b"fewer")]).await.expect("stored");
     directory.delete_account(ann).await.expect("deleted");
     directory.forget_deleted_account(ann).await.expect("forgotten");
 

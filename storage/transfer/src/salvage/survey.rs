@@ -7,7 +7,7 @@ use sterna_storage_kv::{Database, KeyRange, PageOptions, Pager};
 use sterna_storage_mail::mailstore::Counters;
 use sterna_storage_types::{MailboxKey, Result};
 
-use super::tables::{KnownTables, mailbox_key, mailbox_of, uid_of, uids_in};
+use super::tables::{KnownTables, WHOLE_SERVER, mailbox_key, mailbox_of, uid_of, uids_in};
 use super::tally::{LossKind, Tally, Whose};
 
 const PAGE: PageOptions = PageOptions::pairs(1_000);
@@ -22,7 +22,8 @@ pub(super) struct Survey<'a> {
 
 impl Survey<'_> {
     pub(super) async fn run(&mut self) -> Result<()> {
-        let KnownTables { accounts, domains, mailboxes, messages, of_flags, given, .. } = self.tables;
+        let KnownTables { accounts, domains, mailboxes, messages, of_flags, given, webhooks, .. } =
+            self.tables;
         // The tables whose gaps are listed by owner.
         let mut partial = Vec::new();
         for table in given.iter().copied().filter(|table| self.remains.has_gap(&table.range())) {
@@ -35,6 +36,10 @@ impl Survey<'_> {
         }
         if [accounts, mailboxes, messages].iter().all(|table| self.remains.has_gap(&table.range())) {
             self.tally.add(LossKind::Records, Whose::Anyone, Some(messages.name));
+        }
+        // The list of domains does not lead to these.
+        if webhooks.owned_range(WHOLE_SERVER).is_some_and(|keys| self.remains.has_gap(&keys)) {
+            self.tally.add(LossKind::Records, Whose::Anyone, Some(webhooks.name));
         }
         for (owners, kind) in [(accounts, OwnerKind::Account), (domains, OwnerKind::Domain)] {
             let mut pager = Pager::new(owners.range(), PAGE);

@@ -6,6 +6,9 @@ use sterna_storage_types::{AccountId, MailboxId, MailboxKey};
 
 use crate::ALL_TABLES;
 
+/// Takes the place of a domain's id in the keys of the webhooks of the whole server.
+pub(super) const WHOLE_SERVER: u64 = 0;
+
 /// The tables whose records grant something, so that a doubtful record is removed (invariant I13).
 const GRANTS: [&str; 10] = [
     "ACLS",
@@ -54,6 +57,7 @@ pub(super) struct KnownTables {
     pub(super) domains: &'static Schema,
     pub(super) next_id: &'static Schema,
     pub(super) acls: &'static Schema,
+    pub(super) webhooks: &'static Schema,
     pub(super) bodies: &'static Schema,
     pub(super) mailboxes: &'static Schema,
     pub(super) names: &'static Schema,
@@ -90,6 +94,7 @@ impl KnownTables {
             domains: named("DOMAINS"),
             next_id: named("NEXT_ID"),
             acls: named("ACLS"),
+            webhooks: named("STORED_WEBHOOKS"),
             bodies: named("BODIES"),
             mailboxes: named("MAILBOXES"),
             names: named("MAILBOX_NAMES"),

@@ -7,7 +7,7 @@ use serde::Serialize;
 use sterna_storage_kv::table::{OwnerKind, Schema};
 use sterna_storage_types::{AccountId, DomainId, MailboxKey, QueueId};
 
-use super::tables::KnownTables;
+use super::tables::{KnownTables, WHOLE_SERVER};
 use super::uid_ranges::UidRanges;
 use crate::consistency::{Finding, Lost, Subject};
 
@@ -62,9 +62,13 @@ impl Whose {
     pub(super) fn owner(table: &Schema, id: Option<u64>) -> Self {
         match (table.owner, id) {
             (OwnerKind::Account, Some(id)) => Self::Account(AccountId(id)),
-            (OwnerKind::Domain, Some(id)) => Self::Domain(DomainId(id)),
+            (OwnerKind::Domain, Some(id)) => Self::domain(DomainId(id)),
             _ => Self::Anyone,
         }
+    }
+
+    fn domain(id: DomainId) -> Self {
+        if id.0 == WHOLE_SERVER { Self::Anyone } else { Self::Domain(id) }
     }
 }
 
@@ -95,7 +99,7 @@ impl Tally {
         let Some(loss) = finding.loss else { return };
         let (whose, uids) = match loss.of {
             Subject::Installation => (Whose::Anyone, None),
-            Subject::Domain(domain) => (Whose::Domain(domain), None),
+            Subject::Domain(domain) => (Whose::domain(domain), None),
             Subject::Account(account) => (Whose::Account(account), None),
             Subject::Mailbox(mailbox) => (Whose::Mailbox(mailbox), Some((1, u32::MAX))),
             Subject::Message(mailbox, uid) => (Whose::Mailbox(mailbox), Some((uid.get(), uid.get()))),

@@ -4,6 +4,7 @@ use std::fs;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use sterna_storage_auxiliary::webhooks::{Webhook, WebhookStore};
 use sterna_storage_bodies::{BodyStore, BodyStoreConfig, Bucket};
 use sterna_storage_directory::{AppPassword, Directory, NewAccount, NewDomain, Restrictions};
 use sterna_storage_kv::data_loss::{IdAllocator, PendingSkip};
@@ -11,7 +12,7 @@ use sterna_storage_kv::lsm::salvage::Remains;
 use sterna_storage_kv::testing::damaged_files::{files_below, record_bounds};
 use sterna_storage_kv::{Database, LocalConfig, LocalEngine, MemoryEngine, Transaction, record_data_loss};
 use sterna_storage_mail::mailstore::{MailStore, MailStoreConfig};
-use sterna_storage_types::{AccountId, ClusterKey, Secret, Timestamp};
+use sterna_storage_types::{AccountId, ClusterKey, DomainId, Secret, Timestamp};
 use tempfile::TempDir;
 
 use super::*;
@@ -34,6 +35,8 @@ struct Outcome {
     doubts: Vec<String>,
     /// The kinds of the entries that concern passwords, each with its account.
     locked: Vec<(LossKind, String)>,
+    /// The same for webhooks.
+    webhooks: Vec<(LossKind, Option<String>)>,
     has_password: bool,
     has_app_password: bool,
 }
@@ -104,6 +107,19 @@ impl Store {
         tokio::time::timeout(Duration::from_secs(30), unlocked).await.unwrap();
     }
 
+    /// Adds a webhook for each domain, or for the whole server.
+    async fn add_webhooks(&self, domains: impl IntoIterator<Item = Option<DomainId>>) {
+        let add = async |database: &Database, _: &Directory| {
+            let webhooks = WebhookStore::new(database.clone(), self.key.clone());
+            for domain in domains {
+                let webhook =
+                    Webhook::new(domain, "https://b.example/".into(), "x".repeat(1_000), Vec::new());
+                webhooks.create(&webhook).await.unwrap();
+            }
+        };
+        self.change(add).await;
+    }
+
     /// Makes a change, and then removes it from the log.
     async fn lose(&self, change: impl AsyncFnOnce(&Database, &Directory)) {
         let log = fs::read(self.path(LOG)).unwrap();
@@ -154,6 +170,7 @@ impl Store {
             progress: &|_| {},
         };
         let losses = salvage.run(reading).await.unwrap().losses.into_iter();
+        let webhooks = losses.clone().filter(|loss| loss.table == Some("STORED_WEBHOOKS"));
         let locked =
             losses.filter(|loss| [LossKind::AccountLocked, LossKind::PasswordRemoved].contains(&loss.kind));
         let directory = Directory::open(database.clone()).await.unwrap();
@@ -163,6 +180,7 @@ impl Store {
             database,
             doubts,
             locked: locked.map(|loss| (loss.kind, loss.account.unwrap())).collect(),
+            webhooks: webhooks.map(|loss| (loss.kind, loss.account)).collect(),
             has_password: ann.password_hash.is_some(),
             has_app_password: directory.app_password(self.ann, APP_PASSWORD).await.unwrap().is_some(),
         }
@@ -232,6 +250,32 @@ async fn lost_change_of_domain_needs_choice() {
     octets[..256].fill(0);
     fs::write(table, octets).unwrap();
     store.assert_choices("DOMAINS", false).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn removed_webhook_of_server_names_no_domain() {
+    let store = Store::new().await;
+    store.add_webhooks([None, Some(DomainId(1))]).await;
+    store.lose(async |_, directory| directory.revoke_credentials(store.ann, None).await.unwrap()).await;
+    let listed = store.salvage(AccessChoice::KeepPasswords, 0).await.webhooks;
+    assert_eq!(listed, [None, Some("a.example".into())].map(|domain| (LossKind::AccessRemoved, domain)));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn lost_webhook_of_server_is_listed() {
+    let store = Store::new().await;
+    store.flush().await;
+    // With those of other domains, the first block has only a part of the webhooks.
+    store.add_webhooks((100..160).map(|id| Some(DomainId(id))).chain([None])).await;
+    let table = store.flush().await;
+    store.purge();
+    let mut octets = fs::read(&table).unwrap();
+    octets[..256].fill(0);
+    fs::write(table, octets).unwrap();
+    let outcome = store.salvage(AccessChoice::KeepAccess, 0).await;
+    let webhooks = WebhookStore::new(outcome.database, store.key.clone());
+    assert!(webhooks.of_domain(None).await.unwrap().is_empty());
+    assert!(outcome.webhooks.contains(&(LossKind::Records, None)), "{:?}", outcome.webhooks);
 }
 
 #[tokio::test(flavor = "multi_thread")]

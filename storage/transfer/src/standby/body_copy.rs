@@ -123,6 +123,8 @@ pub struct BodyCopy {
     pub(super) scrub_octets_per_second: u64,
     /// Whether everything was compared and copied since this process started.
     is_compared: AtomicBool,
+    /// Whether this node's shards may have objects that count by their length, and that no check has looked for.
+    pub(super) has_unread: AtomicBool,
     /// Objects copied since this process started.
     copied: AtomicU64,
     /// The most records that a comparison has read since the last one succeeded.
@@ -203,6 +205,7 @@ impl BodyCopy {
             scrub_interval: config.scrub_interval,
             scrub_octets_per_second: config.scrub_octets_per_second,
             is_compared,
+            has_unread: AtomicBool::new(false),
             copied,
             problem,
         })
@@ -316,6 +319,11 @@ impl BodyCopy {
     /// Copies and deletes objects, forever. From the primary region, copying needs only the bucket. Deletions
     /// need that region's metadata, so they wait until the metadata is available.
     pub async fn run(&self) {
+        futures::join!(self.keep_copy(), self.check_originals());
+    }
+
+    /// Does all of [`Self::run`] on which the status and a switch depend.
+    pub(super) async fn keep_copy(&self) {
         while let Err(error) = self.prepare().await {
             self.note_problem(&error);
             tokio::time::sleep(STANDBY_RETRY_INTERVAL).await;
@@ -574,6 +582,9 @@ impl BodyCopy {
         };
         if let CopyOutcome::Sound(copied) = outcome {
             self.record(name, copied).await?;
+            if adopted.is_some() && self.owns(name) && self.is_compared.load(Ordering::Relaxed) {
+                self.has_unread.store(true, Ordering::Relaxed);
+            }
             self.copied.fetch_add(1, Ordering::Relaxed);
             *self.problem.lock() = None;
             return Ok(Attempt::Done);
@@ -636,6 +647,7 @@ impl BodyCopy {
                     self.queue.comparison_succeeded();
                     self.compared.store(0, Ordering::Relaxed);
                     self.is_compared.store(true, Ordering::Relaxed);
+                    self.has_unread.store(true, Ordering::Relaxed);
                     if let Err(error) = self.delete_unknown().await {
                         tracing::debug!(%error, "cannot look for deleted objects, trying again later");
                     }

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures::TryStreamExt as _;
+use sterna_storage_auxiliary::spam::SpamStore;
 use sterna_storage_bodies::{BodyStore, BodyStoreConfig, Bucket, StagedBody};
 use sterna_storage_directory::Directory;
 use sterna_storage_groupware::GroupwareStore;
@@ -29,6 +30,7 @@ pub struct FormerPrimary {
     pub directory: Directory,
     pub(super) mail: MailStore,
     pub(super) groupware: GroupwareStore,
+    pub(super) spam: SpamStore,
     pub(super) bodies: BodyStore,
     pub(super) database: Database,
     /// Sequence number of the data loss that this installation recorded when it took over from the former
@@ -68,9 +70,10 @@ impl FormerPrimary {
         let stopped = database.now().await?;
         let promoted = now.time_of_loss(loss).await?;
         let quarantine = mail.quarantine_by_body(stopped).await?;
+        let spam = SpamStore::new(database.clone(), config.clone(), cluster_key.clone());
         let directory = Directory::open(config).await?;
         let groupware = GroupwareStore::new(mail.clone(), cluster_key);
-        Ok(Self { directory, mail, groupware, bodies, database, loss, stopped, promoted, quarantine })
+        Ok(Self { directory, mail, groupware, spam, bodies, database, loss, stopped, promoted, quarantine })
     }
 
     /// Returns its mail database.

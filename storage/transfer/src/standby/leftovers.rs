@@ -33,7 +33,7 @@ impl BodyCopy {
 
     /// Mends the copy of a domain's keys.
     pub(super) async fn mend_key_copy(&self, domain: DomainId) -> Result<()> {
-        if !self.has_key_copies().await? {
+        if !self.is_former_primary_bucket().await? {
             return Ok(());
         }
         self.keys().await?.mend_key_copy(&self.target, domain).await
@@ -51,7 +51,7 @@ impl BodyCopy {
 
     /// Mends the copies of keys in this node's shards, at the rate of a scrub.
     async fn mend_key_copies(&self, only_erased: bool) -> Result<()> {
-        if !self.has_key_copies().await? {
+        if !self.is_former_primary_bucket().await? {
             return Ok(());
         }
         let rate = TransferRate::new(Some(self.scrub_octets_per_second));
@@ -60,7 +60,7 @@ impl BodyCopy {
     }
 
     /// Returns whether the bucket was a primary region's.
-    async fn has_key_copies(&self) -> Result<bool> {
+    pub(super) async fn is_former_primary_bucket(&self) -> Result<bool> {
         Ok(self.replica()?.begin().get_snapshot(&FORMER_IDS.key(self.owner)).await?.is_some())
     }
 }

@@ -12,8 +12,8 @@ use futures::{StreamExt, TryStreamExt, stream};
 use sterna_storage_bodies::BodyStore;
 use sterna_storage_kv::Database;
 use sterna_storage_mail::mailstore::{
-    BodyRef, BodySource, CopyOrigin, ImportOutcome, MailStore, MailboxName, MergedCopy, MessageMetadata,
-    NewMessage, Quota, RetainedCopy, RetainedMailbox, WithheldMessage,
+    BodyRef, BodySource, CopyOrigin, ImportOutcome, MailStore, Mailbox, MailboxName, MergedCopy,
+    MessageMetadata, NewMessage, Quota, RetainedCopy, RetainedMailbox, SpecialUse, WithheldMessage,
 };
 use sterna_storage_types::{
     AccountId, BodyId, DomainId, Error, ImportId, MailboxId, MailboxKey, Result, Timestamp, Uid, boxed,
@@ -21,7 +21,7 @@ use sterna_storage_types::{
 
 use super::former::FormerPrimary;
 use super::twins::Twins;
-use crate::backup::foreign_message::{self, MessageBatch, is_damage};
+use crate::backup::foreign_message::{MessageBatch, is_damage};
 
 /// Messages that are looked up or copied in parallel. Each takes several round trips to the primary region.
 const MERGE_CONCURRENCY: usize = 16;
@@ -59,6 +59,8 @@ pub struct MergedMailbox {
     /// Those of the known messages that the former region shows, and that stay hidden or purged here. A dry run does
     /// not count them.
     pub disputed: u64,
+    /// The unshared mailbox that has taken the messages, because the one with their name has further readers here.
+    pub substitute: Option<MailboxName>,
 }
 
 /// A mailbox of the former primary region, while it is merged.
@@ -71,9 +73,22 @@ struct MailboxMerge {
     domain: DomainId,
     /// The mailbox that gets them, once it is needed.
     target: Option<MailboxId>,
+    /// Whether it is in Trash or Junk only here, and so counts as deleted here.
+    is_discarded: bool,
     merged: MergedMailbox,
     /// The notes of the account's invitations that the former region has not applied, by their bodies.
     invitations: Arc<HashMap<BodyId, (Timestamp, Bytes)>>,
+}
+
+impl MailboxMerge {
+    /// Returns whether a mailbox here is this very one. In two accounts, equal ids mean nothing.
+    fn is_same(&self, own: &Mailbox) -> bool {
+        let old = &self.old.mailbox;
+        !self.is_discarded
+            && self.old.account == self.account
+            && own.id == old.id
+            && own.uid_validity == old.uid_validity
+    }
 }
 
 #[boxed]
@@ -105,13 +120,33 @@ impl AccountMerge<'_> {
         let mut twins = Twins::read(self.former, self.mail, account).await?;
         // An error in calendars must not hold up mail. `merge_groupware` reports it.
         let invitations = Arc::new(self.former.groupware.waiting_invitations(old).await.unwrap_or_default());
+        let mut discarded = Vec::new();
+        if old == account {
+            discarded = self.mail.discarded_mailboxes(account, &self.former.database).await?;
+        }
         let mut mailboxes = Vec::new();
         for old in former.retained_mailboxes(old).await? {
             let first = self.mail.first_lost_uid(self.former.loss, old.key()).await?;
-            let merged =
-                MergedMailbox { name: old.mailbox.name.clone(), new: 0, known: 0, failed: 0, disputed: 0 };
+            let merged = MergedMailbox {
+                name: old.mailbox.name.clone(),
+                new: 0,
+                known: 0,
+                failed: 0,
+                disputed: 0,
+                substitute: None,
+            };
             let invitations = invitations.clone();
-            mailboxes.push(MailboxMerge { old, first, account, domain, target: None, merged, invitations });
+            let is_discarded = discarded.contains(&old.mailbox.id);
+            mailboxes.push(MailboxMerge {
+                old,
+                first,
+                account,
+                domain,
+                target: None,
+                is_discarded,
+                merged,
+                invitations,
+            });
         }
         // Hidden copies come last. If one took the twin of a shown copy, the user would see the message twice.
         for is_hidden in [false, true] {
@@ -123,8 +158,16 @@ impl AccountMerge<'_> {
                 Box::pin(self.merge_copies(copies.fuse().boxed(), mailbox, &mut twins)).await?;
             }
         }
-        let merged = mailboxes.into_iter().map(|mailbox| mailbox.merged);
-        Ok(merged.filter(|merged| merged.new + merged.known + merged.failed > 0).collect())
+        mailboxes.retain(|MailboxMerge { merged, .. }| merged.new + merged.known + merged.failed > 0);
+        // A repeated merge adds no message, and must report the substitutes too.
+        let present = self.mail.mailboxes(account).await?;
+        for mailbox in &mut mailboxes {
+            if !present.iter().any(|own| mailbox.is_same(own)) {
+                let name = mailbox.old.substitute_name(1)?;
+                mailbox.merged.substitute = present.iter().any(|own| own.name == name).then_some(name);
+            }
+        }
+        Ok(mailboxes.into_iter().map(|mailbox| mailbox.merged).collect())
     }
 
     async fn merge_copies(
@@ -205,26 +248,28 @@ impl AccountMerge<'_> {
 
     /// Returns the mailbox with the same id and UIDVALIDITY as the former one, even if it has another name now.
     /// If there is none, returns the mailbox with the same name, and creates it if necessary. The messages of a
-    /// deleted mailbox are hidden, so INBOX takes them in place of a new mailbox.
+    /// deleted mailbox are hidden, so INBOX takes them in place of a new mailbox. Snoozed messages go to the mailbox for
+    /// snoozed mail, whatever its name. Only the same mailbox may have readers that the former one lacks.
     async fn target(&self, mailbox: &mut MailboxMerge) -> Result<MailboxId> {
         if let Some(target) = mailbox.target {
             return Ok(target);
         }
         let account = mailbox.account;
         let old = &mailbox.old.mailbox;
+        if old.special_use == Some(SpecialUse::Snoozed) && mailbox.old.deleted.is_none() {
+            let former = &self.former.database;
+            mailbox.target = self.mail.snooze_target(account, former, mailbox.old.account, &old.name).await?;
+            if let Some(target) = mailbox.target {
+                return Ok(target);
+            }
+        }
         let present = self.mail.mailboxes(account).await?;
-        let same = present.iter().find(|own| own.id == old.id && own.uid_validity == old.uid_validity);
-        let target = match same.or_else(|| present.iter().find(|own| own.name == old.name)).map(|own| own.id)
-        {
-            Some(own) => own,
-            None if mailbox.old.deleted.is_some() => {
-                self.mail.mailbox_id(account, &MailboxName::inbox()).await?
-            }
-            None => {
-                let created = foreign_message::ensure_mailbox(self.mail, account, &old.name, None).await?;
-                self.mail.set_subscribed(account, &old.name, old.subscribed).await?;
-                created
-            }
+        let target = if let Some(same) = present.iter().find(|own| mailbox.is_same(own)) {
+            same.id
+        } else {
+            let is_gone = mailbox.old.deleted.is_some() && present.iter().all(|own| own.name != old.name);
+            let name = if is_gone { MailboxName::inbox() } else { old.name.clone() };
+            self.mail.merge_target(account, &name, &self.former.database, &mailbox.old).await?
         };
         mailbox.target = Some(target);
         Ok(target)
@@ -375,18 +420,26 @@ mod tests {
     use std::path::Path;
     use std::time::Duration;
 
+    use sterna_storage_auxiliary::spam::{Learner, SpamStore};
     use sterna_storage_bodies::BodyStoreConfig;
-    use sterna_storage_directory::{Account, Directory, NewAccount, NewDomain};
+    use sterna_storage_directory::{
+        Account, Directory, FilterScript, Link, LinkEdit, Linked, NewAccount, NewDomain,
+    };
     use sterna_storage_groupware::{
         CollectionKind, CollectionSettings, Components, GroupwareStore, Lane, NoMeetings,
     };
     use sterna_storage_kv::{KeyRange, MemoryEngine, RangeOptions, Transaction, record_data_loss};
-    use sterna_storage_mail::mailstore::{FlagChange, INVITATION_NOTES, MailStoreConfig};
-    use sterna_storage_types::{Flags, Secret, SystemFlag, UidSet};
+    use sterna_storage_mail::mailstore::{
+        AclChange, Arrival, Delivery, FlagChange, Grantee, INVITATION_NOTES, MailStoreConfig, MailboxTarget,
+        NamedAddress, Quarantine, Rights, RightsChange, StoredIdentity,
+    };
+    use sterna_storage_types::{Flags, OperationId, QueueId, Secret, SystemFlag, UidSet};
 
     use super::*;
     use crate::migrate::InstallationDatabases;
+    use crate::standby::merge_accounts::MergedAccounts;
     use crate::standby::merge_groupware::merge_groupware;
+    use crate::standby::merge_new_accounts::NewAccountsMerge;
 
     const KEY: [u8; 32] = [7; 32];
 
@@ -429,6 +482,29 @@ mod tests {
             let ann = NewAccount::at("ann@a.example".parse().expect("an address"));
             let ann = directory.create_account(ann, |id, domain| self.mail.init_account(id, domain));
             Account::clone(&ann.await.expect("made"))
+        }
+
+        /// Creates an account with an id that the other region does not use.
+        async fn create_eve(&self) -> (Directory, Account) {
+            let directory = Directory::open(self.database.clone()).await.expect("opens");
+            directory.skip_lost_ids().await.expect("skips");
+            let eve = NewAccount::at("eve@a.example".parse().expect("an address"));
+            let eve = directory.create_account(eve, |id, domain| self.mail.init_account(id, domain)).await;
+            (directory, Account::clone(&eve.expect("made")))
+        }
+
+        async fn open_former(&self, former: &Self, folder: &Path) -> FormerPrimary {
+            let databases =
+                InstallationDatabases { mail: former.database.clone(), config: former.database.clone() };
+            let bucket = BodyStore::local_folder(folder).await.expect("a folder").into();
+            FormerPrimary::open(databases, bucket, Secret::new(KEY).into(), &self.mail).await.expect("opens")
+        }
+
+        async fn merge_all(&self, former: &Self, folder: &Path) -> MergedAccounts {
+            let Self { database, mail, bodies } = self;
+            let former = &self.open_former(former, folder).await;
+            let merge = AccountMerge { former, database, mail, bodies, is_dry_run: false, progress: &|_| {} };
+            merge.run_all(&Directory::open(database.clone()).await.expect("opens")).await.expect("merges")
         }
 
         async fn promote(&self) {
@@ -606,6 +682,273 @@ mod tests {
                 notes.push(task.payload);
             }
             assert_eq!(notes, expected);
+        }
+    }
+
+    #[tokio::test]
+    async fn requests_for_release_follow_former_region() {
+        let folder = tempfile::tempdir().expect("a folder");
+        let south = Region::over(Database::new(MemoryEngine::new()), folder.path()).await;
+        let ann = south.create_ann().await;
+        let withhold = async |text: &str| {
+            let id = QueueId::new(Timestamp::now());
+            let message = NewMessage {
+                body: south.bodies.write(ann.domain, text.as_bytes()).await.expect("stages").into(),
+                local_header: "".into(),
+                summary: "summary".into(),
+                flags: Flags::default(),
+                internal_date: Timestamp::from_secs(1_800_000_000),
+            };
+            let quarantine =
+                Some(Quarantine { reason: "test".into(), retention: Duration::from_secs(86_400) });
+            let delivery = Delivery {
+                operation: OperationId::random(),
+                account: ann.id,
+                target: MailboxTarget::Inbox,
+                message,
+                limits: Quota::default(),
+                arrival: Some(Arrival { id, is_queued: true, quarantine, source: None, invitation: None }),
+            };
+            south.mail.deliver(delivery).await.expect("delivers");
+            id
+        };
+        let older = withhold("older").await;
+        let declined = withhold("declined").await;
+        south.mail.request_release(ann.id, declined).await.expect("commits");
+        let north = Region::over(copy_of(&south.database).await, folder.path()).await;
+        let open = south.mail.release_requests(ann.domain, None, 10).await.expect("lists");
+        south.mail.decline_requests(&open).await.expect("commits");
+        let newer = withhold("the newest").await;
+        for id in [older, newer] {
+            south.mail.request_release(ann.id, id).await.expect("commits");
+        }
+        north.promote().await;
+
+        let Region { database, mail, bodies } = &north;
+        let databases =
+            InstallationDatabases { mail: south.database.clone(), config: south.database.clone() };
+        let bucket = BodyStore::local_folder(folder.path()).await.expect("a folder").into();
+        let former = FormerPrimary::open(databases, bucket, Secret::new(KEY).into(), mail).await;
+        let former = &former.expect("opens");
+        mail.merge_arrivals(former.mail()).await.expect("merges");
+        let merge = AccountMerge { former, database, mail, bodies, is_dry_run: false, progress: &|_| {} };
+        merge.run_all(&Directory::open(database.clone()).await.expect("opens")).await.expect("merges");
+        let open = mail.release_requests(ann.domain, None, 10).await.expect("lists");
+        let ids: Vec<_> = open.iter().map(|request| request.id).collect();
+        assert!(ids.len() == 2 && ids.contains(&older) && ids.contains(&newer), "{ids:?}");
+    }
+
+    #[tokio::test]
+    async fn account_created_again_gets_no_forward_or_share() {
+        let script = |name: &str, text: &str| FilterScript { name: name.into(), text: text.into() };
+        let create_eve = async |region: &Region| {
+            let (directory, eve) = region.create_eve().await;
+            (directory, eve.id)
+        };
+        for including in [None, Some("account"), Some("domain")] {
+            let is_included = including.is_some();
+            let folder = tempfile::tempdir().expect("a folder");
+            let south = Region::over(Database::new(MemoryEngine::new()), folder.path()).await;
+            let ann = south.create_ann().await;
+            let north = Region::over(copy_of(&south.database).await, folder.path()).await;
+            let (directory, old) = create_eve(&south).await;
+            directory.put_script(old, &script("extra", "redirect \"bob@b.example\";")).await.expect("stored");
+            directory.activate_script(old, Some("extra")).await.expect("commits");
+            let bcc = Some(vec![NamedAddress { name: None, email: "bob@b.example".into() }]);
+            let signed = StoredIdentity { text_signature: "Eve".into(), ..StoredIdentity::default() };
+            let identity = StoredIdentity { bcc, ..signed.clone() };
+            south.mail.change_identity(old, [1; 8], |_| Ok(Some(identity.clone()))).await.expect("stored");
+            for (owner, user) in [(old, ann.id), (ann.id, old)] {
+                let rights = RightsChange::Add(Rights::ALL);
+                let share = AclChange { grantee: Grantee::Account(user), is_negative: false, rights };
+                south.mail.change_acl(owner, &MailboxName::inbox(), share).await.expect("shared");
+            }
+            north.promote().await;
+            let (directory, eve) = create_eve(&north).await;
+            let own = script("own", "require \"include\"; include :optional \"extra\";");
+            if including == Some("domain") {
+                directory.put_script(ann.domain, &own).await.expect("stored");
+            } else if is_included {
+                directory.put_script(eve, &own).await.expect("stored");
+                directory.activate_script(eve, Some("own")).await.expect("commits");
+            }
+
+            let Region { database, mail, .. } = &north;
+            let databases =
+                InstallationDatabases { mail: south.database.clone(), config: south.database.clone() };
+            let bucket = BodyStore::local_folder(folder.path()).await.expect("a folder").into();
+            let former = FormerPrimary::open(databases, bucket, Secret::new(KEY).into(), mail).await;
+            let former = &former.expect("opens");
+            let spam = &SpamStore::new(database.clone(), database.clone(), Secret::new(KEY).into());
+            let merge = NewAccountsMerge { former, mail, directory: &directory, spam };
+            let left = merge.run().await.expect("merges").unmerged;
+            let objects: Vec<_> = left.iter().map(|line| line.object.as_str()).collect();
+            let mut expected =
+                vec!["Reply-To and Bcc of eve@a.example", "choice of the active script of eve@a.example"];
+            expected.extend(is_included.then_some("script \"extra\" of eve@a.example"));
+            assert_eq!(objects, expected);
+            let scripts = directory.script_set(eve).await.expect("reads");
+            assert_eq!(scripts.active.as_deref(), (including == Some("account")).then_some("own"));
+            assert_eq!(scripts.scripts.contains_key("extra"), !is_included);
+            assert_eq!(mail.identity(eve, [1; 8]).await.expect("reads"), Some(signed));
+            for user in [ann.id, eve] {
+                assert!(mail.accounts_shared_with(user).await.expect("reads").is_empty());
+            }
+
+            // A repeated merge does not bring back what was deleted here.
+            mail.change_identity(eve, [1; 8], |_| Ok(None)).await.expect("deleted");
+            merge.run().await.expect("merges");
+            assert_eq!(mail.identity(eve, [1; 8]).await.expect("reads"), None);
+        }
+    }
+
+    #[tokio::test]
+    async fn mail_of_gap_gets_no_new_readers() {
+        let name = |text: &str| text.parse::<MailboxName>().expect("a name");
+        let folder = tempfile::tempdir().expect("a folder");
+        let south = Region::over(Database::new(MemoryEngine::new()), folder.path()).await;
+        let ann = south.create_ann().await;
+        let north = Region::over(copy_of(&south.database).await, folder.path()).await;
+        south.add(&ann, south.mailbox(&ann, "INBOX").await, "delivered").await;
+        for text in ["Plans", "INBOX/New"] {
+            let created = south.mail.create_mailbox(ann.id, &name(text), None).await.expect("created");
+            south.add(&ann, created.id, text).await;
+        }
+        north.promote().await;
+        north.mail.create_mailbox(ann.id, &name("Plans"), None).await.expect("created");
+        for text in ["Plans", "INBOX"] {
+            let rights = RightsChange::Add(Rights::READ);
+            let share = AclChange { grantee: Grantee::Domain, is_negative: false, rights };
+            north.mail.change_acl(ann.id, &name(text), share).await.expect("shared");
+        }
+        for _ in 0..2 {
+            let left = north.merge_all(&south, folder.path()).await.unmerged;
+            assert!(left.len() == 1 && left[0].object == "folder Plans of ann@a.example", "{left:?}");
+        }
+        assert_eq!(north.texts(&ann, "INBOX").await, ["delivered"]);
+        assert!(north.texts(&ann, "Plans").await.is_empty());
+        for (mailbox, text) in [("Plans (merged)", "Plans"), ("INBOX/New", "INBOX/New")] {
+            assert_eq!(north.texts(&ann, mailbox).await, [text]);
+            let acl = north.mail.acl(ann.id, Some(&name(mailbox))).await.expect("reads");
+            assert!(acl.entries().is_empty(), "{mailbox}");
+        }
+    }
+
+    #[tokio::test]
+    async fn folder_discarded_here_gets_no_new_mail() {
+        let name = |text: &str| text.parse::<MailboxName>().expect("a name");
+        let folder = tempfile::tempdir().expect("a folder");
+        let south = Region::over(Database::new(MemoryEngine::new()), folder.path()).await;
+        let ann = south.create_ann().await;
+        let folders = ["X", "X/Kid", "Trash/Old"];
+        for text in folders {
+            south.mail.create_mailbox(ann.id, &name(text), None).await.expect("created");
+        }
+        let north = Region::over(copy_of(&south.database).await, folder.path()).await;
+        for text in folders {
+            south.add(&ann, south.mailbox(&ann, text).await, text).await;
+        }
+        north.promote().await;
+        for (from, to) in [("X", "Trash/X"), ("Trash/Old", "Trash/Older")] {
+            north.mail.rename_mailbox(ann.id, &name(from), &name(to)).await.expect("renamed");
+        }
+        for _ in 0..2 {
+            north.merge_all(&south, folder.path()).await;
+            assert!(north.texts(&ann, "Trash/X").await.is_empty());
+            for (mailbox, text) in [("X", "X"), ("X/Kid", "X/Kid"), ("Trash/Older", "Trash/Old")] {
+                assert_eq!(north.texts(&ann, mailbox).await, [text]);
+            }
+        }
+    }
+
+    #[tokio::test]
+    async fn account_of_another_person_gets_no_mail() {
+        // The id of a SCIM user differs in each region.
+        for (source, id, data, is_same) in [
+            ("ldap", "one", "other", true),
+            ("ldap", "other", "one", false),
+            ("scim:a.example", "other", "one", true),
+            ("scim:a.example", "other", "other", false),
+        ] {
+            let create = async |region: &Region, id: &str, data: &str| {
+                let (directory, eve) = region.create_eve().await;
+                let link = Link {
+                    source: source.into(),
+                    id: id.into(),
+                    object: Linked::Account(eve.id),
+                    aliases: Vec::new(),
+                    is_active: true,
+                    is_gone: false,
+                    has_suspended: false,
+                    data: data.into(),
+                    given_details: 0,
+                };
+                directory.edit_links(&[LinkEdit::new(None, link)]).await.expect("linked");
+                eve
+            };
+            let folder = tempfile::tempdir().expect("a folder");
+            let south = Region::over(Database::new(MemoryEngine::new()), folder.path()).await;
+            south.create_ann().await;
+            let north = Region::over(copy_of(&south.database).await, folder.path()).await;
+            let old = create(&south, "one", "one").await;
+            south.add(&old, south.mailbox(&old, "INBOX").await, "private").await;
+            north.promote().await;
+            let eve = create(&north, id, data).await;
+            let MergedAccounts { missing, unmerged, .. } = north.merge_all(&south, folder.path()).await;
+            assert!(missing.is_empty());
+            let cause = "another person's: 1 messages wait";
+            assert_eq!(unmerged.iter().any(|line| line.is_mail && line.change.contains(cause)), !is_same);
+            assert_eq!(north.texts(&eve, "INBOX").await.len(), usize::from(is_same));
+        }
+    }
+
+    #[tokio::test]
+    async fn account_created_again_gets_nothing_that_drops_mail() {
+        for text in [
+            "discard;",
+            "require \"ereject\"; ereject \"no\";",
+            "require \"fileinto\"; fileinto \"Trash\";",
+            r#"addflag "\\Deleted";"#,
+            r#"require ["fileinto", "mailbox"]; fileinto :create "Lists/All";"#,
+        ] {
+            let folder = tempfile::tempdir().expect("a folder");
+            let south = Region::over(Database::new(MemoryEngine::new()), folder.path()).await;
+            south.create_ann().await;
+            let north = Region::over(copy_of(&south.database).await, folder.path()).await;
+            let [there, spam] = [&south, &north].map(|one| {
+                SpamStore::new(one.database.clone(), one.database.clone(), Secret::new(KEY).into())
+            });
+            let (directory, old) = south.create_eve().await;
+            let script = FilterScript { name: "main".into(), text: text.into() };
+            directory.put_script(old.id, &script).await.expect("stored");
+            directory.activate_script(old.id, Some("main")).await.expect("commits");
+            let learner = Learner { account: old.id, domain: old.domain };
+            there
+                .change_sender_lists(learner, &[("b.example".to_owned(), Some(false))])
+                .await
+                .expect("stored");
+            north.promote().await;
+            let (directory, eve) = north.create_eve().await;
+            if text.contains("Lists") {
+                let name = "a.example".parse().expect("a name");
+                let limited = directory.update_domain(&name, |domain| {
+                    domain.age_limits = vec!["Lists/*=1".parse().expect("a limit")];
+                    Ok(())
+                });
+                limited.await.expect("updated");
+            }
+
+            let former = &north.open_former(&south, folder.path()).await;
+            let merge = NewAccountsMerge { former, mail: &north.mail, directory: &directory, spam: &spam };
+            let left = merge.run().await.expect("merges").unmerged;
+            let objects: Vec<_> = left.iter().map(|line| line.object.as_str()).collect();
+            assert_eq!(
+                objects,
+                ["blocked senders of eve@a.example", "choice of the active script of eve@a.example"]
+            );
+            let scripts = directory.script_set(eve.id).await.expect("reads");
+            assert!(scripts.active.is_none() && scripts.scripts.contains_key("main"));
+            assert!(spam.sender_lists(eve.id).await.expect("reads").senders.is_empty());
         }
     }
 

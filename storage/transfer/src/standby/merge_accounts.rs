@@ -3,8 +3,9 @@
 
 use std::collections::HashMap;
 
-use sterna_storage_directory::Directory;
+use sterna_storage_directory::{Directory, Linked};
 use sterna_storage_kv::merge::Unmerged;
+use sterna_storage_kv::merge::compare::unless_permanent;
 use sterna_storage_mail::mailstore::MailStore;
 use sterna_storage_types::{AccountId, Address, DomainId, Result, boxed};
 
@@ -22,7 +23,8 @@ pub struct MergedAccounts {
     /// Accounts that only the former primary region has created, each with the number of its messages. These are
     /// not merged.
     pub missing: Vec<(Address, u64)>,
-    /// Deleted accounts whose messages are not merged, and accounts with disputed messages.
+    /// Accounts that are deleted or have lost their address to another, so that their messages are not merged. Also
+    /// accounts with disputed messages, and mailboxes with a substitute.
     pub unmerged: Vec<Unmerged>,
 }
 
@@ -40,17 +42,48 @@ impl AccountMerge<'_> {
         let mut merged = MergedAccounts::default();
         for (old, domain) in self.former.mail.retained_accounts().await? {
             let received = self.count(old).await?;
-            if received == 0 {
+            let mut requests = Vec::new();
+            if !self.is_dry_run {
+                // A damaged request must not hold up mail.
+                unless_permanent(self.former.mail.requests_of(old).await.map(|found| requests = found))?;
+            }
+            if received == 0 && requests.is_empty() {
                 continue;
             }
             match Counterpart::find(self.former, self.mail, directory, old, domain).await? {
+                Counterpart::Missing(_) | Counterpart::Taken(..) | Counterpart::Purged(_)
+                    if received == 0 => {}
                 Counterpart::Missing(address) => merged.missing.push((address, received)),
+                Counterpart::Taken(address, cause) => {
+                    let change = format!(
+                        "{cause}: {received} messages wait. Rename that account, delete the alias with this \
+                         address, and create the account"
+                    );
+                    merged.unmerged.push(Unmerged::mail(address, change));
+                }
                 Counterpart::Found(address, account, domain) => {
                     let mailboxes = Box::pin(self.run(old, account, domain)).await?;
+                    for (id, state) in requests {
+                        unless_permanent(self.mail.merge_request(account, id, state).await)?;
+                    }
+                    if old == account && !self.is_dry_run {
+                        self.mail
+                            .merge_new_own_seen(&self.former.database, self.former.loss, account)
+                            .await?;
+                    }
                     if mailboxes.iter().any(|mailbox| mailbox.disputed > 0) {
                         let change = "has older mail that was released, restored or moved in the former region, \
                                       and stays withheld or deleted here";
                         merged.unmerged.push(Unmerged::change(&address, change));
+                    }
+                    for MergedMailbox { name, substitute, .. } in &mailboxes {
+                        if let Some(substitute) = substitute {
+                            let change =
+                                format!("would have further readers here: its new mail is in {substitute}");
+                            merged
+                                .unmerged
+                                .push(Unmerged::change(format!("folder {name} of {address}"), change));
+                        }
                     }
                     merged.mailboxes.extend(mailboxes.into_iter().map(|mailbox| (address.clone(), mailbox)));
                 }
@@ -72,6 +105,8 @@ pub(super) enum Counterpart {
     Found(Address, AccountId, DomainId),
     /// Nothing: only the former region has created it.
     Missing(Address),
+    /// Nothing, and another account has its address. The text says so for a report, with the evidence.
+    Taken(Address, &'static str),
     /// Nothing: it is deleted for good.
     Purged(Option<Address>),
 }
@@ -100,14 +135,39 @@ impl Counterpart {
         if open.is_none() || mail.had_account_at(former.loss, old).await? {
             return Ok(Self::Purged(Some(address)));
         }
-        Ok(match directory.account_by_address(&address).await? {
-            // An older account is someone else's: the former region has renamed or deleted it.
-            Some(account) if !mail.had_account_at(former.loss, account.id).await? => {
-                Self::Found(address, account.id, account.domain)
-            }
-            _ => Self::Missing(address),
+        let Some(account) = directory.account_by_address(&address).await? else {
+            return Ok(Self::Missing(address));
+        };
+        // An older account is someone else's: the former region has renamed or deleted it.
+        Ok(if mail.had_account_at(former.loss, account.id).await? {
+            Self::Taken(address, "an older account has the address here")
+        } else if are_different_people(former, directory, old, account.id).await? {
+            Self::Taken(address, "a sync or SCIM shows that the account here is another person's")
+        } else {
+            Self::Found(address, account.id, account.domain)
         })
     }
+}
+
+/// Returns whether one source, such as an LDAP directory, has different entries for the former region's account `old` and
+/// for `account`.
+#[boxed]
+async fn are_different_people(
+    former: &FormerPrimary,
+    directory: &Directory,
+    old: AccountId,
+    account: AccountId,
+) -> Result<bool> {
+    let there = former.directory.last_link_of(Linked::Account(old)).await?;
+    let here = directory.last_link_of(Linked::Account(account)).await?;
+    let Some((there, here)) = there.zip(here).filter(|(there, here)| there.source == here.source) else {
+        return Ok(false);
+    };
+    // Each region chooses its own id for a SCIM user. The data of its link stands for the provider's `externalId`.
+    Ok(match here.source.starts_with("scim:") {
+        true => !there.data.is_empty() && !here.data.is_empty() && there.data != here.data,
+        false => there.id != here.id,
+    })
 }
 
 /// Returns the address that a closed account had.

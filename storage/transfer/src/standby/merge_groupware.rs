@@ -46,6 +46,11 @@ pub async fn merge_groupware(
                 (address, "are damaged in the former region: not all changes are merged")
             }
             Counterpart::Missing(address) => (address, "wait for their account. Create the account"),
+            Counterpart::Taken(address, cause) => {
+                let object = format!("calendars and contacts of {address}");
+                unmerged.push(Unmerged::mail(object, format!("wait, because {cause}")));
+                continue;
+            }
             Counterpart::Found(..) | Counterpart::Purged(_) => continue,
         };
         unmerged.push(Unmerged::mail(format!("calendars and contacts of {address}"), change));
@@ -57,6 +62,11 @@ pub async fn merge_groupware(
             unmerged.push(Unmerged::change(object, "damaged here: not checked for double bookings"));
             continue;
         };
+        let substitutes = here.merge_substitutes(&former.groupware, old, account).await;
+        for name in unless_failed(substitutes, account)?.unwrap_or_default() {
+            let change = format!("would have further readers here: the new ones are in {name}");
+            unmerged.push(Unmerged::change(&object, change));
+        }
         if superseded > 0 {
             let change = match rules.is_room(account).await? {
                 true => format!("{superseded} declined or superseded: both regions have booked the room"),

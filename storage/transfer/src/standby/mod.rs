@@ -10,7 +10,7 @@
 //! standby were promoted now), `rehearsal` (dry run of a promotion), `takeover` (switches the body store to
 //! the standby's copy). After a promotion: `former` (the stores of the former primary region), `twins` (messages
 //! that both regions have), `merge` and `merge_accounts` (add the mail that only that region has accepted),
-//! `refill` (fetches the objects that the standby had not copied).
+//! `merge_new_accounts` (the settings of accounts that it has created), `refill` (fetches the objects that the standby had not copied).
 
 mod body_copy;
 mod copy_queue;
@@ -25,6 +25,7 @@ mod lost;
 mod merge;
 mod merge_accounts;
 mod merge_groupware;
+mod merge_new_accounts;
 mod missing;
 mod other_standbys;
 pub(crate) mod outstanding;
@@ -45,6 +46,7 @@ pub use held_mail::{HELD_COPIES, HeldCopy, KEPT_MESSAGES, Kept, Original};
 pub use merge::{AccountMerge, MergedMailbox};
 pub use merge_accounts::MergedAccounts;
 pub use merge_groupware::merge_groupware;
+pub use merge_new_accounts::{LeftOfNewAccounts, NewAccountsMerge};
 pub use missing::{MissingBodies, missing_bodies};
 pub use other_standbys::OBJECT_CALL;
 pub use refill::{Refill, refill};

@@ -8,8 +8,10 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
+use sterna_storage_bodies::objects::ExpectedOwner;
 use sterna_storage_bodies::{ObjectName, standbys_known_for};
 use sterna_storage_kv::Database;
+use sterna_storage_kv::damage_record::DamageRecord;
 use sterna_storage_raft::{Channel, NodeId, Transport};
 use sterna_storage_types::Result;
 
@@ -56,7 +58,7 @@ pub(super) struct OtherStandbys {
 }
 
 impl OtherStandbys {
-    /// Returns whether one of them counts the object as copied, or it is an original: the bucket is that of a former
+    /// Returns whether one of them counts the object as copied, or it is a sound original: the bucket is that of a former
     /// primary region, and none of them has written the object. The caller must have seen the object in the bucket
     /// before, so that a standby that has written it has a record.
     pub(super) async fn vouch_for(&self, replica: &Database, name: ObjectName) -> Result<bool> {
@@ -73,7 +75,17 @@ impl OtherStandbys {
             }
             is_untouched &= answer == Some(CopyState::Untouched);
         }
-        Ok(is_untouched && replica.begin().get_snapshot(&FORMER_IDS.key(self.bucket)).await?.is_some())
+        Ok(is_untouched && self.was_left_sound(replica, name).await?)
+    }
+
+    /// Returns whether the bucket is that of a former primary region, which knew of no damage to the object.
+    async fn was_left_sound(&self, replica: &Database, name: ObjectName) -> Result<bool> {
+        let mut tx = replica.begin();
+        let path = name.path();
+        // A replica that still expects the bodies in this bucket lacks the findings of the latest switch.
+        Ok(tx.get_snapshot(&FORMER_IDS.key(self.bucket)).await?.is_some()
+            && ExpectedOwner::known(&mut tx).await?.is_none_or(|owner| owner.cluster.0 != self.bucket)
+            && !DamageRecord::was_left_damaged(&mut tx, self.bucket, path.as_ref()).await?)
     }
 
     async fn ask(&self, node: u64, name: ObjectName) -> Option<CopyState> {

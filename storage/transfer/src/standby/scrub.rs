@@ -1,6 +1,8 @@
 //! Reads and authenticates the objects in a standby's own bucket at regular intervals. A damaged copy no longer
 //! counts as copied, and is copied again. Standbys with the same bucket divide the objects by shards.
+//! The originals in a former primary region's bucket are read once, even without scrubs.
 
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use sterna_storage_bodies::ObjectName;
@@ -33,6 +35,55 @@ impl BodyCopy {
         }
     }
 
+    /// Authenticates the originals that count by their length, forever. Their region may have found damage that the
+    /// metadata lacks, and a standby without records may have written them. This follows the comparison, since
+    /// reading a large bucket takes days, in which later mail needs its copy and a switch must be possible.
+    pub(super) async fn check_originals(&self) {
+        let mut failures = 0;
+        loop {
+            tokio::time::sleep(SCRUB_CHECK_INTERVAL).await;
+            if !self.has_unread.swap(false, Ordering::Relaxed) {
+                continue;
+            }
+            let mut position = None;
+            while let Err(error) = Box::pin(self.read_originals(&mut position, &mut failures)).await {
+                tracing::debug!(%error, "cannot check the former primary region's objects, trying again later");
+                tokio::time::sleep(SCRUB_CHECK_INTERVAL).await;
+            }
+        }
+    }
+
+    /// Reads the unread objects of this node's shards after `position`, and advances that.
+    async fn read_originals(&self, position: &mut Option<Vec<u8>>, failures: &mut u32) -> Result<()> {
+        if !self.is_former_primary_bucket().await? {
+            return Ok(());
+        }
+        let rate = TransferRate::new(Some(self.scrub_octets_per_second));
+        let mut pager = Pager::new(STANDBY_OBJECTS.all().after(position.as_deref()), STANDBY_PAGE);
+        while let Some(page) = pager.next(&self.records).await? {
+            for (key, _) in page {
+                let name = STANDBY_OBJECTS.parse(&key)?;
+                if self.owns(name) && self.record_of(name).await?.is_some_and(|record| record.hash == ADOPTED)
+                {
+                    self.scrub_object(name, &rate, failures).await?;
+                }
+                *position = Some(key.to_vec());
+            }
+        }
+        Ok(())
+    }
+
+    /// Records that an object was authenticated, if it still counts by its length.
+    async fn note_sound(&self, name: ObjectName, sound: CopiedObject) -> Result<()> {
+        let note = self.records.run_idempotent(async |tx| {
+            if STANDBY_OBJECTS.at(name).get(tx).await?.is_some_and(|record| record.hash == ADOPTED) {
+                STANDBY_OBJECTS.at(name).set(tx, &sound);
+            }
+            Ok(())
+        });
+        note.await
+    }
+
     /// Follows the findings in the standbys' buckets, forever.
     pub(super) async fn follow_findings(&self) {
         let findings = Findings::new(&self.metadata, Place::Standby);
@@ -59,7 +110,7 @@ impl BodyCopy {
     }
 
     /// Takes back the trust in objects that were damaged in the primary region's bucket, and that this node has not
-    /// read. After a switch, that bucket is its own. The new primary region ends those findings within minutes.
+    /// read. After a switch, that bucket is its own, and an earlier release has kept no record of its findings.
     pub(super) async fn doubt_reported(&self, replica: &Database) -> Result<()> {
         for path in Findings::new(replica, Place::Bodies).paths().await? {
             if let Some(name @ (ObjectName::Body(_) | ObjectName::Segment(_))) = ObjectName::from_path(&path)
@@ -118,7 +169,10 @@ impl BodyCopy {
 
     async fn scrub_object(&self, name: ObjectName, rate: &TransferRate, failures: &mut u32) -> Result<()> {
         let health = self.keys().await?.authenticate(&self.target, name, rate).await;
-        if !health.as_ref().is_ok_and(|health| health.damage.is_none()) {
+        if let Some(sound) = health.as_ref().ok().filter(|health| health.damage.is_none()) {
+            self.note_sound(name, CopiedObject { octets: sound.octets, hash: *sound.hash.as_bytes() })
+                .await?;
+        } else {
             // A folder that is not mounted, or a bucket that does not answer, has lost nothing.
             self.target.ensure_available().await?;
         }

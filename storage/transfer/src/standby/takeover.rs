@@ -3,6 +3,7 @@
 use sterna_storage_bodies as bodies;
 use sterna_storage_bodies::objects::{BucketOwnerId, ExpectedOwner};
 use sterna_storage_kv::Database;
+use sterna_storage_kv::damage_record::DamageRecord;
 use sterna_storage_types::{Result, boxed};
 
 use crate::backup::state::FORMER_IDS;
@@ -26,6 +27,8 @@ pub async fn take_over(metadata: &Database, owner: [u8; 16]) -> Result<()> {
     let remember = metadata.run_idempotent(async |tx| {
         if let Some(former) = ExpectedOwner::known(tx).await?.filter(|former| former.cluster.0 != owner) {
             FORMER_IDS.at(former.cluster.0).set(tx, &());
+            // The new primary region soon ends the findings, and the standbys of that bucket may start later.
+            DamageRecord::leave_bucket(tx, former.cluster.0, owner).await?;
         }
         Ok(())
     });

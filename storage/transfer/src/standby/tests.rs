@@ -9,6 +9,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures::TryStreamExt;
 use parking_lot::Mutex;
+use sterna_storage_bodies::objects::ExpectedOwner;
 use sterna_storage_bodies::{
     BodyStore, BodyStoreConfig, Bucket, ObjectName, announce_standby, standbys_copying_to,
 };
@@ -27,7 +28,7 @@ use tokio::time::Instant;
 
 use super::*;
 use crate::backup::state::{FORMER_IDS, STANDBY_OBJECTS, STANDBY_SCRUB};
-use crate::backup::{CopiedObject, Findings};
+use crate::backup::{ADOPTED, CopiedObject, Findings};
 
 const NODE: NodeId = NodeId(4);
 const ACCOUNT: AccountId = AccountId(1);
@@ -381,7 +382,7 @@ async fn object_counts_only_once_read_back() {
     announce_standby(&region.db, other, OWNER).await.expect("announced");
     let run = async |copy: Arc<BodyCopy>| {
         tokio::select! {
-            () = copy.run() => {}
+            () = copy.keep_copy() => {}
             () = wait_for("copy", async || copy.status().age == Some(Duration::ZERO)) => {}
         }
     };
@@ -424,10 +425,10 @@ async fn object_counts_only_once_read_back() {
     }
 }
 
-/// Runs the copy until its status meets the condition.
+/// Runs the copy, without the later check of originals, until its status meets the condition.
 async fn run_until(copy: &BodyCopy, is_reached: fn(BodyCopyStatus) -> bool) {
     tokio::select! {
-        () = copy.run() => {}
+        () = copy.keep_copy() => {}
         () = wait_for("the status", async || is_reached(copy.status())) => {}
     }
 }
@@ -668,6 +669,50 @@ async fn former_primary_bucket_is_repaired_after_switch() {
         () = wait_for("the end of the overflow", has_ended) => {}
     }
     assert!(std::fs::read(&north).expect("reads") == sound);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn late_standby_repairs_damage_from_before_switch() {
+    let region = Region::new().await;
+    let (name, [south, north]) = region.only_object().await;
+    let is_complete = |status: BodyCopyStatus| status.age == Some(Duration::ZERO);
+    run_until(&*region.copy().await, is_complete).await;
+    let sound = std::fs::read(&south).expect("reads");
+    let primary = ExpectedOwner::known(&mut region.db.begin()).await.expect("reads").expect("an owner");
+    let record = DamageRecord::new(region.db.clone());
+    let path = name.path().to_string();
+    for (finding, is_read) in [(path.as_str(), true), (OVERFLOW_NAME, true), ("bodies/other", false)] {
+        take_over(&region.db, OWNER).await.expect("recorded");
+        std::fs::write(&north, vec![0; sound.len()]).expect("damaged");
+        record.report(Place::Bodies, finding, "found before the switch").await.expect("commits");
+        take_over(&region.db, primary.cluster.0).await.expect("recorded");
+        record.resolve(Place::Bodies, finding).await.expect("commits");
+        assert!(record.all().await.expect("reads").is_empty());
+
+        run_until(&*region.copy_on(NODE.0, Database::new(MemoryEngine::new())).await, is_complete).await;
+        assert_eq!(std::fs::read(&north).expect("reads") == sound, is_read, "{finding}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn originals_are_read_and_repaired_without_scrubs() {
+    let region = Region::new().await;
+    let (name, [south, north]) = region.only_object().await;
+    region.inherit(&[]).await;
+    let sound = std::fs::read(&south).expect("reads");
+    // Neither a finding nor a record shows the damage, as after a gap, or a write of a standby that has lost its records.
+    for content in [sound.clone(), vec![0; sound.len()]] {
+        std::fs::write(&north, content).expect("written");
+        let copy = region.copy_on(NODE.0, Database::new(MemoryEngine::new())).await;
+        let hash = async || copy.record_of(name).await.expect("reads").expect("a record").hash;
+        run_until(&copy, |status| status.age == Some(Duration::ZERO)).await;
+        assert_eq!(hash().await, ADOPTED, "a switch does not wait for the check");
+        tokio::select! {
+            () = copy.run() => {}
+            () = wait_for("the check", async || ![ADOPTED, other_standbys::BEGUN].contains(&hash().await)) => {}
+        }
+        assert!(std::fs::read(&north).expect("reads") == sound);
+    }
 }
 
 impl Region {

@@ -2,6 +2,7 @@
 
 pub(crate) mod access;
 pub(in crate::http) mod account;
+pub(in crate::http) mod account_settings;
 pub(in crate::http) mod collections;
 pub(in crate::http) mod domain;
 pub(crate) mod domains;

@@ -4,6 +4,7 @@ use sterna_node_api::routes as api;
 
 use super::route::{Route, Section, row};
 use crate::http::access::Access::{Account, Address, Domain, Own, Server, Unattended};
+use crate::http::api::account_settings;
 use crate::http::api::domains::scripts;
 use crate::http::api::mail::{
     deleted, hold, import_steps, mail_archive, mail_copy, mail_export, mail_import, mailbox, search,
@@ -144,9 +145,15 @@ pub(super) fn whole_accounts() -> Section {
         row(api::export_archive(), Own, ForOthers, "Exports mail as an archive", mail_archive::export)
             .records_query(&["folder"])
             .details(
-                "A ZIP archive with an mbox file for each mailbox. The file `NOT EXPORTED.txt` lists \
-                 messages that are damaged. After any other error the response is cut off.",
+                "A ZIP archive with an mbox file for each mailbox, and without `folder` the account's settings in \
+                 `settings.json`. The file `NOT EXPORTED.txt` lists messages that are damaged. After any other error \
+                 the response is cut off.",
             ),
+        row(api::export_settings(), Own, ForOthers, "Exports the settings of an account", account_settings::export::export),
+        row(api::import_settings(), Server, Always, "Imports the settings of an account", account_settings::import::import)
+            .private()
+            .details("Adds what the account lacks. A mailbox gets the given shares only if it has none of its own.")
+            .errors("403 without the admin token; 404 if a mailbox does not exist."),
         row(
             api::import_mail_files(),
             Account,

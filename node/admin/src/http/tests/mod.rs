@@ -157,7 +157,12 @@ impl Server {
         let name_server = own_ports();
         let mut with_dns = Config::default();
         with_dns.dns.servers = vec![name_server.0.local_addr().expect("bound")];
-        let region = RegionState { cluster: cluster.clone(), backup: None, directory: directory.clone() };
+        let region = RegionState {
+            cluster: cluster.clone(),
+            backup: None,
+            formerly_held: tokio::sync::watch::Sender::new(None),
+            directory: directory.clone(),
+        };
         let status = sterna_storage_auxiliary::sync_status::SyncStore::new(database.clone());
         let administration = sterna_node_provision::administration::Administration {
             directory: directory.clone(),

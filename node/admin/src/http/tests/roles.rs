@@ -157,6 +157,7 @@ const PRIVATE: &[&str] = &[
     "POST /accounts/{address}/import/lookup",
     "POST /accounts/{address}/import/steps",
     "GET /accounts/{address}/export",
+    "GET /accounts/{address}/export/settings",
     "GET /accounts/{address}/quarantine",
     "POST /accounts/{address}/quarantine/{id}/release",
     "POST /accounts/{address}/quarantine/{id}/request",
@@ -310,6 +311,7 @@ const SERVER: &[&str] = &[
     "POST /backups",
     "POST /backups/verify",
     "POST /backups/restore",
+    "POST /accounts/{address}/import/settings",
     "POST /region/merge",
     "GET /region/merges",
     "POST /region/merges/{id}/confirm",
@@ -434,6 +436,7 @@ async fn token_has_only_rights_of_scope_and_account() {
         (Method::GET, "/accounts/root@b.example/scripts", [200, 200, 403]),
         (Method::GET, "/accounts/root@b.example/mailboxes", [403; 3]),
         (Method::POST, "/accounts/root@b.example/app-passwords", [403; 3]),
+        (Method::POST, "/accounts/user@a.example/import/settings", [403; 3]),
         (Method::POST, tokens, [403; 3]),
     ] {
         for (token, expected) in [&whole, &reader, &scoped].into_iter().zip(expected) {

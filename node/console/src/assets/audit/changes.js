@@ -4,18 +4,16 @@
 import { call, unless } from '../client.js';
 import { h } from '../dom.js';
 import { size, time } from '../format.js';
-import { language, t } from '../i18n.js';
+import { section, t } from '../i18n.js';
 import { facts } from '../layout.js';
 import { readable } from '../names.js';
 import { badge, card, pages } from '../ui.js';
-import { chineseFields } from '../zh.js';
-import { chineseActions } from '../zh_actions.js';
 
 /** @typedef {Schema<'AuditView'>} Entry */
 
 /** @param {Entry} entry */
 export function actionOf({ summary }) {
-  return (language() === 'zh' && chineseActions[summary]) || summary;
+  return section('actions')[summary] || summary;
 }
 
 /**
@@ -57,7 +55,7 @@ export function details({ changes, client, program }) {
   /** @type {(change: Entry['changes'][0]) => [string, Child]} */
   const row = ({ field, old, new: present }) => {
     const name = field.replace(/^[?{]|}$/g, '');
-    const label = (language() === 'zh' && chineseFields.get(name)) || name.replace(/_octets$/, '').replaceAll('_', ' ');
+    const label = section('fields')[name] || name.replace(/_octets$/, '').replaceAll('_', ' ');
     // Parameters of the request, such as `?account` and `{to}`, have no old value.
     return [label, name === field ? `${shown(name, old)} → ${shown(name, present)}` : shown(name, present)];
   };

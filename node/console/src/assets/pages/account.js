@@ -1,19 +1,18 @@
 // @ts-check
 // The administrator's page of one account.
 
-import { absence, forwarding } from '../account/absence.js';
 import { addresses } from '../account/addresses.js';
 import { calendars } from '../account/calendars.js';
+import { absence, forwarding, ownFolders, rulesCard, senders } from '../account/filters.js';
 import { deletedAccount, findDeleted, handOverButton } from '../account/leaver.js';
 import { identity, loginNetworks, passwords } from '../account/logins.js';
 import { ownPassword } from '../account/own_password.js';
 import { recoveryAddress } from '../account/recovery.js';
 import { covers, roleCard } from '../account/role.js';
-import { rulesCard } from '../account/rules.js';
 import { scripts } from '../account/scripts.js';
-import { senders, spamFilter } from '../account/senders.js';
 import { convert, deleteAccount, rename, settings, toggleSuspension } from '../account/settings.js';
 import { sharing } from '../account/sharing.js';
+import { spamFilter } from '../account/spam_filter.js';
 import { backupLink, legalHold, searchIndex, storageTiles } from '../account/storage.js';
 import { tokens } from '../account/tokens.js';
 import { transfer } from '../account/transfer.js';
@@ -135,7 +134,7 @@ async function filters({ account, isOwn }) {
   const filter = await call('GET /accounts/{address}/filter', { path: { address } });
   return [
     h('div', { class: 'columns' }, absence(account, filter), forwarding(account, filter)),
-    rulesCard(account, filter, isOwn),
+    rulesCard(account, filter, async () => (isOwn ? ownFolders(address) : [])),
     scripts(address, filter),
   ];
 }

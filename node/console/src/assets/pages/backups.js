@@ -158,10 +158,13 @@ function showRestored(result) {
     [t('Recalled'), ({ recalled }) => number(recalled ?? 0), 'number right'],
   ];
   const content = [
+    result.inexact && h('p', {}, t('Mail that was moved during the backup may be missing.')),
     result.account_created && h('p', {}, t('The account was created again.')),
     result.account_suspended && h('p', {}, t('The account is suspended. Before you enable it, check that its user may still use it.')),
     result.password_removed && h('p', {}, t('The account has no password, because the one in the backup was changed or removed since.')),
     result.script_inactive && h('p', {}, t('The mail filter is inactive, because it may forward mail and was changed since the backup.')),
+    result.left_out && h('p', {}, t('Not restored:')),
+    result.left_out && h('ul', { lang: 'en' }, result.left_out.map((what) => h('li', {}, what))),
     table(columns, mailboxes, t('Restored')),
   ];
   dialog({ title: t('Messages restored: {count}', { count: number(restored) }), content });

@@ -1,16 +1,15 @@
 // @ts-check
 // The page of the account that has logged in.
 
-import { absence, forwarding, noteState } from '../account/absence.js';
 import { addresses } from '../account/addresses.js';
 import { calendars } from '../account/calendars.js';
+import { absence, forwarding, noteState, ownFolders, rulesCard, senders } from '../account/filters.js';
 import { ownPassword } from '../account/own_password.js';
 import { firstPage, ownQuarantine, quarantineHint } from '../account/quarantine.js';
 import { recoveryAddress } from '../account/recovery.js';
-import { rulesCard } from '../account/rules.js';
 import { scripts } from '../account/scripts.js';
-import { senders, spamFilter } from '../account/senders.js';
 import { sharing } from '../account/sharing.js';
+import { spamFilter } from '../account/spam_filter.js';
 import { folders, storageTiles } from '../account/storage.js';
 import { tasks } from '../account/tasks.js';
 import { tokens } from '../account/tokens.js';
@@ -40,7 +39,7 @@ export async function show({ session }) {
   const [account, quarantine] = await Promise.all([call('GET /accounts/{address}', { path: { address } }), firstPage(address)]);
   const rules = async () => {
     const filter = await filterOf(address);
-    return [rulesCard(account, filter, true), scripts(address, filter)];
+    return [rulesCard(account, filter, () => ownFolders(address)), scripts(address, filter)];
   };
   return [
     head(t('My account'), { below: [account.name, readable(address)].filter(Boolean).join(' · ') }),

@@ -8,7 +8,7 @@ use sterna_gateway_calendar::content::{self, Component};
 use sterna_gateway_calendar::itip::{Refusal, working_octets};
 use sterna_gateway_delivery::deliver::invitations::{InvitationNote, JUNK, NOT_AUTHENTICATED, not_applied};
 use sterna_gateway_delivery::trace::steps;
-use sterna_gateway_message::{Part, Summary, header};
+use sterna_gateway_message::{Part, Structure, Summary, header};
 use sterna_gateway_net::budget::compute;
 use sterna_storage_auxiliary::counters::SharedCounters;
 use sterna_storage_directory::Account;
@@ -18,10 +18,11 @@ use sterna_storage_mail::mailstore::SpecialUse;
 use sterna_storage_types::{Backoff, Error as StorageError, MailboxId, OperationId, Timestamp, Uid, boxed};
 use tracing::warn;
 
-use super::author::Author;
+use super::author::{Author, uid_of};
 use super::parts::{self, DECODING_FACTOR, TOO_LARGE};
 use super::signature::is_signed_by;
 use crate::error::{Error, Result};
+use crate::mail_files::{MAIL_FILES_MEMORY_OCTETS, refers_to_mail_files, with_mail_files};
 use crate::scheduling::apply::{MailSource, Verdict};
 use crate::service::{GROUPWARE_WAIT, Groupware};
 
@@ -55,6 +56,14 @@ const INVITATION_UNIT_OCTETS: usize = 64 << 10;
 
 /// Whether a part has changed the calendar, or why not.
 type Decision = Result<(), String>;
+
+/// A delivered message.
+#[derive(Clone, Copy)]
+struct Mail<'m> {
+    recipient: &'m Account,
+    octets: &'m [u8],
+    structure: &'m Structure<'m>,
+}
 
 /// Works on the task for one delivered message.
 struct Reader<'a> {
@@ -124,9 +133,8 @@ impl Reader<'_> {
         let structure = compute(|| Summary::from_message(&message).structure).await;
         let mut decisions = Vec::new();
         for part in parts::chosen(&structure) {
-            let encoded = &message[part.body.start as usize..part.body.end as usize];
-            decisions
-                .push(self.apply(&recipient, &message[..header::length(&message)], part, encoded).await?);
+            let mail = Mail { recipient: &recipient, octets: &message, structure: &structure };
+            decisions.push(self.apply(mail, part).await?);
         }
         Ok(match self.is_authenticated {
             true => decisions,
@@ -147,14 +155,11 @@ impl Reader<'_> {
         }
     }
 
-    async fn apply(
-        &mut self,
-        recipient: &Account,
-        section: &[u8],
-        part: &Part<'_>,
-        encoded: &[u8],
-    ) -> Result<Decision> {
+    async fn apply(&mut self, mail: Mail<'_>, part: &Part<'_>) -> Result<Decision> {
         let service = self.service;
+        let recipient = mail.recipient;
+        let section = &mail.octets[..header::length(mail.octets)];
+        let encoded = &mail.octets[part.body.start as usize..part.body.end as usize];
         let refuse = |reason: &str| Ok(Err(reason.to_owned()));
         if parts::is_too_large(part) {
             return refuse(TOO_LARGE);
@@ -187,7 +192,19 @@ impl Reader<'_> {
             return refuse("the sender has sent too many invitations");
         }
         author.may_wait = message.has_value("METHOD", "CANCEL") && self.count(b"cancellations", 0).await?;
-        match service.apply_mail(recipient, &author, &message, parsed_octets).await? {
+        let mut verdict = None;
+        if message.has_value("METHOD", "REQUEST") && !recipient.room && refers_to_mail_files(&message) {
+            verdict = match Box::pin(self.apply_with_files(&author, &message, parsed_octets, mail)).await {
+                Err(error) if self.claim.attempts >= attempts_for(&error) => None,
+                applied => applied?,
+            };
+        }
+        // Its files must not keep an invitation out of the calendar.
+        let verdict = match verdict.filter(|verdict| !verdict.lacks_room()) {
+            Some(verdict) => verdict,
+            None => service.apply_mail(recipient, &author, &message, parsed_octets).await?,
+        };
+        match verdict {
             Verdict::Applied => Ok(Ok(())),
             verdict => {
                 if matches!(verdict, Verdict::Full | Verdict::Refused(Refusal::Unanswered)) {
@@ -196,6 +213,36 @@ impl Reader<'_> {
                 refuse(&verdict.to_string())
             }
         }
+    }
+
+    /// Applies an invitation with the files to which it refers. Returns `None` if it has not tried that.
+    async fn apply_with_files(
+        &mut self,
+        author: &Author<'_>,
+        message: &Component,
+        parsed_octets: usize,
+        mail: Mail<'_>,
+    ) -> Result<Option<Verdict>> {
+        let recipient = mail.recipient;
+        let mut memory = self.service.reserve(parsed_octets + MAIL_FILES_MEMORY_OCTETS).await?;
+        let fill = || {
+            let filled = with_mail_files(message, mail.octets, mail.structure)?;
+            let text = filled.to_string();
+            Some((filled, text.len(), content::memory_octets(text.as_bytes())))
+        };
+        let Some((filled, octets, filled_octets)) = compute(fill).await else { return Ok(None) };
+        memory.shrink_to(filled_octets);
+        if filled_octets + working_octets(filled_octets) > memory.max_octets() {
+            return Ok(None);
+        }
+        // Files count apart, so that they do not use up the limits for invitations. An update repeats them, and must not
+        // lose them, so only growth counts, and what many references to one file make of a small message.
+        let stored_octets = self.service.find(recipient, &uid_of(message)).await?.size_octets();
+        let grown_octets = octets.saturating_sub(stored_octets.min(2 * mail.octets.len()));
+        if grown_octets >= INVITATION_UNIT_OCTETS && !self.count(b"files", grown_octets).await? {
+            return Ok(None);
+        }
+        Ok(Some(self.service.apply_mail(recipient, author, &filled, filled_octets).await?))
     }
 
     /// Notes the sender of an invitation. A forged address must not use up the real one's limit, so it counts apart.

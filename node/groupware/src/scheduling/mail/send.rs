@@ -13,7 +13,7 @@ use sterna_storage_types::{AccountId, Address, Error, OperationId, QueueId, Resu
 use tracing::info;
 
 use super::readable::Readable;
-use crate::mailer::{Letter, Mailer};
+use crate::mailer::{Languages, Letter, Mailer};
 use crate::service::GROUPWARE_WAIT;
 
 /// Recipients of one mail. Every server accepts this many (RFC 5321 §4.5.3.1.8).
@@ -41,14 +41,15 @@ impl Mailer for SubmittingMailer {
         // Folding, and the growth of the buffer.
         let memory = self.budget.reserve(3 * text_octets(letter.message), GROUPWARE_WAIT).await;
         let _memory = memory.map_err(|error| Error::Overloaded(error.to_string().into()))?;
-        let (calendar, Readable { subject, text }) =
-            compute(|| (letter.message.to_string(), Readable::of(letter.message, method, letter.is_update)))
-                .await;
+        let calendar = compute(|| letter.message.to_string()).await;
         let owner = Arc::new(letter.owner.clone());
         let mut deliveries = vec![Delivery::Sent; letter.recipients.len()];
-        for positions in batches(letter.from, letter.recipients) {
+        for positions in batches(letter.from, letter.recipients, letter.languages) {
             let recipients: Vec<Address> =
                 positions.iter().map(|at| letter.recipients[*at].clone()).collect();
+            let language = letter.languages.of(&recipients[0]);
+            let Readable { subject, text } =
+                compute(|| Readable::of(letter.message, method, letter.is_update, language)).await;
             let mail = MeetingMail {
                 id: queue_id(letter, &recipients),
                 author: letter.from,
@@ -81,7 +82,7 @@ impl Mailer for SubmittingMailer {
 /// Returns the queue id of the mail to each recipient of a letter.
 pub(in crate::scheduling) fn queue_ids(letter: &Letter<'_>) -> BTreeMap<usize, QueueId> {
     let mut ids = BTreeMap::new();
-    for positions in batches(letter.from, letter.recipients) {
+    for positions in batches(letter.from, letter.recipients, letter.languages) {
         let recipients: Vec<Address> = positions.iter().map(|at| letter.recipients[*at].clone()).collect();
         let id = queue_id(letter, &recipients);
         ids.extend(positions.into_iter().map(|at| (at, id)));
@@ -100,11 +101,12 @@ fn text_octets(component: &Component) -> usize {
 }
 
 /// Returns the positions of the recipients of each mail. Colleagues get their own, which no daily limit stops, and so
-/// do addresses that need SMTPUTF8, which not every server has.
-fn batches(from: &Address, recipients: &[Address]) -> Vec<Vec<usize>> {
-    let mut kinds: BTreeMap<(bool, bool), Vec<usize>> = BTreeMap::new();
+/// do addresses that need SMTPUTF8, which not every server has, and the readers of each language.
+fn batches(from: &Address, recipients: &[Address], languages: &Languages) -> Vec<Vec<usize>> {
+    let mut kinds: BTreeMap<(bool, bool, &str), Vec<usize>> = BTreeMap::new();
     for (position, address) in recipients.iter().enumerate() {
-        let kind = (address.domain() != from.domain(), address.local_part().is_ascii());
+        let kind =
+            (address.domain() != from.domain(), address.local_part().is_ascii(), languages.of(address).tag());
         kinds.entry(kind).or_default().push(position);
     }
     kinds.values().flat_map(|kind| kind.chunks(MEETING_MAIL_RECIPIENTS)).map(<[usize]>::to_vec).collect()
@@ -133,6 +135,7 @@ fn delivery_of(refusal: &Reply) -> Delivery {
 #[cfg(test)]
 mod tests {
     use sterna_gateway_calendar::new_calendar;
+    use sterna_gateway_language::Language;
     use sterna_storage_types::Timestamp;
 
     use super::*;
@@ -143,7 +146,12 @@ mod tests {
         let names = ["ann@a.example", "jürgen@b.example"].map(String::from).into_iter();
         let names = names.chain((0..150).map(|number| format!("{number}@b.example")));
         let all: Vec<Address> = names.map(|name| name.parse().expect("valid")).collect();
-        assert_eq!(batches(&all[0], &all).iter().map(Vec::len).collect::<Vec<_>>(), [1, 1, 100, 50]);
+        let sizes = |languages: &Languages| {
+            batches(&all[0], &all, languages).iter().map(Vec::len).collect::<Vec<_>>()
+        };
+        assert_eq!(sizes(&Languages::default()), [1, 1, 100, 50]);
+        let known = BTreeMap::from([(all[2].clone(), Language::named("de").expect("a catalogue"))]);
+        assert_eq!(sizes(&Languages { known, ..Languages::default() }), [1, 1, 1, 100, 49]);
     }
 
     #[tokio::test]
@@ -154,6 +162,7 @@ mod tests {
         let created = Timestamp::from_millis(1_700_000_000_123);
         let id = OperationId::random();
         let message = &new_calendar();
+        let languages = &Languages::default();
         let letter = Letter {
             id,
             created,
@@ -161,6 +170,7 @@ mod tests {
             delegate: None,
             from: &owner.address,
             recipients,
+            languages,
             is_update: false,
             message,
         };

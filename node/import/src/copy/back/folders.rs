@@ -1,7 +1,7 @@
 //! Gives each mailbox its folder on the old server. Folders are only created: the messages of a mailbox that was
 //! renamed here move one by one.
 
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 
 use sterna_node_api::MailboxView;
 use sterna_storage_mail::mailstore::{FollowedFolder, ImportAction, MailboxName};
@@ -10,12 +10,27 @@ use sterna_storage_types::MailboxId;
 use super::round::{Folder, Round};
 use crate::copy::folder_names;
 use crate::copy::folders::is_within;
-use crate::copy::pairing::folder_id;
-use crate::imap::writer::RemoteFolder;
+use crate::copy::pairing::folder_ids;
+use crate::imap::writer::{Outcome, RemoteFolder};
 use crate::source::SourceFolder;
 
 /// Characters that some servers refuse in a name, such as the dot in the layout Maildir++.
 const DOUBTFUL: [char; 12] = ['.', '/', '\\', '%', '*', '~', '"', ':', '<', '>', '?', '|'];
+
+/// Returns the levels with `_` and this number at the end.
+fn numbered(levels: &[String], number: usize) -> Vec<String> {
+    let mut levels = levels.to_vec();
+    if let Some(last) = levels.last_mut() {
+        *last = format!("{last}_{number}");
+    }
+    levels
+}
+
+/// Returns whether two folders have the same name on a server that ignores case.
+fn is_alike(one: &[String], other: &[String]) -> bool {
+    one.len() == other.len()
+        && one.iter().zip(other).all(|(one, other)| one.to_lowercase() == other.to_lowercase())
+}
 
 impl Round<'_> {
     /// `unread` has the names of the folders that the import could not list.
@@ -27,25 +42,37 @@ impl Round<'_> {
         self.list_folders(exclude, unread).await?;
         let ids = self.mailboxes.iter().map(|mailbox| MailboxId(mailbox.id)).collect();
         let counts = self.steps.run(ImportAction::Count(ids)).await?.numbers;
-        let mut has_created = false;
-        let mut tried = Vec::new();
-        for (mailbox, count) in self.mailboxes.clone().into_iter().zip(counts) {
-            if self.destination(&mailbox).is_some() || count == 0 && !self.is_users_own(&mailbox) {
-                continue;
+        let mut lacking: Vec<(MailboxView, u64)> = Vec::new();
+        let mut doubtful = Vec::new();
+        for (mailbox, count) in self.mailboxes.iter().zip(counts) {
+            if self.destination(mailbox).is_none() && (count > 0 || self.is_users_own(mailbox)) {
+                let is_doubtful = mailbox.name.levels().any(|level| level.contains(DOUBTFUL));
+                let list = if is_doubtful { &mut doubtful } else { &mut lacking };
+                list.push((mailbox.clone(), count));
             }
-            let levels = self.levels_for(&mailbox.name, &[]);
-            let plain = self.levels_for(&mailbox.name, &DOUBTFUL);
-            let mut created = self.writer.create(&levels, mailbox.subscribed).await?;
-            if created.is_err() && plain != levels {
-                created = self.writer.create(&plain, mailbox.subscribed).await?;
-            }
-            has_created |= created.is_ok();
-            tried.push((mailbox, count, created.err()));
         }
-        if has_created {
+        // A changed name must not take the folder of a mailbox that really has this name.
+        lacking.append(&mut doubtful);
+        let mut created = HashMap::new();
+        let mut tried = Vec::new();
+        for (mailbox, count) in lacking {
+            let refusal = match Box::pin(self.create_folder(&mailbox, &created)).await? {
+                Ok(levels) => {
+                    created.insert(mailbox.id, levels);
+                    None
+                }
+                Err(refusal) => Some(refusal),
+            };
+            tried.push((mailbox, count, refusal));
+        }
+        if !created.is_empty() {
             self.list_folders(exclude, unread).await?;
         }
-        let pair = |mailbox: &MailboxView| Some((MailboxId(mailbox.id), self.destination(mailbox)?));
+        let pair = |mailbox: &MailboxView| {
+            let is_new = |folder: &Folder| created.get(&mailbox.id) == Some(&folder.levels);
+            let index = self.destination(mailbox).or_else(|| self.folders.iter().position(is_new))?;
+            Some((MailboxId(mailbox.id), index))
+        };
         self.destinations = self.mailboxes.iter().filter_map(pair).collect();
         for (mailbox, count, refusal) in tried {
             if !self.destinations.contains_key(&MailboxId(mailbox.id)) {
@@ -57,16 +84,49 @@ impl Round<'_> {
         self.save_records().await
     }
 
+    /// Creates the folder of a mailbox, and returns its levels. If the name is refused or taken, it loses its doubtful
+    /// characters, and gets a number if it needs one. `created` has the levels of this round's folders, by mailbox.
+    async fn create_folder(
+        &mut self,
+        mailbox: &MailboxView,
+        created: &HashMap<u64, Vec<String>>,
+    ) -> Outcome<Vec<String>> {
+        let mut refusal = String::new();
+        for levels in self.free_names(&mailbox.name, created) {
+            match self.writer.create(&levels, mailbox.subscribed).await? {
+                Ok(()) => return Ok(Ok(levels)),
+                Err(text) => refusal = text,
+            }
+        }
+        Ok(Err(refusal))
+    }
+
+    /// Returns the one or two names to try for a new folder.
+    fn free_names(&self, name: &MailboxName, created: &HashMap<u64, Vec<String>>) -> Vec<Vec<String>> {
+        let taken: Vec<&Vec<String>> =
+            self.folders.iter().map(|folder| &folder.levels).chain(created.values()).collect();
+        let exact = self.levels_for(name, &[]);
+        let plain = self.levels_for(name, &DOUBTFUL);
+        let mut other = plain.clone();
+        let mut number = 1;
+        while taken.iter().any(|levels| is_alike(levels, &other)) {
+            number += 1;
+            other = numbered(&plain, number);
+        }
+        if exact == other || taken.contains(&&exact) { vec![other] } else { vec![exact, other] }
+    }
+
     async fn list_folders(&mut self, exclude: &[String], unread: &HashSet<String>) -> anyhow::Result<()> {
         let (names, found): (Vec<String>, Vec<SourceFolder>) =
             self.writer.folders().await?.into_iter().unzip();
         let mailbox_names = folder_names::choose(&found, &self.mailboxes);
+        let sources: Vec<&SourceFolder> = found.iter().collect();
+        let ids = folder_ids(self.steps.source, &sources, &self.records);
         self.folders.clear();
-        for ((name, source), mailbox_name) in names.into_iter().zip(found).zip(mailbox_names) {
+        for (((name, source), mailbox_name), id) in names.into_iter().zip(found).zip(mailbox_names).zip(ids) {
             if source.name_only {
                 continue;
             }
-            let id = folder_id(self.steps.source, &source);
             let known = self.records.iter().find(|record| record.id == id && !record.is_vanished);
             let record = known.cloned().unwrap_or_else(|| FollowedFolder {
                 id,
@@ -106,12 +166,21 @@ impl Round<'_> {
         let named = self.folders.iter().enumerate().filter(|(_, folder)| folder.is_named_as(mailbox));
         let best =
             named.min_by_key(|(_, one)| (one.record.is_virtual, one.is_excluded, !one.has_special_use));
-        let position = |replaced: &[char]| {
-            let levels = self.levels_for(&mailbox.name, replaced);
-            self.folders.iter().position(|folder| folder.levels == levels)
+        let is_own = |folder: &Folder| {
+            folder.record.mailbox == Some(MailboxId(mailbox.id))
+                && !self.mailboxes.iter().any(|one| folder.is_named_as(one))
+                && self.is_form_of(&folder.levels, &mailbox.name)
         };
-        let is_free = |index: &usize| !self.mailboxes.iter().any(|one| self.folders[*index].is_named_as(one));
-        best.map(|(index, _)| index).or_else(|| position(&[])).or_else(|| position(&DOUBTFUL).filter(is_free))
+        best.map(|(index, _)| index).or_else(|| self.folders.iter().position(is_own))
+    }
+
+    /// Returns whether [`Self::free_names`] could have chosen these levels. If not, the mailbox was renamed here.
+    fn is_form_of(&self, levels: &[String], name: &MailboxName) -> bool {
+        let plain = self.levels_for(name, &DOUBTFUL);
+        let number = levels.last().and_then(|last| last.rsplit_once('_')?.1.parse::<usize>().ok());
+        let is_numbered = number.is_some_and(|number| levels == numbered(&plain, number))
+            && self.folders.iter().any(|folder| is_alike(&folder.levels, &plain));
+        is_numbered || levels == plain || levels == self.levels_for(name, &[])
     }
 
     /// Returns the levels of a new folder. It is below the folder of the nearest superior that has one. In the

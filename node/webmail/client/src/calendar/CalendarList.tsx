@@ -5,23 +5,18 @@ import { useState } from "preact/hooks";
 import { errorText, isolate, start, t } from "../core";
 import { Button, Dialog, IconButton, Menu, TextField, confirm, showDialog, toastError } from "../ui";
 import { COLORS, type OwnedCalendar, calendarKey, createCalendar, destroyCalendar, ownerNote, updateCalendar } from "./calendars";
-import { alertChanges, reminderMinutes } from "./draft";
-import { ReminderField } from "./ReminderField";
 
-const SHARING_HREF = "/#/mine/calendars";
+const SHARING_HREF = "/#/mine?tab=calendars";
 
 function CalendarDialog({ calendar, color: usual, onClose }: { calendar?: OwnedCalendar; color: string; onClose: () => void }) {
   const [name, setName] = useState(calendar?.name ?? "");
   const [color, setColor] = useState(usual);
-  const alerts = calendar?.defaultAlertsWithTime;
-  const [reminder, setReminder] = useState(reminderMinutes(alerts));
   const [isSaving, setSaving] = useState(false);
   const [error, setError] = useState<string>();
   const save = () => {
     if (isSaving) return;
     setSaving(true);
-    const chosen = reminder !== reminderMinutes(alerts) && { defaultAlertsWithTime: alertChanges({ alerts }, reminder).alerts };
-    const changes = { name: name.trim(), ...(color !== usual && { color }), ...chosen };
+    const changes = { name: name.trim(), ...(color !== usual && { color }) };
     const saved = calendar ? updateCalendar(calendar, changes) : createCalendar(start.accountId, changes.name, color);
     saved.then(onClose, (failure: unknown) => setError(errorText(failure))).finally(() => setSaving(false));
   };
@@ -41,14 +36,6 @@ function CalendarDialog({ calendar, color: usual, onClose }: { calendar?: OwnedC
             <input key={one} type="radio" name="color" aria-label={names[place]} style={{ "--color": one }} checked={one === color} onChange={() => setColor(one)} />
           ))}
         </div>
-        {calendar?.isDefault && calendar.owner.isUser && (
-          <ReminderField
-            label={t("Default reminder")}
-            none={t("As the organizer suggests")}
-            draft={{ reminder, isAllDay: false }}
-            onChange={(changes) => setReminder(changes.reminder)}
-          />
-        )}
       </div>
     </Dialog>
   );

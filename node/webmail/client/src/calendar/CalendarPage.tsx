@@ -6,25 +6,23 @@ import "./event.css";
 
 import { CalendarDays, ChevronLeft, ChevronRight, Plus, Search } from "lucide";
 import { useEffect, useState } from "preact/hooks";
-import { CAPABILITY, accountsWith, choicePreference, isPhone, isolate, navigate, route, t, usePush, useTitle } from "../core";
-import { Banner, Button, Empty, Fab, Failure, IconButton, Segmented, Skeleton, Spinner, Workspace, closeDrawer } from "../ui";
+import { CAPABILITY, accountsWith, choicePreference, firstWeekday, isPhone, isolate, navigate, route, t, usePush, useShortcuts, useTitle } from "../core";
+import { Banner, Button, Empty, Fab, Failure, IconButton, MiniMonth, Segmented, Skeleton, Spinner, Workspace, closeDrawer } from "../ui";
 import { pendingChanges } from "./actions";
 import { Agenda, type OnOpen, byEachDay, byFirstDay } from "./Agenda";
 import { CalendarList } from "./CalendarList";
-import { type OwnedCalendar, calendars, loadCalendars } from "./calendars";
+import { type OwnedCalendar, calendarKey, calendars, loadCalendars } from "./calendars";
 import { Details } from "./Details";
 import { editNew, usualTimes } from "./Editor";
 import { type Entries, type Entry, readEntries, searchEntries, withRooms } from "./entries";
 import { focusEntry } from "./focus";
-import { dayText, daysText, firstWeekday } from "./format";
+import { withForeseen } from "./foreseen";
+import { dayText, daysText } from "./format";
 import { Grid } from "./Grid";
-import { MiniMonth } from "./MiniMonth";
 import { VIEWS, type View, daysOfView, placeHref, turned } from "./place";
 import { useCalendarShortcuts } from "./shortcuts";
 import { addDays, isDay, spanOfDays, today } from "./time";
 import { useLoaded } from "./use-loaded";
-
-const NO_ENTRIES: Entry[] = [];
 
 interface Place {
   view: View;
@@ -97,8 +95,9 @@ function Events({ place, all }: { place: Place; all: OwnedCalendar[] }) {
     ...(await withRooms(await (search === undefined ? readEntries(shown, { span }, signal) : searchEntries(shown, search, signal)), signal)),
     period,
   });
-  const { value, error, isCurrent, isFresh, reload } = useLoaded(period + JSON.stringify(shown), load);
-  const entries = value?.list ?? NO_ENTRIES;
+  const { value, error, isCurrent, isFresh, seen, reload } = useLoaded(period + JSON.stringify(shown), load);
+  const shownKeys = shown.map(calendarKey);
+  const entries = withForeseen(value?.list ?? [], seen).filter(({ calendar }) => shownKeys.includes(calendarKey(calendar)));
   const [open, setOpen] = useState<{ entry: Entry; anchor: DOMRect }>();
   const onOpen: OnOpen = (entry, element) => setOpen({ entry, anchor: element.getBoundingClientRect() });
   const close = () => {
@@ -132,10 +131,11 @@ export function CalendarPage() {
     closeDrawer();
     void editNew(usualTimes(place.day));
   };
+  useShortcuts(t("Calendar"), [{ keys: "c", label: t("New event"), run: create }]);
   const sidebar = (
     <>
       <Button class="sidebar-action" variant="primary" icon={Plus} onClick={create}>{t("New event")}</Button>
-      <MiniMonth view={place.view} day={place.day} />
+      <MiniMonth day={place.day} hrefOf={(day) => placeHref(place.view, day)} />
       {all && <CalendarList calendars={all} />}
     </>
   );

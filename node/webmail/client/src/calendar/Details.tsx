@@ -1,18 +1,17 @@
 // The popover that shows an event, with the answers of its guests and what the user can do with it.
 
-import { Bell, CalendarDays, CircleDashed, Pencil, Text, Trash2, Users, X } from "lucide";
+import { Bell, CalendarDays, CircleDashed, Pencil, Trash2, Users, X } from "lucide";
 import { useState } from "preact/hooks";
 import { isolate, plural, t } from "../core";
-import { PlainText } from "../safe";
 import { Banner, Failure, Icon, IconButton, Popover, Segmented } from "../ui";
 import { deleteEntry } from "./actions";
 import { ownerNote } from "./calendars";
-import { draftOf } from "./draft";
-import { descriptionOf, editEntry } from "./Editor";
+import { draftOf, reminderMinutes } from "./draft";
+import { editEntry } from "./Editor";
 import { type Entry, type Opened, answerOf, isOccurrence, mayWrite, openEntry } from "./entries";
 import { ANSWER_ICONS, AnswerButtons, Fact, Facts } from "./Facts";
 import { answerText, reminderText, titleOf } from "./format";
-import { inviteesOf, isRoom, nameOf, personOf } from "./people";
+import { inviteesOf, isOptional, isRoom, nameOf, personOf } from "./people";
 import type { EventData, Participant } from "./types";
 import { useLoaded } from "./use-loaded";
 import { writeAnswer } from "./writes";
@@ -27,6 +26,7 @@ function Guest({ guest }: { guest: Participant }) {
     <li class={`event-guest is-${answer}`}>
       <Icon icon={icon} size={14} />
       <bdi class="truncate" title={person.email}>{nameOf(person)}</bdi>
+      {isOptional(guest) && <span class="muted small">{t("Optional")} ·</span>}
       <span class="muted small">{isUnreached(guest) ? t("Not delivered") : answerText(status)}</span>
     </li>
   );
@@ -64,11 +64,11 @@ export function Details({ entry, anchor, onClose }: { entry: Entry; anchor: DOMR
   const { calendar } = entry;
   const title = titleOf({ event, calendar });
   const guests = opened ? inviteesOf(event) : [];
-  const description = descriptionOf(event);
-  const { reminder, isAllDay, isPrivate } = draftOf(event);
-  const closingFor = (action: (entry: Entry) => Promise<void>) => () => {
+  const { isAllDay, isPrivate } = draftOf(event);
+  const reminders = new Set(Object.values(event.alerts ?? {}).flatMap((alert) => reminderMinutes({ alert }) ?? []));
+  const closingFor = (action: (entry: Entry, opened?: Opened) => Promise<void>) => () => {
     onClose();
-    void action(entry);
+    void action(entry, opened);
   };
   return (
     <Popover anchor={anchor} label={title} onClose={onClose} class="event-details">
@@ -89,8 +89,7 @@ export function Details({ entry, anchor, onClose }: { entry: Entry; anchor: DOMR
               <ul>{guests.map((guest) => <Guest key={guest.calendarAddress} guest={guest} />)}</ul>
             </Fact>
           )}
-          {description && <Fact icon={Text} label={t("Description")}><PlainText text={description} /></Fact>}
-          {reminder !== null && <Fact icon={Bell} label={t("Reminder")}>{reminderText(reminder, isAllDay)}</Fact>}
+          {reminders.size > 0 && <Fact icon={Bell} label={t("Reminder")}>{[...reminders].map((minutes) => <div key={minutes}>{reminderText(minutes, isAllDay)}</div>)}</Fact>}
           <Fact icon={CalendarDays} label={t("Calendar")}>
             <bdi>{calendar.name}</bdi>
             {ownerNote(calendar) && <span class="muted"> · <bdi>{ownerNote(calendar)}</bdi></span>}

@@ -4,11 +4,12 @@ import { useSignal } from "@preact/signals";
 import { useState } from "preact/hooks";
 import { isValidAddress } from "../contacts";
 import { errorText, isolate, randomId, t } from "../core";
-import { htmlToText } from "../safe";
-import { Banner, Button, Checkbox, Dialog, Select, TextArea, TextField, confirm, showDialog, toastError } from "../ui";
+import { Banner, Button, Checkbox, Dialog, Select, TextArea, TextField, confirm, loadForEditor, showDialog, toastError } from "../ui";
 import { saveEdit, saveNew } from "./actions";
-import { type OwnedCalendar, actsAsOwner, calendarKey, defaultCalendar, knownCalendars, ownerNote } from "./calendars";
-import { type Draft, type DraftTimes, draftOf, isSame, timesOf, reminderMinutes } from "./draft";
+import { type OwnedCalendar, actsAsOwner, calendarKey, calendars, defaultCalendar, knownCalendars, ownerNote } from "./calendars";
+import { defaultReminder } from "./default-reminders";
+import { descriptionOf, isFormatted } from "./description";
+import { type Draft, type DraftTimes, draftOf, invitedBy, isSame, timesOf } from "./draft";
 import { type Entry, type Opened, mayEdit, openEntry } from "./entries";
 import { titleOf, whenText } from "./format";
 import { MeetingFields } from "./MeetingFields";
@@ -17,10 +18,6 @@ import { ReminderField } from "./ReminderField";
 import { RepeatFields } from "./RepeatFields";
 import { HOUR, at, dayOf, today, toLocal, userZone } from "./time";
 import { TimeFields, endsBeforeStart } from "./TimeFields";
-import type { EventData } from "./types";
-
-/** In minutes before the start. Those for whole days are at nine in the morning. */
-const USUAL_REMINDER = 10;
 
 interface Props {
   before: Draft;
@@ -28,11 +25,13 @@ interface Props {
   choices: OwnedCalendar[];
   calendar: OwnedCalendar;
   opened?: Opened;
+  /** The title that was typed while the editor loaded. */
+  typed?: string;
   onClose: () => void;
 }
 
 function problemOf(draft: Draft, before: Draft): string | undefined {
-  const wrong = draft.guests.find(({ email }) => !isValidAddress(email) && !before.guests.some((old) => old.email === email));
+  const wrong = invitedBy(draft).find(({ email }) => !isValidAddress(email) && !invitedBy(before).some((old) => old.email === email));
   const until = draft.repeat !== "kept" && !isSame(draft.repeat, before.repeat) && draft.repeat?.until;
   if (wrong) return t("“{address}” is not a mail address.", { address: isolate(wrong.email) });
   if (until && until < dayOf(draft.start)) return t("The last date is before the start.");
@@ -49,7 +48,7 @@ function CalendarField(props: { choices: OwnedCalendar[]; calendar: OwnedCalenda
   return <Select label={t("Calendar")} value={calendarKey(calendar)} options={options} onValue={choose} />;
 }
 
-function Fields({ draft, onChange, before, calendar, opened }: Props & { draft: Draft; onChange: (changes: Partial<Draft>) => void }) {
+function Fields({ draft, onChange, before, calendar, choices, opened }: Props & { draft: Draft; onChange: (changes: Partial<Draft>) => void }) {
   if (opened && !mayEdit(opened)) {
     return (
       <div>
@@ -60,7 +59,7 @@ function Fields({ draft, onChange, before, calendar, opened }: Props & { draft: 
     );
   }
   const onTimes = ({ isAllDay, start, end, zone }: DraftTimes) => {
-    const reminder = isAllDay === before.isAllDay ? before.reminder : null;
+    const reminder = isAllDay === before.isAllDay ? before.reminder : defaultReminder(choices, calendar, isAllDay);
     onChange({ isAllDay, start, end, zone, ...(isAllDay !== draft.isAllDay && { reminder }) });
   };
   return (
@@ -72,7 +71,14 @@ function Fields({ draft, onChange, before, calendar, opened }: Props & { draft: 
       )}
       {actsAsOwner(calendar) && <MeetingFields draft={draft} before={before} owner={calendar.owner} opened={opened} onChange={onChange} />}
       <TextField label={t("Place")} value={draft.place} onValue={(place) => onChange({ place })} autocomplete="off" dir="auto" />
-      <TextArea label={t("Description")} rows={3} value={draft.description} onValue={(description) => onChange({ description })} dir="auto" />
+      <TextArea
+        label={t("Description")}
+        hint={opened && isFormatted(opened.event) && t("If you change this text, it loses its formatting and images.")}
+        rows={3}
+        value={draft.description}
+        onValue={(description) => onChange({ description })}
+        dir="auto"
+      />
     </>
   );
 }
@@ -80,7 +86,7 @@ function Fields({ draft, onChange, before, calendar, opened }: Props & { draft: 
 function Editor(props: Props) {
   const { before, choices, opened, onClose } = props;
   // A signal, because the field for guests reports its last entry within the event that submits the form.
-  const state = useSignal(before);
+  const state = useSignal({ ...before, title: props.typed ?? before.title });
   const isSaving = useSignal(false);
   const [calendar, setCalendar] = useState(props.calendar);
   const [problem, setProblem] = useState<string>();
@@ -90,7 +96,7 @@ function Editor(props: Props) {
   const onChange = (changes: Partial<Draft>) => void (state.value = { ...state.value, ...changes });
   const chooseCalendar = (chosen: OwnedCalendar) => {
     setCalendar(chosen);
-    onChange({ calendarId: chosen.id, ...(!actsAsOwner(chosen) && { guests: [], room: null, isPrivate: false }) });
+    onChange({ calendarId: chosen.id, ...(!actsAsOwner(chosen) && { guests: [], optionalGuests: [], room: null, isPrivate: false }) });
   };
   const store = async (after: Draft) => {
     if (opened) return saveEdit(await openEntry(opened), before, after);
@@ -109,7 +115,7 @@ function Editor(props: Props) {
     const question = { title: t("Discard your changes?"), action: t("Discard"), danger: true };
     if (isSame(before, state.value) || (await confirm(question))) onClose();
   };
-  const invites = !opened && (draft.guests.length > 0 || draft.room !== null);
+  const invites = !opened && invitedBy(draft).length > 0;
   const footer = (
     <>
       {problem && <div class="event-problem" role="alert"><Banner tone="bad">{problem}</Banner></div>}
@@ -123,7 +129,7 @@ function Editor(props: Props) {
         <Fields {...props} calendar={calendar} draft={draft} onChange={onChange} />
         <div class="event-columns">
           <CalendarField choices={choices} calendar={calendar} onChoice={chooseCalendar} />
-          <ReminderField label={t("Reminder")} draft={draft} onChange={onChange} />
+          <ReminderField draft={draft} onChange={onChange} />
         </div>
         <div class="row event-wrap">
           <Checkbox label={t("Show me as busy")} checked={!draft.isFree} onValue={(isBusy) => onChange({ isFree: !isBusy })} />
@@ -145,14 +151,17 @@ export function usualTimes(day: string): DraftTimes {
 /** Opens the editor for a new event, and resolves when it is closed. */
 export async function editNew(given: Partial<Draft>): Promise<void> {
   try {
-    const all = await knownCalendars();
+    const known = calendars.peek();
+    const field = { label: t("Title"), value: given.title ?? "" };
+    const loaded = known ? { data: known } : await loadForEditor({ title: t("New event"), field }, knownCalendars());
+    if (!loaded) return;
+    const { data: all, typed } = loaded;
     const calendar = defaultCalendar(all);
     if (!calendar) throw new Error(t("You have no calendar that you may change."));
-    const reminder = given.isAllDay ? reminderMinutes(calendar.defaultAlertsWithoutTime) : (reminderMinutes(calendar.defaultAlertsWithTime) ?? USUAL_REMINDER);
-    const usual = { reminder, isFree: given.isAllDay === true };
+    const usual = { reminder: defaultReminder(all, calendar, given.isAllDay === true), isFree: given.isAllDay === true };
     const blank = draftOf({ uid: "", start: at(today()) });
     const before = { ...blank, ...usualTimes(today()), ...usual, calendarId: calendar.id, ...given };
-    await show({ before, calendar, choices: all.filter(({ myRights }) => myRights.mayWriteAll) });
+    await show({ before, typed, calendar, choices: all.filter(({ myRights }) => myRights.mayWriteAll) });
   } catch (error) {
     toastError(error);
   }
@@ -162,17 +171,19 @@ export function newEvent(given: { title?: string; guests?: Person[] }): void {
   void editNew({ title: given.title ?? "", guests: given.guests ?? [] });
 }
 
-/** Returns the description of an event as plain text. */
-export const descriptionOf = ({ description, descriptionContentType }: EventData): string =>
-  descriptionContentType?.startsWith("text/html") ? htmlToText(description ?? "") : (description ?? "");
-
-export async function editEntry(entry: Pick<Entry, "event" | "calendar">): Promise<void> {
+/** `whole` is the whole event, if the page has it. */
+export async function editEntry(entry: Pick<Entry, "event" | "calendar">, whole?: Opened): Promise<void> {
   try {
-    const [opened, all] = await Promise.all([openEntry(entry), knownCalendars()]);
+    const all = await knownCalendars();
+    const field = mayEdit(entry) ? { label: t("Title"), value: entry.event.title ?? "" } : undefined;
+    const loaded = whole ? { data: whole } : await loadForEditor({ title: t("Edit event"), field }, openEntry(entry));
+    if (!loaded) return;
+    const opened = loaded.data;
+    const typed = loaded.typed === field?.value ? undefined : loaded.typed;
     const { calendar, event, series } = opened;
     if (event.isShortened) throw new Error(t("This event is too large to show in full or to edit here."));
     const choices = all.filter(({ owner, myRights }) => owner.accountId === calendar.owner.accountId && myRights.mayWriteAll);
-    await show({ before: { ...draftOf(event, series), description: descriptionOf(event) }, calendar, choices, opened });
+    await show({ before: { ...draftOf(event, series), description: descriptionOf(event) }, typed, calendar, choices, opened });
   } catch (error) {
     toastError(error);
   }

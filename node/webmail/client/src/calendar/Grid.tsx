@@ -1,19 +1,19 @@
 // The views of a day, a week and a month, which EventCalendar draws. It is given local times without a zone.
 
 import type { Calendar } from "@event-calendar/core";
-import { useLayoutEffect, useMemo, useRef } from "preact/hooks";
-import { formatTime, isPhone, locale, navigate, t } from "../core";
-import { Spinner } from "../ui";
+import { useEffect, useLayoutEffect, useMemo, useRef } from "preact/hooks";
+import { browserZone, firstWeekday, formatTime, isClock12, isPhone, locale, navigate, offsetAt, t } from "../core";
+import { NotLoaded, useOnDemand } from "../ui";
 import { moveEntry } from "./actions";
 import { type OnOpen, classOf, labelOf } from "./Agenda";
 import { type DraftTimes, spanOfDraft, timesOf, withStart } from "./draft";
 import { editNew, usualTimes } from "./Editor";
 import { type Entry, mayEdit } from "./entries";
 import { focusEntry, focusedKey } from "./focus";
-import { dayText, firstWeekday, placeText, titleOf } from "./format";
+import { dayText, placeText, titleOf } from "./format";
 import { type GridLibrary, gridLibrary } from "./grid_loader";
 import { type View, placeHref } from "./place";
-import { DAY, MINUTE, addDays, at, dayOf, fromWall, toInstant, toLocal, userZone, wall } from "./time";
+import { DAY, MINUTE, addDays, at, dayOf, daysBetween, fromWall, startOfWeek, toInstant, toLocal, userZone, wall } from "./time";
 
 interface Props {
   view: Exclude<View, "agenda">;
@@ -97,7 +97,21 @@ function creating(view: View, unselect: () => void): Calendar.Options {
   };
 }
 
-const localOf = (date: Date): string => toLocal(date.getTime());
+/** The library's dates have the grid's time in the fields of the browser's zone. */
+const localOf = (date: Date): string => toLocal(date.getTime(), browserZone());
+
+/** Returns the zone from which the library takes today and the present time. It mistakes an offset of zero for the browser's. */
+function gridZone(): string {
+  const now = Date.now();
+  const own = offsetAt(now, browserZone());
+  // It subtracts the offset that the browser has some hours earlier or later, which differs around a clock change.
+  const offset = offsetAt(now) + offsetAt(now + own, browserZone()) - own;
+  if (offset === own) return "local";
+  return (offset < 0 ? "-" : "+") + fromWall(Math.abs(offset) || MINUTE).slice(11, 16);
+}
+
+/** On a phone, seven columns have no room for a word, so a week scrolls sideways. */
+const isScrolled = (view: View): boolean => view === "week" && isPhone.value;
 
 function dayHeader(date: Date): Calendar.Content {
   const day = dayOf(localOf(date));
@@ -108,12 +122,11 @@ function dayHeader(date: Date): Calendar.Content {
 function optionsOf(latest: { current: Props }, unselect: () => void): Calendar.Options {
   const { view, day } = latest.current;
   const entryOf = ({ id }: Calendar.Event) => latest.current.entries.find(({ key }) => key === id);
-  const onChange = ({ event, oldEvent, revert }: Calendar.EventDropInfo | Calendar.EventResizeInfo) => {
+  // The library's dates cannot express a time that the browser's clock skips, so only its distances count.
+  const onChange = ({ oldEvent, revert }: Calendar.EventDropInfo | Calendar.EventResizeInfo, delta: Calendar.Duration | undefined, movesStart: boolean) => {
     const entry = entryOf(oldEvent);
-    if (!entry) return;
-    const start = wall(localOf(event.start)) - wall(localOf(oldEvent.start));
-    const end = wall(localOf(event.end)) - wall(localOf(oldEvent.end));
-    if (start || end) void moveEntry(entry, (times) => shifted(times, start, start || end)).then((isMoved) => isMoved || revert());
+    const ms = delta ? delta.days * DAY + delta.seconds * 1000 : 0;
+    if (entry && ms) void moveEntry(entry, (times) => shifted(times, movesStart ? ms : 0, ms)).then((isMoved) => isMoved || revert());
   };
   return {
     ...creating(view, unselect),
@@ -127,7 +140,10 @@ function optionsOf(latest: { current: Props }, unselect: () => void): Calendar.O
     scrollTime: "07:30:00",
     snapDuration: "00:15:00",
     slotEventOverlap: false,
-    slotLabelFormat: { hour: "numeric" },
+    timeZone: gridZone(),
+    columnWidth: isScrolled(view) ? "7.8rem" : undefined,
+    slotLabelFormat: isClock12() ? { hour: "numeric", hourCycle: "h12" } : { hour: "2-digit", minute: "2-digit", hourCycle: "h23" },
+    eventTimeFormat: { hour: "numeric", minute: "2-digit", hourCycle: isClock12() ? "h12" : "h23" },
     longPressDelay: 400,
     dayMaxEvents: true,
     dayHeaderFormat: view === "month" ? { weekday: "short" } : dayHeader,
@@ -147,8 +163,8 @@ function optionsOf(latest: { current: Props }, unselect: () => void): Calendar.O
       jsEvent.preventDefault();
       if (entry) latest.current.onOpen(entry, el);
     },
-    eventDrop: onChange,
-    eventResize: onChange,
+    eventDrop: (info) => onChange(info, info.delta, true),
+    eventResize: (info) => onChange(info, info.endDelta, false),
   };
 }
 
@@ -159,7 +175,7 @@ function LoadedGrid({ library, ...props }: Props & { library: GridLibrary }) {
   const grid = useRef<Calendar>();
   const latest = useRef(props);
   latest.current = props;
-  const language = locale();
+  const settings = [locale(), userZone(), gridZone(), isClock12(), firstWeekday(), isScrolled(view)].join();
   useLayoutEffect(() => {
     if (!box.current) return undefined;
     const options = optionsOf(latest, () => grid.current?.unselect());
@@ -173,8 +189,13 @@ function LoadedGrid({ library, ...props }: Props & { library: GridLibrary }) {
       grid.current = undefined;
       void destroyCalendar(created);
     };
-  }, [view, language]);
+  }, [view, settings]);
   useLayoutEffect(() => void grid.current?.setOption("date", day), [day]);
+  useEffect(() => {
+    const hours = isScrolled(view) ? box.current?.querySelector(".ec-main") : undefined;
+    const width = box.current?.querySelector(".ec-col-head")?.clientWidth ?? 0;
+    if (hours) hours.scrollLeft = daysBetween(startOfWeek(day, firstWeekday()), day) * width;
+  }, [view, day, settings]);
   // Each event gets a new element, which ends a drag and loses the focus. Most reloads bring no change.
   const content = useMemo(() => JSON.stringify(entries), [entries]);
   useLayoutEffect(() => {
@@ -182,11 +203,11 @@ function LoadedGrid({ library, ...props }: Props & { library: GridLibrary }) {
     grid.current?.setOption("events", entries.map((entry) => inputOf(entry, view)));
     // The grid is drawn in a microtask that is queued by now.
     if (focused) queueMicrotask(() => focusEntry(focused));
-  }, [content, view, language]);
+  }, [content, view, settings]);
   return <div ref={box} class={`calendar-grid is-${view}`} />;
 }
 
 export function Grid(props: Props) {
-  const library = gridLibrary();
-  return library ? <LoadedGrid {...props} library={library} /> : <Spinner />;
+  const loading = useOnDemand(gridLibrary);
+  return loading.loaded ? <LoadedGrid {...props} library={loading.loaded} /> : <NotLoaded {...loading} />;
 }

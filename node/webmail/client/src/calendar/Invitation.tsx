@@ -1,18 +1,20 @@
 // Shows the invitation, cancellation, answer or calendar file in a message, beside the user's day.
 
-import { CalendarCheck, CalendarDays, CalendarPlus, Trash2, TriangleAlert } from "lucide";
+import { CalendarCheck, CalendarDays, CalendarPlus, Trash2, TriangleAlert, Users } from "lucide";
 import { useEffect, useState } from "preact/hooks";
 import { CAPABILITY, type Id, accountsWith, isolate, plural, t } from "../core";
 import { Badge, Banner, Button, Failure, Icon, Skeleton, toast, toastError } from "../ui";
 import { deleteEntry } from "./actions";
 import { defaultCalendar } from "./calendars";
+import { defaultAlerts } from "./default-reminders";
 import { isSame } from "./draft";
 import { type Entry, answerOf } from "./entries";
-import { AnswerButtons, Facts } from "./Facts";
+import { AnswerButtons, Fact, Facts, type Mail } from "./Facts";
 import { datesText, dayText, timeOnDay, titleOf } from "./format";
 import { type Comparison, type Parsed, compareWithCalendar, parseEvents } from "./invitation-data";
 import { answererOf, invitationAlerts, ownCopy } from "./itip";
-import { emailOf, nameOf, participantsOf, personOf } from "./people";
+import type { MailFiles } from "./Links";
+import { emailOf, inviteeOf, isOptional, nameOf, participantsOf, personOf } from "./people";
 import { placeHref } from "./place";
 import { overlaps, spanOf } from "./time";
 import type { Answer, EventData } from "./types";
@@ -160,7 +162,7 @@ function Actions({ sent, comparison: { own, standing, stored } }: Props) {
   }
   if (standing !== "absent" || !calendar) return null;
   const { owner } = calendar;
-  const alerts = sent.method === "request" && { alerts: invitationAlerts(sent, calendar) };
+  const alerts = sent.method === "request" && { alerts: invitationAlerts(sent, defaultAlerts(own, calendar, sent.showWithoutTime === true)) };
   const add = (answer?: Answer) =>
     createEvent(owner, { ...ownCopy(sent, owner, answer), ...alerts, calendarIds: { [calendar.id]: true } }, answer !== undefined);
   const addQuietly = () => void add().then(() => toast(t("Event saved")), toastError);
@@ -173,13 +175,17 @@ function Actions({ sent, comparison: { own, standing, stored } }: Props) {
   );
 }
 
-function Card({ sent, from, blobId }: Omit<Props, "comparison">) {
+/** An answer need not repeat what the user has written. */
+const briefly = (event: EventData): EventData => ({ ...event, description: null, htmlDescription: null, links: null });
+
+function Card({ sent, from, blobId, mail }: Omit<Props, "comparison"> & { mail: Mail }) {
   const { value: comparison, error, reload } = useLoaded(sent.uid, (signal) => compareWithCalendar(sent, signal));
   if (comparison === null) return null;
   if (!comparison) return error === undefined ? <Skeleton rows={2} /> : <Failure error={error} onRetry={reload} />;
   const props = { sent, from, blobId, comparison };
   const [tone, text] = noticeOf(props) ?? [];
   const shown = sent.method === "counter" && sent.start ? sent : comparison.shown;
+  const [, invitee] = inviteeOf(shown, comparison.own[0]?.owner.emails ?? []) ?? [];
   const isLive = isFromOrganizer(sent) && !["cancelled", "foreign"].includes(comparison.standing);
   return (
     <div class="invitation-card">
@@ -187,7 +193,9 @@ function Card({ sent, from, blobId }: Omit<Props, "comparison">) {
         <h3><Icon icon={CalendarDays} /><bdi>{shown.title || t("(No title)")}</bdi></h3>
         {text && <Banner tone={tone}>{text}</Banner>}
         <Offer {...props} />
-        <Facts event={shown} series={comparison.stored?.event ?? shown} />
+        <Facts event={isFromOrganizer(sent) ? shown : briefly(shown)} series={comparison.stored?.event ?? shown} mail={mail}>
+          {isOptional(invitee) && <Fact icon={Users} label={t("Guests")}>{t("Your attendance is optional.")}</Fact>}
+        </Facts>
         {isFromOrganizer(sent) && <div class="row event-wrap"><Actions {...props} /></div>}
       </div>
       {isLive && <DayBeside {...props} />}
@@ -195,7 +203,12 @@ function Card({ sent, from, blobId }: Omit<Props, "comparison">) {
   );
 }
 
-export function Invitation({ accountId, blobId, from }: { accountId: Id; blobId: Id; from: string }) {
+interface Message {
+  attachments: MailFiles["parts"];
+  bodyValues: Record<string, { value: string }>;
+}
+
+export function Invitation({ accountId, blobId, from, message }: { accountId: Id; blobId: Id; from: string; message: Message }) {
   const [parsed, setParsed] = useState<{ partId: Id; file: Parsed }>();
   const hasCalendars = accountsWith(CAPABILITY.calendars).some(({ isPersonal }) => isPersonal);
   useEffect(() => {
@@ -208,9 +221,10 @@ export function Invitation({ accountId, blobId, from }: { accountId: Id; blobId:
   const events = parsed?.partId === blobId ? parsed.file.events : [];
   const ownBlobId = events.length === 1 ? parsed?.file.blobId : undefined;
   if (events.length === 0) return null;
+  const mail = { accountId, parts: message.attachments, texts: Object.values(message.bodyValues).map(({ value }) => value) };
   return (
     <div class="invitation" role="group" aria-label={t("Invitation")}>
-      {events.slice(0, SHOWN_EVENTS).map((sent) => <Card key={`${blobId}/${sent.uid}`} sent={sent} from={from} blobId={ownBlobId} />)}
+      {events.slice(0, SHOWN_EVENTS).map((sent) => <Card key={`${blobId}/${sent.uid}`} sent={sent} from={from} blobId={ownBlobId} mail={mail} />)}
       {events.length > SHOWN_EVENTS && (
         <p class="muted small">{t("This file has {count} events. My account can import all of them.", { count: events.length })}</p>
       )}

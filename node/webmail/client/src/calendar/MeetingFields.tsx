@@ -1,7 +1,7 @@
 // The editor's fields for guests and a room, with the times at which they are busy.
 
-import { CalendarSearch } from "lucide";
-import { useMemo } from "preact/hooks";
+import { CalendarSearch, UserPlus } from "lucide";
+import { useMemo, useRef, useState } from "preact/hooks";
 import { RecipientField, isValidAddress, listRooms } from "../contacts";
 import { formatDate, formatTime, t } from "../core";
 import { Button, Select } from "../ui";
@@ -95,7 +95,7 @@ function placed({ start, end }: Span, hours: Span) {
   return { left: `${share(start)}%`, width: `${share(end) - share(start)}%` };
 }
 
-function BusyRow(props: { person: Person; busy?: Busy[]; isKnown: boolean; span: Span; spans: Span[]; onStart: (start: number) => void }) {
+function BusyRow(props: { person: Person; isOptional: boolean; busy?: Busy[]; isKnown: boolean; span: Span; spans: Span[]; onStart: (start: number) => void }) {
   const { person, busy, isKnown, span, spans, onStart } = props;
   const hours = hoursAround(span);
   const clashes = clashesOf(spans, busy ?? []);
@@ -107,7 +107,10 @@ function BusyRow(props: { person: Person; busy?: Busy[]; isKnown: boolean; span:
   };
   return (
     <li>
-      <bdi class="truncate">{nameOf(person)}</bdi>
+      <span class="busy-name">
+        <bdi class="truncate">{nameOf(person)}</bdi>
+        {props.isOptional && <span class="muted small">{t("Optional")}</span>}
+      </span>
       <span class={busy ? "busy-track" : "busy-track is-unknown"} onClick={pick}>
         {busy
           ?.filter((period) => overlaps(period, hours))
@@ -130,7 +133,9 @@ function FreeTimes(props: Compared & { people: Person[] }) {
   const day = dayOf(toLocal(span.start));
   const lastDay = dayOf(toLocal(spans.at(-1)?.start ?? span.start));
   const { busyOf, isCurrent } = useBusy(people, spanOfDays(day, addDays(lastDay, SEARCHED_DAYS)), props);
-  const busy = people.flatMap((person) => busyOf(person) ?? []);
+  const isOptional = (person: Person) => draft.optionalGuests.includes(person);
+  // A meeting does not wait for its optional guests.
+  const busy = people.filter((person) => !isOptional(person)).flatMap((person) => busyOf(person) ?? []);
   // A new series needs a time of day that is free on all its days.
   const isNewSeries = spans.length > 1 && !opened?.series.recurrenceRule;
   const avoided = isNewSeries ? foldedOnto(span, spans, busy) : busy;
@@ -152,7 +157,7 @@ function FreeTimes(props: Compared & { people: Person[] }) {
       </div>
       <ul>
         {people.map((person) => (
-          <BusyRow key={person.email} person={person} busy={busyOf(person)} isKnown={isCurrent} span={span} spans={spans} onStart={moveTo} />
+          <BusyRow key={person.email} person={person} isOptional={isOptional(person)} busy={busyOf(person)} isKnown={isCurrent} span={span} spans={spans} onStart={moveTo} />
         ))}
       </ul>
       {next && time && (
@@ -167,15 +172,28 @@ function FreeTimes(props: Compared & { people: Person[] }) {
 
 export function MeetingFields(props: Props) {
   const { draft, owner, onChange } = props;
-  const guests = draft.guests.filter(({ email }) => isValidAddress(email) && emailOf(email) !== owner.email);
+  const [wantsOptional, setWantsOptional] = useState(draft.optionalGuests.length > 0);
+  const field = useRef<HTMLDivElement>(null);
+  const showOptional = () => {
+    setWantsOptional(true);
+    queueMicrotask(() => field.current?.querySelector("input")?.focus());
+  };
+  // A guest that is entered in one field leaves the other.
+  const without = (all: Person[], others: Person[]) => all.filter((one) => others.every(({ email }) => emailOf(email) !== emailOf(one.email)));
+  const guests = [...draft.guests, ...draft.optionalGuests].filter(({ email }) => isValidAddress(email) && emailOf(email) !== owner.email);
   const invited = [...guests.slice(0, COMPARED_PEOPLE), ...(draft.room ? [draft.room] : [])];
   const times = useMemo(() => comparedTimes(props), [draft.start, draft.end, draft.zone, draft.isAllDay, draft.repeat]);
   const spans = times ?? [spanOfDraft(draft)];
   return (
     <div class="event-meeting">
       <div class="event-guests">
-        <RecipientField label={t("Guests")} name="guests" value={draft.guests} onChange={(value) => onChange({ guests: value })} />
+        <RecipientField label={t("Guests")} name="guests" value={draft.guests} onChange={(value) => onChange({ guests: value, optionalGuests: without(draft.optionalGuests, value) })} />
       </div>
+      {wantsOptional ? (
+        <div class="event-guests" ref={field}>
+          <RecipientField label={t("Optional")} name="optional-guests" value={draft.optionalGuests} onChange={(value) => onChange({ optionalGuests: value, guests: without(draft.guests, value) })} />
+        </div>
+      ) : <Button small variant="plain" icon={UserPlus} onClick={showOptional}>{t("Add optional guests")}</Button>}
       <RoomField {...props} spans={spans} />
       {invited.length > 0 && draft.end > draft.start && <FreeTimes {...props} spans={spans} people={[owner, ...invited]} />}
       {invited.length > 0 && !times && <p class="muted small">{t("The other dates of this series are not compared.")}</p>}

@@ -1,30 +1,26 @@
-// The choice of a reminder, for an event or as a calendar's default.
+// The choice of a reminder.
 
 import { t } from "../core";
 import { Select } from "../ui";
 import type { Draft } from "./draft";
 import { reminderText } from "./format";
 
+/** In minutes before the start. Those for whole days are at nine in the morning. */
 const REMINDERS = [0, 5, 10, 15, 30, 60, 120, 1440, 10080];
 const DAY_REMINDERS = [-540, 900, 9540];
 
-interface Props {
-  label: string;
-  /** The text for the choice of none. */
-  none?: string;
-  draft: Pick<Draft, "reminder" | "isAllDay">;
-  onChange: (changes: Pick<Draft, "reminder">) => void;
+/** Returns the usual choices, and the present one. */
+export function reminderOptions(present: number | null, isAllDay: boolean) {
+  const minutes = new Set([...(isAllDay ? DAY_REMINDERS : REMINDERS), ...(present === null ? [] : [present])]);
+  return [...minutes].sort((one, other) => one - other).map((value) => ({ value: String(value), label: reminderText(value, isAllDay) }));
 }
 
-export function ReminderField({ label, none, draft, onChange }: Props) {
-  const own = draft.reminder === null ? [] : [draft.reminder];
-  const minutes = [...new Set([...(draft.isAllDay ? DAY_REMINDERS : REMINDERS), ...own])].sort((one, other) => one - other);
-  const options = minutes.map((value) => ({ value: String(value), label: reminderText(value, draft.isAllDay) }));
+export function ReminderField({ draft, onChange }: { draft: Draft; onChange: (changes: Pick<Draft, "reminder">) => void }) {
   return (
     <Select
-      label={label}
+      label={t("Reminder")}
       value={String(draft.reminder ?? "")}
-      options={[{ value: "", label: none ?? t("No reminder") }, ...options]}
+      options={[{ value: "", label: t("No reminder") }, ...reminderOptions(draft.reminder, draft.isAllDay)]}
       onValue={(value) => onChange({ reminder: value ? Number(value) : null })}
     />
   );

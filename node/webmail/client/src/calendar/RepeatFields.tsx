@@ -2,12 +2,11 @@
 
 import { useState } from "preact/hooks";
 import { t } from "../core";
-import { Select, TextField } from "../ui";
+import { DayField, Select, TextField } from "../ui";
 import type { Draft } from "./draft";
 import { monthlyText, repeatText, weekdayText, weekdays } from "./format";
 import { type Repeat, WEEKDAYS, WORKDAYS, isLastOfMonth, newRepeat, weekdayName } from "./repeat";
 import { addDays } from "./time";
-import { DayField } from "./TimeFields";
 import type { Weekday } from "./types";
 
 const LONGEST_INTERVAL = 99;
@@ -66,7 +65,7 @@ function RuleFields({ repeat, start, onRepeat }: Props) {
         <CountField label={every[frequency]} count={repeat.interval} max={LONGEST_INTERVAL} onCount={(interval) => change({ interval })} />
         <Select label={t("Ends")} value={count ? "count" : until ? "until" : "never"} options={ends} onValue={setEnd} />
         {count && <CountField label={t("Times")} count={count} max={HIGHEST_COUNT} onCount={(other) => change({ count: other })} />}
-        {until && <DayField label={t("Last date")} day={until} onDay={(day) => change({ until: day })} />}
+        {until && <DayField label={t("Last date")} value={until} onValue={(day) => change({ until: day })} />}
       </div>
       {frequency === "weekly" && <DayToggles repeat={repeat} start={start} onRepeat={onRepeat} />}
       {frequency === "monthly" && (

@@ -2,38 +2,11 @@
 
 import { Globe } from "lucide";
 import { useState } from "preact/hooks";
-import { t } from "../core";
-import { Button, Checkbox, Select, TextField } from "../ui";
+import { t, zoneNames, zoneText } from "../core";
+import { Button, Checkbox, ClockField, DayField, Select } from "../ui";
 import { type DraftTimes, spanOfDraft, withStart } from "./draft";
-import { spanText, zoneText } from "./format";
-import { MIDNIGHT, addDays, at, dayOf, isDay, timeOf, toInstant, userZone } from "./time";
-
-interface DayFieldProps {
-  label: string;
-  day: string;
-  onDay: (day: string) => void;
-  error?: string;
-}
-
-/** Reports only complete dates, and keeps what is being typed meanwhile. */
-export function DayField({ label, day, onDay, error }: DayFieldProps) {
-  const [typed, setTyped] = useState<string>();
-  const onValue = (text: string) => {
-    setTyped(isDay(text) ? undefined : text);
-    if (isDay(text)) onDay(text);
-  };
-  const limits = { min: "1000-01-01", max: "9998-12-31" };
-  return <TextField type="date" label={label} value={typed ?? day} onValue={onValue} error={error} required {...limits} />;
-}
-
-function ClockField({ label, local, onLocal }: { label: string; local: string; onLocal: (local: string) => void }) {
-  const [isEmpty, setEmpty] = useState(false);
-  const onValue = (text: string) => {
-    setEmpty(text === "");
-    if (text) onLocal(at(local, `${text.slice(0, 5)}:00`));
-  };
-  return <TextField type="time" label={label} value={isEmpty ? "" : local.slice(11, 16)} onValue={onValue} required />;
-}
+import { spanText } from "./format";
+import { MIDNIGHT, addDays, at, dayOf, timeOf, toInstant, userZone } from "./time";
 
 const focusSelect = (element: HTMLElement | null) => element?.querySelector("select")?.focus();
 
@@ -48,8 +21,8 @@ function ZoneField({ zone, onZone }: { zone: string | null; onZone: (zone: strin
       </Button>
     );
   }
-  const names = new Set([userZone(), zone ?? userZone(), "Etc/UTC", ...Intl.supportedValuesOf("timeZone")]);
-  const options = [...[...names].map((value) => ({ value, label: zoneText(value) })), { value: "", label: floating }];
+  const names = zoneNames(userZone(), zone ?? userZone());
+  const options = [...names.map((value) => ({ value, label: zoneText(value) })), { value: "", label: floating }];
   return (
     <span ref={focusSelect}>
       <Select label={t("Time zone")} hideLabel value={zone ?? ""} options={options} onValue={(value) => onZone(value || null)} />
@@ -79,15 +52,15 @@ export function TimeFields({ times, onTimes }: { times: DraftTimes; onTimes: (ti
   return (
     <div class="event-times">
       <div class={isAllDay ? "event-time-fields is-all-day" : "event-time-fields"}>
-        <DayField label={t("Start date")} day={dayOf(start)} onDay={(day) => moveTo(at(day, timeOf(start)))} />
-        {!isAllDay && <ClockField label={t("Start time")} local={start} onLocal={moveTo} />}
+        <DayField label={t("Start date")} value={dayOf(start)} onValue={(day) => moveTo(at(day, timeOf(start)))} />
+        {!isAllDay && <ClockField label={t("Start time")} value={start.slice(11, 16)} onValue={(time) => moveTo(at(start, `${time}:00`))} />}
         <DayField
           label={t("End date")}
-          day={lastDay}
+          value={lastDay}
           error={endsBeforeStart(times) ? t("The end is before the start.") : undefined}
-          onDay={(day) => onTimes({ ...times, end: isAllDay ? at(addDays(day, 1)) : at(day, timeOf(end)) })}
+          onValue={(day) => onTimes({ ...times, end: isAllDay ? at(addDays(day, 1)) : at(day, timeOf(end)) })}
         />
-        {!isAllDay && <ClockField label={t("End time")} local={end} onLocal={(local) => onTimes({ ...times, end: local })} />}
+        {!isAllDay && <ClockField label={t("End time")} value={end.slice(11, 16)} onValue={(time) => onTimes({ ...times, end: at(end, `${time}:00`) })} />}
       </div>
       <div class="row event-wrap">
         <Checkbox label={t("All day")} checked={isAllDay} onValue={setAllDay} />

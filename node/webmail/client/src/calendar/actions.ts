@@ -4,8 +4,9 @@ import { signal } from "@preact/signals";
 import { isolate, t } from "../core";
 import { choose, confirm, toast, toastError } from "../ui";
 import { type OwnedCalendar, updateCalendar } from "./calendars";
-import { type Draft, type DraftTimes, draftOf, eventOf, hasNewTimes, isSame } from "./draft";
+import { type Draft, type DraftTimes, draftOf, eventOf, hasNewTimes, invitedBy, isSame, lengthOf, timesOf } from "./draft";
 import { type Entry, type Opened, isOccurrence, openEntry } from "./entries";
+import { asksNothing, foresee } from "./foreseen";
 import { titleOf } from "./format";
 import { inviteesOf } from "./people";
 import { settleRoom, watchRoom } from "./rooms";
@@ -13,27 +14,27 @@ import { type Scope, deleteScopes, editScopes, editedEvent, keyOf } from "./seri
 import { type Written, createEvent, writeDeletion, writeEdit } from "./writes";
 
 /** The parts of a draft whose change is sent to the guests. */
-const SHARED = ["title", "place", "description", "repeat", "guests", "room"] as const;
+const SHARED = ["title", "place", "description", "repeat", "guests", "optionalGuests", "room"] as const;
 
-const hasGuests = (draft: Draft): boolean => draft.guests.length > 0 || draft.room !== null;
+const hasGuests = (draft: Draft): boolean => invitedBy(draft).length > 0;
 
 /** The changes that are being stored. */
 export const pendingChanges = signal(0);
 
 let lastReport: ReturnType<typeof toast> | undefined;
 
-/** Waits for a write, and says that it is done. Only the last change can be undone, unless it has sent mail. */
-async function report(text: string, writing: Promise<Written>, hasSent: boolean): Promise<Written> {
+function counted<T>(work: Promise<T>): Promise<T> {
   lastReport?.close();
   pendingChanges.value++;
-  try {
-    const written = await writing;
-    const undo = () => void written.undo().catch((error: unknown) => toastError(error));
-    lastReport = toast(text, hasSent ? {} : { undo });
-    return written;
-  } finally {
-    pendingChanges.value--;
-  }
+  return work.finally(() => pendingChanges.value--);
+}
+
+/** Waits for a write, and says that it is done. Only the last change can be undone, unless it has sent mail. */
+async function report(text: string, writing: Promise<Written>, hasSent: boolean): Promise<Written> {
+  const written = await counted(writing);
+  const undo = () => void written.undo().catch((error: unknown) => toastError(error));
+  lastReport = toast(text, hasSent ? {} : { undo });
+  return written;
 }
 
 function chooseScope(title: string, text: string | undefined, scopes: Scope[]): Promise<Scope | undefined> {
@@ -94,10 +95,14 @@ export function moveEntry(entry: Entry, move: (times: DraftTimes) => DraftTimes)
     return false;
   });
   moves = moved;
+  if (asksNothing(entry)) {
+    const times = move(timesOf(entry.event));
+    foresee(entry.key, { start: times.start, duration: lengthOf(times) }, counted(moved));
+  }
   return moved;
 }
 
-async function deleteOpened(opened: Opened): Promise<void> {
+async function deleteOpened(opened: Opened, reread: () => Promise<Opened> | undefined): Promise<void> {
   const { event, series } = opened;
   const isOrganizer = series.isOrigin !== false;
   const isMeeting = inviteesOf(event).length > 0 && event.status !== "cancelled";
@@ -111,10 +116,20 @@ async function deleteOpened(opened: Opened): Promise<void> {
     const title = t("Delete “{title}”?", { title: isolate(titleOf(opened)) });
     if (!(await confirm({ title, text, action: t("Delete"), danger: true }))) return;
   }
-  if (scope) await report(t("Event deleted"), writeDeletion(opened, scope), Boolean(series.organizerCalendarAddress));
+  if (scope) await report(t("Event deleted"), writeDeletion((await reread()) ?? opened, scope), Boolean(series.organizerCalendarAddress));
 }
 
-export const deleteEntry = (entry: Pick<Entry, "event" | "calendar">): Promise<void> =>
-  openEntry(entry)
-    .then(deleteOpened)
-    .catch((error: unknown) => toastError(error, t("The event was not deleted")));
+/** `opened` is the whole event, if the page has it. */
+export async function deleteEntry(entry: Pick<Entry, "event" | "calendar"> & { key?: string }, opened?: Opened): Promise<void> {
+  const run = async () => {
+    // The question needs no newer version, but the write does.
+    await deleteOpened(opened ?? (await openEntry(entry)), () => (opened ? openEntry(entry) : undefined));
+    return true;
+  };
+  const deleted = run().catch((error: unknown) => {
+    toastError(error, t("The event was not deleted"));
+    return false;
+  });
+  if (entry.key && asksNothing(entry)) foresee(entry.key, null, counted(deleted));
+  await deleted;
+}

@@ -1,7 +1,8 @@
 // An event as the editor holds it, and the changes between two such drafts.
 
 import { randomId } from "../core";
-import { type Person, emailOf, inviteesOf, isOrganizer, isRoom, personOf } from "./people";
+import { placeOf } from "./location";
+import { type Person, emailOf, inviteesOf, isOptional, isOrganizer, isRoom, personOf } from "./people";
 import { type Repeat, firstDayOf, repeatOf, ruleOf } from "./repeat";
 import { DAY, MINUTE, type Span, type Times, at, daysBetween, durationText, parseDuration } from "./time";
 import { spanOf, timeOf, toInstant, toLocal } from "./time";
@@ -28,17 +29,11 @@ export interface Draft extends DraftTimes {
   /** "kept" stands for a rule that the editor cannot express. */
   repeat: Repeat | "kept" | null;
   guests: Person[];
+  optionalGuests: Person[];
   room: Person | null;
 }
 
 export const isSame = (one: unknown, other: unknown): boolean => JSON.stringify(one) === JSON.stringify(other);
-
-/** Returns the id of the location that programs show, and its name. */
-export function placeOf(event: EventData): [id: string | undefined, name: string] {
-  const named = Object.entries(event.locations ?? {}).filter(([, location]) => location.name);
-  const [id, location] = named.find(([key]) => key === event.mainLocationId) ?? named[0] ?? [];
-  return [id, location?.name ?? ""];
-}
 
 /** Returns the alert that the editor shows. */
 export const reminderOf = (event: Pick<EventData, "alerts">): [string, Alert] | undefined =>
@@ -79,7 +74,8 @@ export function draftOf(event: EventData, series: EventData = event): Draft {
     isFree: event.freeBusyStatus === "free",
     isPrivate: event.privacy === "private" || event.privacy === "secret",
     repeat: series.recurrenceRule ? (repeatOf(series.recurrenceRule, series.start) ?? "kept") : null,
-    guests: invitees.filter((one) => one !== room).map(personOf),
+    guests: invitees.filter((one) => one !== room && !isOptional(one)).map(personOf),
+    optionalGuests: invitees.filter((one) => one !== room && isOptional(one)).map(personOf),
     room: room ? personOf(room) : null,
   };
 }
@@ -128,13 +124,19 @@ export function alertChanges(event: Pick<EventData, "alerts">, minutes: number |
   return { alerts: withEntry(event.alerts, id, minutes === null ? undefined : { action: "display", trigger }) };
 }
 
-const invitedBy = (draft: Draft): Person[] => (draft.room ? [...draft.guests, draft.room] : draft.guests);
+export const invitedBy = ({ guests, optionalGuests, room }: Draft): Person[] => [...guests, ...optionalGuests, ...(room ? [room] : [])];
 
 function participantChanges(event: EventData, before: Draft, after: Draft, owner: Person): Changes {
   const lists = (draft: Draft, address: string) =>
     invitedBy(draft).some(({ email }) => emailOf(email) === emailOf(address));
   const old = Object.entries(event.participants ?? {});
-  const kept = old.filter(([, one]) => lists(after, one.calendarAddress) || !lists(before, one.calendarAddress));
+  const roleIn = (draft: Draft, address: string) => (draft.optionalGuests.some(({ email }) => emailOf(email) === emailOf(address)) ? "optional" : "required");
+  const kept = old
+    .filter(([, one]) => lists(after, one.calendarAddress) || !lists(before, one.calendarAddress))
+    .map(([id, one]): [string, Participant] => {
+      const role = roleIn(after, one.calendarAddress);
+      return [id, role === roleIn(before, one.calendarAddress) || isOrganizer(event, one) ? one : { ...one, roles: { [role]: true } }];
+    });
   const add = ({ name, email }: Person, more: Partial<Participant>) => {
     if (kept.some(([, one]) => emailOf(one.calendarAddress) === emailOf(email))) return;
     kept.push([randomId(), { calendarAddress: `mailto:${emailOf(email)}`, ...(name ? { name } : {}), ...more }]);
@@ -144,7 +146,7 @@ function participantChanges(event: EventData, before: Draft, after: Draft, owner
   add({ ...owner, email: organizer }, { roles: { owner: true, chair: true }, participationStatus: "accepted" });
   for (const person of invitedBy(after).filter(({ email }) => !lists(before, email))) {
     const kind = person === after.room ? { kind: "location" } : {};
-    add(person, { ...kind, roles: { required: true }, participationStatus: "needs-action", expectReply: true });
+    add(person, { ...kind, roles: { [roleIn(after, person.email)]: true }, participationStatus: "needs-action", expectReply: true });
   }
   if (kept.every(([, one]) => isOrganizer(meeting, one))) return old.length > 0 ? { participants: null } : {};
   const participants = Object.fromEntries(kept);
@@ -160,12 +162,13 @@ export function detailChanges(event: EventData, before: Draft, after: Draft, own
   return {
     ...(differs("title") && { title: after.title.trim() || null }),
     ...(differs("description") && { description: after.description || null, descriptionContentType: null }),
+    ...(differs("description") && event.htmlDescription && { htmlDescription: null }),
     ...(differs("place") && placeChanges(event, after.place.trim())),
     ...(differs("calendarId") && { calendarIds: { [after.calendarId]: true } }),
     ...(differs("reminder") && alertChanges(event, after.reminder)),
     ...(differs("isFree") && { freeBusyStatus: after.isFree ? "free" : "busy" }),
     ...(differs("isPrivate") && { privacy: after.isPrivate ? "private" : "public" }),
-    ...((differs("guests") || differs("room")) && participantChanges(event, before, after, owner)),
+    ...((differs("guests") || differs("optionalGuests") || differs("room")) && participantChanges(event, before, after, owner)),
   };
 }
 

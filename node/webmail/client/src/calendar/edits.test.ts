@@ -202,3 +202,10 @@ test("only the scopes that can be applied are offered", () => {
 test("an occurrence's id in UTC names its local key", () => {
   assert.equal(keyOf({ ...EVENT, recurrenceId: "2027-03-29T07:00:00", recurrenceIdTimeZone: "Etc/UTC" }, EVENT), "2027-03-29T09:00:00");
 });
+
+test("a guest that becomes optional keeps its answer", () => {
+  const bob = { calendarAddress: "mailto:bob@example.test", roles: { required: true }, participationStatus: "accepted" };
+  const meeting = { ...EVENT, organizerCalendarAddress: `mailto:${OWNER.email}`, participants: { bob } };
+  const { participants } = changed(meeting, ({ guests }) => ({ guests: [], optionalGuests: guests }));
+  assert.deepEqual(participants?.bob, { ...bob, roles: { optional: true } });
+});

@@ -1,7 +1,7 @@
 // The texts for the time of an event, its recurrence, its reminder and the answers to it.
 
-import { formatDate, formatList, formatTime, locale, plural, t } from "../core";
-import { placeOf } from "./draft";
+import { dateFormat, firstWeekday, formatDate, formatList, formatTime, locale, plural, t, zoneText } from "../core";
+import { placeOf } from "./location";
 import { type Entry, isMasked } from "./entries";
 import { inviteesOf, isRoom, nameOf, personOf } from "./people";
 import { type Repeat, WEEKDAYS, WORKDAYS, dayOfMonth, isLastOfMonth, nthOfMonth, repeatOf, weekdayName } from "./repeat";
@@ -18,21 +18,10 @@ export const dayText = (day: string, options: Intl.DateTimeFormatOptions = FULL_
   formatDate(wall(dayOf(day)), { ...options, timeZone: "UTC" });
 
 export const daysText = (first: string, last: string, options: Intl.DateTimeFormatOptions = FULL_DAY): string =>
-  new Intl.DateTimeFormat(locale(), { ...options, timeZone: "UTC" }).formatRange(wall(first), wall(last));
+  dateFormat({ ...options, timeZone: "UTC" }).formatRange(wall(first), wall(last));
 
 export const weekdayText = (day: Weekday, weekday: "long" | "short" | "narrow"): string =>
   dayText(addDays(A_SUNDAY, WEEKDAYS.indexOf(day)), { weekday });
-
-interface WeekInfo {
-  firstDay: number;
-}
-
-/** Returns the day on which the week begins in the user's region; 0 for Sunday. */
-export function firstWeekday(): number {
-  const region: Intl.Locale & { getWeekInfo?: () => WeekInfo; weekInfo?: WeekInfo } = new Intl.Locale(locale());
-  const info = region.getWeekInfo?.() ?? region.weekInfo;
-  return info ? info.firstDay % 7 : Number(region.maximize().region !== "US");
-}
 
 /** Returns the days of the week in the user's order. */
 export const weekdays = (): Weekday[] => [...WEEKDAYS.slice(firstWeekday()), ...WEEKDAYS.slice(0, firstWeekday())];
@@ -42,15 +31,11 @@ export const spanText = ({ start, end }: Span): string =>
     ? `${formatDate(start, FULL_DAY)} · ${clockText({ start, end })}`
     : [start, end].map((instant) => formatDate(instant, { ...FULL_DAY, ...CLOCK })).join(" – ");
 
-const clockFormats = new Map<string, Intl.DateTimeFormat>();
-
 /** Returns the times of a period within one day. */
 function clockText({ start, end }: Span): string {
-  const format = clockFormats.get(locale()) ?? new Intl.DateTimeFormat(locale(), CLOCK);
-  clockFormats.set(locale(), format);
   // For an end at midnight, a range would name the dates.
   const isSameDay = dayOf(toLocal(start)) === dayOf(toLocal(end));
-  return isSameDay ? format.formatRange(start, end) : `${formatTime(start)} – ${formatTime(end)}`;
+  return isSameDay ? dateFormat(CLOCK).formatRange(start, end) : `${formatTime(start)} – ${formatTime(end)}`;
 }
 
 /** Returns when an event takes place, in the user's zone. */
@@ -66,8 +51,6 @@ export function timeOnDay(entry: Span & { event: EventData }, day: string): stri
   if (entry.start < start) return t("Until {time}", { time: formatTime(entry.end) });
   return entry.end > end ? t("From {time}", { time: formatTime(entry.start) }) : clockText(entry);
 }
-
-export const zoneText = (zone: string): string => (zone === "Etc/UTC" ? "UTC" : zone.replaceAll("_", " "));
 
 /** Returns the start in the event's own zone, if the clocks differ there. */
 export function ownZoneText({ start, timeZone, showWithoutTime }: EventData): string | undefined {
@@ -110,7 +93,7 @@ function patternText({ frequency, interval, days, monthly }: Repeat, start: stri
 export function repeatText(repeat: Repeat, start: string): string {
   const rule = patternText(repeat, at(start));
   if (repeat.count) return plural(repeat.count, "{rule}, once", "{rule}, {count} times", { rule });
-  return repeat.until ? t("{rule}, until {date}", { rule, date: dayText(repeat.until, { dateStyle: "medium" }) }) : rule;
+  return repeat.until ? t("{rule}, until {date}", { rule, date: dayText(repeat.until, { year: "numeric", month: "short", day: "numeric" }) }) : rule;
 }
 
 /** Returns how a series repeats, or undefined for an event that does not. */

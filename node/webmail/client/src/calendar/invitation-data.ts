@@ -1,6 +1,6 @@
-// Finds and reads the calendar part of a message, and what the user's calendar has to do with it.
+// Reads the calendar part of a message, and what the user's calendar has to do with it.
 
-import { type Id, call, download, start, upload } from "../core";
+import { type Id, call, download, limits, start, upload } from "../core";
 import { readAvailability } from "./availability";
 import { type OwnedCalendar, knownCalendars } from "./calendars";
 import { clashesOf, comparedFrom, periodOf, spansIn } from "./clashes";
@@ -9,27 +9,6 @@ import { type Standing, standingOf, subjectOf } from "./itip";
 import { keyOf } from "./series";
 import { DAY, type Span, dayOf, spanOf, spanOfDays, toLocal } from "./time";
 import type { EventData } from "./types";
-
-interface Part {
-  type: string;
-  name?: string | null;
-  blobId?: string | null;
-}
-
-/** Returns the part of a message that `Invitation` is to show. */
-export function invitationPart<P extends Part>(parts: readonly P[]): P | undefined {
-  const readable = parts.filter((part) => part.blobId);
-  return (
-    readable.find(({ type }) => type.toLowerCase() === "text/calendar") ??
-    readable.find(({ type, name }) => type.toLowerCase() === "application/ics" || /\.ics$/i.test(name ?? ""))
-  );
-}
-
-/** The lines with which Sterna's own messages begin. They say what the card shows. */
-const SUMMARY =
-  /^(?:Invitation|Updated invitation|Cancelled|Accepted|Declined|Tentative|Answer): .*\r?\n\r?\n(?:(?:When|One occurrence|Originally|Where|Organizer|Attendee): .*(?:\r?\n|$))+\s*/;
-
-export const invitationSummary = (text: string): string => SUMMARY.exec(text)?.[0] ?? "";
 
 export interface Parsed {
   /** The part as a file of the user's own account. */
@@ -40,8 +19,15 @@ export interface Parsed {
 /** Returns the events in a part of a message. */
 export async function parseEvents(accountId: Id, partId: Id, signal: AbortSignal): Promise<Parsed> {
   // An account that shares only its mail has no methods for calendars.
-  const copy = async () => upload(start.accountId, await download(accountId, partId, { signal }), { signal });
-  const blobId = accountId === start.accountId ? partId : (await copy()).blobId;
+  const copy = async () => {
+    const part = await download(accountId, partId, { signal });
+    // The server takes the files of an invitation from its message. The id of a part begins with that of the message.
+    const [messageId = partId, ...path] = /:cid:/i.test(await part.text()) ? partId.split("_") : [];
+    const message = path.length > 0 ? await download(accountId, messageId, { signal }) : undefined;
+    if (!message || message.size > limits().maxSizeUpload) return (await upload(start.accountId, part, { signal })).blobId;
+    return [(await upload(start.accountId, message, { signal })).blobId, ...path].join("_");
+  };
+  const blobId = accountId === start.accountId ? partId : await copy();
   const { parsed } = await call("CalendarEvent/parse", { accountId: start.accountId, blobIds: [blobId] }, { signal });
   return { blobId, events: parsed?.[blobId] ?? [] };
 }

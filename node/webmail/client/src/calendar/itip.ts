@@ -2,11 +2,12 @@
 // Anybody can write such a part, so it changes a stored event only if the server knows its sender, or the user confirms it.
 
 import { randomId } from "../core";
-import { isSame, placeOf, reminderOf } from "./draft";
+import { isSame, reminderOf } from "./draft";
+import { placeOf } from "./location";
 import { type Person, emailOf, inviteeOf, inviteesOf, participantsOf } from "./people";
 import { copyOf } from "./series";
 import { spanOf } from "./time";
-import type { Answer, Calendar, EventData, Participant } from "./types";
+import type { Answer, EventData, Participant } from "./types";
 
 export type Standing =
   /** The calendar does not have the event. */
@@ -53,11 +54,11 @@ export function answererOf(sent: EventData, from: string): Participant | undefin
   return sender ?? (answered.length === 1 ? answered[0] : undefined);
 }
 
-/** Returns the alerts for an invitation: the calendar's default ones, or else the distance that the organizer suggests. */
-export function invitationAlerts(sent: EventData, calendar: Calendar): EventData["alerts"] {
+/** Returns the alerts for an invitation: the default ones, or else the distance that the organizer suggests. */
+export function invitationAlerts(sent: EventData, defaults: EventData["alerts"]): EventData["alerts"] {
   const offset = reminderOf(sent)?.[1].trigger?.offset;
   const suggested = offset ? { [randomId()]: { action: "display", trigger: { "@type": "OffsetTrigger", offset } } } : null;
-  return (sent.showWithoutTime ? calendar.defaultAlertsWithoutTime : calendar.defaultAlertsWithTime) ?? suggested;
+  return defaults ?? suggested;
 }
 
 /** Returns what to store for an event in a message, with the user's answer if there is one. */

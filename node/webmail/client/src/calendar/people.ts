@@ -18,6 +18,7 @@ export const personOf = (participant: Participant): Person => ({
 
 export const nameOf = (person: Person): string => person.name || person.email;
 export const isRoom = (participant: Participant): boolean => participant.kind === "location";
+export const isOptional = (participant?: Participant): boolean => participant?.roles?.optional === true;
 export const participantsOf = (event: EventData): Participant[] => Object.values(event.participants ?? {});
 
 export const isOrganizer = (event: EventData, participant: Participant): boolean =>

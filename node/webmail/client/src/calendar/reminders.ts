@@ -1,6 +1,6 @@
 // Shows the reminders of the user's own events while the webmail is open.
 
-import { CAPABILITY, accountsWith, isolate, navigate, notify, onPush, stored, t } from "../core";
+import { CAPABILITY, accountsWith, chosenZone, isolate, navigate, notify, onPush, stored, t } from "../core";
 import { toast } from "../ui";
 import { knownCalendars, loadCalendars } from "./calendars";
 import { type Entry, isAttended, readEntries } from "./entries";
@@ -62,5 +62,6 @@ export function startReminders(): void {
   onPush("Calendar", () => refresh(loadCalendars));
   setInterval(() => refresh(), HOUR);
   setInterval(() => showDue(entries), CHECK_INTERVAL);
-  refresh();
+  // Whole days begin at other instants in another zone. This also reads for the first time.
+  chosenZone.subscribe(() => refresh());
 }

@@ -2,7 +2,7 @@
 
 import { navigate, t, useShortcuts } from "../core";
 import { deleteEntry, moveEntry } from "./actions";
-import { editEntry, editNew, usualTimes } from "./Editor";
+import { editEntry } from "./Editor";
 import { type Entry, mayEdit, mayWrite } from "./entries";
 import { focusedKey } from "./focus";
 import { shifted } from "./Grid";
@@ -22,7 +22,6 @@ export function useCalendarShortcuts(view: View, day: string, entries: readonly 
     onEntry(mayEdit, (entry) => moveEntry(entry, (times) => shifted(times, 0, steps * (times.isAllDay ? DAY : STEP))));
   const going = (to: View, on: () => string) => () => navigate(placeHref(to, on()));
   useShortcuts(t("Calendar"), [
-    { keys: "c", label: t("New event"), run: () => void editNew(usualTimes(day)) },
     { keys: "t", label: t("Today"), run: going(view, today) },
     { keys: ["j", "n"], label: t("Next period"), run: going(view, () => turned(view, day, 1)) },
     { keys: ["k", "p"], label: t("Previous period"), run: going(view, () => turned(view, day, -1)) },

@@ -50,6 +50,13 @@ export interface Alert {
   trigger?: { "@type"?: string; offset?: string; relativeTo?: string; when?: string };
 }
 
+export interface Link {
+  href: string;
+  title?: string;
+  rel?: string;
+  size?: number;
+}
+
 /** What an occurrence changes in its series, by JSON pointer. */
 export type Override = Record<string, unknown>;
 
@@ -67,6 +74,11 @@ export interface EventData {
   title?: string | null;
   description?: string | null;
   descriptionContentType?: string | null;
+  /** This and the next three are Sterna's own. */
+  htmlDescription?: string | null;
+  comment?: string | null;
+  contact?: string | null;
+  resources?: string | null;
   duration?: string | null;
   timeZone?: string | null;
   endTimeZone?: string | null;
@@ -75,9 +87,11 @@ export interface EventData {
   recurrenceIdTimeZone?: string | null;
   recurrenceRule?: Rule | null;
   recurrenceOverrides?: Record<string, Override> | null;
-  locations?: Record<string, { name?: string }> | null;
+  locations?: Record<string, { name?: string; coordinates?: string }> | null;
   mainLocationId?: string | null;
-  virtualLocations?: Record<string, { uri?: string }> | null;
+  virtualLocations?: Record<string, { uri?: string; name?: string }> | null;
+  links?: Record<string, Link> | null;
+  keywords?: Record<string, boolean> | null;
   participants?: Record<string, Participant> | null;
   organizerCalendarAddress?: string | null;
   alerts?: Record<string, Alert> | null;
@@ -104,7 +118,7 @@ declare module "../core/jmap/methods" {
     "Calendar/get": Get<Calendar>;
     "Calendar/set": Put<Calendar, Partial<Calendar>, { onDestroyRemoveEvents?: boolean }>;
     "CalendarEvent/get": Get<CalendarEvent, { reduceParticipants?: boolean }>;
-    "CalendarEvent/set": Put<CalendarEvent, EventData, { sendSchedulingMessages?: boolean; undelete?: boolean }>;
+    "CalendarEvent/set": Put<CalendarEvent, EventData, { sendSchedulingMessages?: boolean; undelete?: boolean; undeleteEtag?: string; withEtags?: boolean }>;
     "CalendarEvent/query": Query<Condition, { expandRecurrences?: boolean; timeZone?: string }>;
     "CalendarEvent/parse": {
       args: { accountId: Id; blobIds: Id[] };

@@ -1,8 +1,11 @@
 // Loads what a view shows, and loads it again when the calendars change.
 
-import { useEffect, useState } from "preact/hooks";
+import { useEffect, useMemo, useState } from "preact/hooks";
 import { usePush } from "../core";
 import { revision } from "./calendars";
+
+/** Results that are kept for a return to their key. */
+const KEPT_RESULTS = 8;
 
 export interface Loaded<T> {
   /** The last result. It stays while a newer one is loaded. */
@@ -12,6 +15,8 @@ export interface Loaded<T> {
   isCurrent: boolean;
   /** Whether it is current, and has the user's last change. */
   isFresh: boolean;
+  /** The revision that `value` has. */
+  seen: number;
   reload: () => void;
 }
 
@@ -22,15 +27,22 @@ export function useLoaded<T>(key: string, load: (signal: AbortSignal) => Promise
   const reload = () => setRound((count) => count + 1);
   const seen = revision.value;
   usePush("CalendarEvent", reload);
+  const kept = useMemo(() => new Map<string, T>(), [round, seen]);
   useEffect(() => {
     const controller = new AbortController();
     const { signal } = controller;
     load(signal).then(
-      (value) => signal.aborted || setState({ key, seen, value }),
+      (value) => {
+        if (signal.aborted) return;
+        kept.set(key, value);
+        for (const old of [...kept.keys()].slice(0, -KEPT_RESULTS)) kept.delete(old);
+        setState({ key, seen, value });
+      },
       (error: unknown) => signal.aborted || setState({ key, seen, error }),
     );
     return () => controller.abort();
   }, [key, round, seen]);
-  const isCurrent = state.key === key;
-  return { value: state.value, error: state.error, isCurrent, isFresh: isCurrent && state.seen === seen, reload };
+  const shown: typeof state = state.key !== key && kept.has(key) ? { key, seen, value: kept.get(key) } : state;
+  const isCurrent = shown.key === key;
+  return { value: shown.value, error: shown.error, isCurrent, isFresh: state.key === key && state.seen === seen, seen: shown.seen ?? 0, reload };
 }

@@ -19,19 +19,22 @@ interface Operations {
   update?: Record<Id, Patch>;
   destroy?: Id[];
   undelete?: boolean;
+  undeleteEtag?: string;
 }
 
 async function set({ accountId }: Owner, operations: Operations, sendSchedulingMessages = true) {
   try {
-    return await call("CalendarEvent/set", { accountId, ...operations, sendSchedulingMessages }, { idempotent: true });
+    return await call("CalendarEvent/set", { accountId, ...operations, sendSchedulingMessages, withEtags: true }, { idempotent: true });
   } finally {
     revision.value++;
   }
 }
 
-async function destroy(owner: Owner, id: Id): Promise<void> {
+/** Returns the ETag that the event had. */
+async function destroy(owner: Owner, id: Id): Promise<string | undefined> {
   const result = await set(owner, { destroy: [id] });
   if (result.notDestroyed?.[id]?.type !== "notFound") checkSet(result);
+  return result.oldEtags?.[id];
 }
 
 /** Creates an event. If one has its UID already, that is returned unchanged. */
@@ -41,9 +44,9 @@ export async function createEvent(owner: Owner, event: EventData, sends = true):
   return { id, undo: () => destroy(owner, id) };
 }
 
-/** Brings a deleted event back. In the user's own account, it also has the lines that JSON cannot express. */
-async function undelete(owner: Owner, event: CalendarEvent): Promise<void> {
-  const result = await set(owner, { create: { event: copyOf(event) }, undelete: true }, false);
+/** Brings a deleted event back, with the lines that JSON cannot express. */
+async function undelete(owner: Owner, event: CalendarEvent, undeleteEtag?: string): Promise<void> {
+  const result = await set(owner, { create: { event: copyOf(event) }, undelete: true, undeleteEtag }, false);
   if (!result.notCreated?.event?.existingId) checkSet(result);
 }
 
@@ -55,22 +58,24 @@ function patchOf(event: EventData, { participants, ...others }: Changes): Patch 
   return { ...others, ...Object.fromEntries(ids.map((id) => [`participants/${id}`, participants[id] ?? null])) };
 }
 
-async function update(owner: Owner, id: Id, patch: Patch): Promise<void> {
-  if (Object.keys(patch).length > 0) checkSet(await set(owner, { update: { [id]: patch } }));
+/** Returns the ETag that the event had. Given such a tag, occurrences that return get the lines that they had then. */
+async function update(owner: Owner, id: Id, patch: Patch, undeleteEtag?: string): Promise<string | undefined> {
+  if (Object.keys(patch).length === 0) return undefined;
+  return checkSet(await set(owner, { update: { [id]: patch }, undelete: undeleteEtag !== undefined, undeleteEtag })).oldEtags?.[id];
 }
 
 async function changeEvent(owner: Owner, event: CalendarEvent, changes: Changes): Promise<Written> {
-  await update(owner, event.id, patchOf(event, changes));
+  const etag = await update(owner, event.id, patchOf(event, changes));
   const old: Patch = { ...event };
   const reverse = Object.fromEntries(Object.keys(changes).map((name) => [name, old[name] ?? null]));
-  return { id: event.id, undo: () => update(owner, event.id, reverse) };
+  return { id: event.id, undo: () => update(owner, event.id, reverse, etag) };
 }
 
 /** Returns what gives an occurrence the override that it has now. */
-function restoring({ event, series, calendar }: Opened): Written {
+function restoring({ event, series, calendar }: Opened, etag?: string): Written {
   const key = keyOf(event, series);
   const patch = { [`recurrenceOverrides/${key}`]: series.recurrenceOverrides?.[key] ?? null };
-  return { id: event.id, undo: () => update(calendar.owner, series.id, patch) };
+  return { id: event.id, undo: () => update(calendar.owner, series.id, patch, etag) };
 }
 
 async function splitSeries({ series, calendar: { owner } }: Opened, edit: Edit): Promise<Written> {
@@ -98,9 +103,9 @@ export async function writeEdit(opened: Opened, edit: Edit, scope: Scope): Promi
 export async function writeDeletion(opened: Opened, scope: Scope): Promise<Written> {
   const { event, series, calendar } = opened;
   if (scope === "following") return changeEvent(calendar.owner, series, endBefore(series, keyOf(event, series)));
-  if (scope === "this" && isOccurrence(opened)) return destroy(calendar.owner, event.id).then(() => restoring(opened));
-  await destroy(calendar.owner, series.id);
-  return { id: series.id, undo: () => undelete(calendar.owner, series) };
+  if (scope === "this" && isOccurrence(opened)) return destroy(calendar.owner, event.id).then((etag) => restoring(opened, etag));
+  const etag = await destroy(calendar.owner, series.id);
+  return { id: series.id, undo: () => undelete(calendar.owner, series, etag) };
 }
 
 /** Lets the server apply a message that it could not verify, or move a meeting to the time that a guest proposes. */

@@ -29,7 +29,7 @@ function Attachment({ draft, part }: { draft: Draft; part: Part }) {
         {transfer && !problem && <Progress value={transfer.sentOctets} max={part.size || 1} label={t("Uploading {name}", { name })} />}
       </div>
       {problem && <IconButton small icon={RotateCw} label={t("Upload {name} again", { name })} onClick={() => draft.files.upload(part)} />}
-      <IconButton small icon={X} label={t("Remove {name}", { name })} disabled={draft.isSending.value && !transfer} onClick={() => draft.removePart(part.key)} />
+      <IconButton small icon={X} label={t("Remove {name}", { name })} onClick={() => draft.removePart(part.key)} />
     </li>
   );
 }

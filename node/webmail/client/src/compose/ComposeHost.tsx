@@ -2,17 +2,19 @@
 
 import { useEffect } from "preact/hooks";
 import { connection, isPhone, navigate, onPush, route } from "../core";
+import { classes } from "../ui";
 import { compose, composeMailto } from "./begin";
 import { Composer } from "./Composer";
 import { followIdentities, loadIdentities } from "./identities";
 import { clearAtLogout } from "./local";
+import { paneBox } from "./place";
 import { followScheduled } from "./scheduled";
 import { drafts, recoverDrafts } from "./windows";
 import "./compose.css";
 
 /** Asks before the page closes while that would stop a message or an upload, or lose a change. */
 function warnOfLoss(event: BeforeUnloadEvent): void {
-  const isAtRisk = drafts.peek().some((draft) => draft.isSending.peek() || draft.files.isUploading || (draft.isChanged.peek() && draft.lacksCopy.peek()));
+  const isAtRisk = drafts.peek().some((draft) => draft.isSending.peek() || draft.files.isUploading || (draft.isChanged.peek() && draft.copy.peek() === "refused"));
   if (isAtRisk) event.preventDefault();
 }
 
@@ -75,9 +77,10 @@ function followRoute(): void {
 export function ComposeHost() {
   useEffect(start, []);
   useEffect(() => route.subscribe(followRoute), []);
+  const box = paneBox.value;
   return (
-    <div class="composers no-print">
-      {drafts.value.filter((draft) => draft.view.value !== "hidden").map((draft) => (
+    <div class={classes("composers", "no-print", box && "is-in-pane")} style={box && { left: `${box.left}px`, top: `${box.top}px`, width: `${box.width}px`, height: `${box.height}px` }}>
+      {drafts.value.filter((draft) => draft.isShown.value).map((draft) => (
         <Composer key={draft.history.key} draft={draft} />
       ))}
     </div>

@@ -13,7 +13,8 @@ function Sender({ draft }: { draft: Draft }) {
   const id = useId();
   const { identityId, from } = draft.content.value;
   const current = identities.value.find((identity) => identity.id === identityId);
-  if (current && identities.value.length === 1) return null;
+  // A template has no signature, and a draft that is loading may have no sender yet.
+  if (draft.history.folder || ((current || !identityId) && identities.value.length <= 1)) return null;
   const choose = (chosen: string) => {
     const identity = identities.value.find((one) => one.id === chosen);
     if (identity) draft.rewrite(switchIdentity(draft.content.peek(), current, identity));
@@ -22,7 +23,7 @@ function Sender({ draft }: { draft: Draft }) {
     <div class="composer-field">
       <label for={id}>{t("From")}</label>
       <select id={id} value={identityId} onChange={(event) => choose(event.currentTarget.value)}>
-        {!current && <option value={identityId}>{formatRecipient(from)}</option>}
+        {!current && <option value={identityId}>{identityId ? formatRecipient(from) : "…"}</option>}
         {identities.value.map((identity) => (
           <option key={identity.id} value={identity.id}>
             {formatRecipient(addressOf(identity))}

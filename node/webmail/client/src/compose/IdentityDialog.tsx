@@ -25,6 +25,11 @@ function signatures(html: string): Pick<Identity, "htmlSignature" | "textSignatu
   return isEmpty ? { htmlSignature: "", textSignature: "" } : { htmlSignature: htmlOf(...root.childNodes), textSignature };
 }
 
+/** A signature has no parts to which a Content-ID could refer. */
+function dropPartNames(fragment: DocumentFragment): void {
+  for (const image of fragment.querySelectorAll('img[data-source^="cid:"]')) image.removeAttribute("data-source");
+}
+
 function failureText(error: unknown): string {
   const type = error instanceof SetFailure ? error.type : undefined;
   if (type === "forbiddenFrom") return t("You may not send from this address. An administrator can add it as an alias.");
@@ -83,7 +88,15 @@ export function IdentityDialog({ identity, onClose }: { identity: Identity | und
         <div class="signature">
           <span aria-hidden="true">{t("Signature")}</span>
           <div class="signature-box">
-            <Editor label={t("Signature")} html={html} onReady={setEditor} onInput={setHtml} onFiles={(files) => void insertImages(files)} />
+            <Editor
+              label={t("Signature")}
+              html={html}
+              onReady={setEditor}
+              onInput={setHtml}
+              onFiles={(files) => void insertImages(files)}
+              prepare={dropPartNames}
+              encodeImage={async (image) => (await smallImage(image))?.url}
+            />
             {editor && <Toolbar editor={editor} onImages={(files) => void insertImages(files)} />}
           </div>
         </div>

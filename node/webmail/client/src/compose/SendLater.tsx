@@ -2,17 +2,17 @@
 
 import { CalendarClock, Clock } from "lucide";
 import { useState } from "preact/hooks";
-import { formatDate, limits, t } from "../core";
-import { Button, Dialog, Menu, type MenuItem, TextField, showDialog } from "../ui";
-import { inputValue, suggestedTimes } from "./later";
+import { formatDate, limits, t, toInstant, toLocal } from "../core";
+import { Button, Dialog, LocalTimeField, Menu, type MenuItem, showDialog } from "../ui";
+import { suggestedTimes } from "./later";
 
 const DAY_SECONDS = 86_400;
 
 function TimeDialog({ close }: { close: (time?: Date) => void }) {
-  const [value, setValue] = useState(() => inputValue(suggestedTimes(new Date()).morning));
+  const [value, setValue] = useState(() => toLocal(suggestedTimes(new Date()).morning.getTime()));
   const [error, setError] = useState<string>();
   const submit = () => {
-    const time = new Date(value);
+    const time = new Date(toInstant(value));
     const seconds = (time.getTime() - Date.now()) / 1000;
     const days = Math.floor(limits().maxDelayedSend / DAY_SECONDS);
     if (!(seconds > 0)) setError(t("Choose a time in the future."));
@@ -29,12 +29,12 @@ function TimeDialog({ close }: { close: (time?: Date) => void }) {
   );
   return (
     <Dialog title={t("Send later")} size="small" onClose={() => close()} onSubmit={submit} footer={footer}>
-      <TextField type="datetime-local" label={t("Date and time")} hint={Intl.DateTimeFormat().resolvedOptions().timeZone} value={value} onValue={setValue} error={error} />
+      <LocalTimeField label={t("Date and time")} value={value} onValue={setValue} error={error} />
     </Dialog>
   );
 }
 
-export function SendLater({ disabled, onTime }: { disabled: boolean; onTime: (time: Date) => void }) {
+export function SendLater({ onTime }: { onTime: (time: Date) => void }) {
   const choose = async () => {
     const time = await showDialog<Date>((close) => <TimeDialog close={close} />);
     if (time) onTime(time);
@@ -54,5 +54,5 @@ export function SendLater({ disabled, onTime }: { disabled: boolean; onTime: (ti
       { label: t("Choose date and time"), icon: CalendarClock, run: () => void choose() },
     ];
   };
-  return <Menu label={t("Send later")} icon={Clock} disabled={disabled} items={items} />;
+  return <Menu label={t("Send later")} icon={Clock} items={items} />;
 }

@@ -4,7 +4,7 @@ import { Plus, Trash2 } from "lucide";
 import { useEffect, useState } from "preact/hooks";
 import { type Identity, call, checkSet, isolate, plural, start, t } from "../core";
 import { Button, Failure, IconButton, Select, SettingsSection, Skeleton, Switch, confirm, showDialog, toastError } from "../ui";
-import { prefersPlainText } from "./begin";
+import { prefersPlainText } from "./blank";
 import { identities, loadIdentities, reloadIdentities } from "./identities";
 import { IdentityDialog } from "./IdentityDialog";
 import { UNDO_CHOICES, undoSeconds } from "./sending";

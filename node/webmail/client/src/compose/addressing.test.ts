@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { type Heading, type ReplyKind, forwardSubject, replyIdentity, replyRecipients, replyReferences, replySubject } from "./addressing";
+import { type Heading, type ReplyKind, forwardSubject, ownAddresses, replyIdentity, replyRecipients, replyReferences, replySubject } from "./addressing";
 
 const named = (...users: string[]) => users.map((user) => ({ name: null, email: `${user}@x.test` }));
 
@@ -10,19 +10,23 @@ function heading(fields: Partial<Heading>): Heading {
   return { from: named("eve"), to: named("ann"), cc: [], replyTo: [], followupTo: [], listPost: [], deliveredTo: ["ann@x.test"], ...fields };
 }
 
-function recipients(fields: Partial<Heading>, kind: ReplyKind): string {
-  const { to, cc } = replyRecipients(heading(fields), kind, named("ann", "sales"));
+const identities = [
+  { email: "ann@x.test", name: "Ann", isPersonal: true },
+  { email: "sales@x.test", name: "Ann", isPersonal: true },
+  { email: "ann@xn--bcher-kva.test", name: "Ann", isPersonal: true },
+  { email: "support@x.test", name: "Support", isPersonal: false },
+  { email: "help@x.test", name: "Support", isPersonal: false },
+  { email: "boss@x.test", name: "Boss", isPersonal: false },
+  { email: "team@x.test", name: "Team", isPersonal: false },
+];
+
+function recipients(fields: Partial<Heading>, kind: ReplyKind, owner?: string): string {
+  const from = replyIdentity(heading(fields), identities, owner);
+  const { to, cc } = replyRecipients(heading(fields), kind, ownAddresses(identities, owner), from?.email);
   return [to, cc].map((list) => list.map(({ email }) => email.replace("@x.test", "")).join(",")).join(" / ");
 }
 
 function sender(fields: Partial<Heading>, owner?: string): string | undefined {
-  const identities = [
-    { email: "ann@x.test", name: "Ann", isPersonal: true },
-    { email: "sales@x.test", name: "Ann", isPersonal: true },
-    { email: "support@x.test", name: "Support", isPersonal: false },
-    { email: "help@x.test", name: "Support", isPersonal: false },
-    { email: "boss@x.test", name: "Boss", isPersonal: false },
-  ];
   return replyIdentity(heading(fields), identities, owner)?.email.replace("@x.test", "");
 }
 
@@ -43,6 +47,27 @@ test("a reply to one's own message goes to its recipients", () => {
   assert.equal(recipients({ from: named("ann"), to: named("bob"), cc: named("carol") }, "all"), "bob / carol");
   assert.equal(recipients({ from: named("ann") }, "all"), "ann / ");
   assert.equal(recipients({ from: named("ann"), replyTo: named("visitor") }, "sender"), "visitor / ");
+});
+
+test("a reply drops each spelling of own addresses", () => {
+  const spelled = ["Ann@Bücher.test", '"ann"@x.test', "ann@X.TEST"].map((email) => ({ name: null, email }));
+  assert.equal(recipients({ cc: [...named("ann+shop", "Sales+a+b", "bob+ann", "anna"), ...spelled] }, "all"), "eve / bob+ann,anna");
+  assert.equal(recipients({ replyTo: named("ann", "desk", "sales+web") }, "sender"), "desk / ");
+  assert.equal(recipients({ followupTo: named("ann+list", "list") }, "all"), "list / ");
+  assert.equal(recipients({ from: named("ann+shop"), to: named("ann", "bob") }, "sender"), "bob / ");
+  assert.equal(recipients({ to: named("support+7", "help", "bob"), cc: named("ann") }, "all", "support@x.test"), "eve / bob");
+});
+
+test("a reply always has a recipient", () => {
+  assert.equal(recipients({ replyTo: named("ann") }, "sender"), "eve / ");
+  assert.equal(recipients({ from: named("ann"), cc: named("bob") }, "sender"), "bob / ");
+  assert.equal(recipients({ from: named("ann"), to: [] }, "all"), "ann / ");
+  assert.equal(recipients({ from: [], to: named("ann", "bob") }, "all"), "bob / ");
+});
+
+test("a reply to all keeps groups and other mailboxes", () => {
+  assert.equal(recipients({ to: named("team"), cc: named("support") }, "all"), "eve / team,support");
+  assert.equal(recipients({ from: named("team"), to: named("eve"), cc: named("team"), deliveredTo: [] }, "all"), "eve / team");
 });
 
 test("a reply comes from the addressed alias", () => {

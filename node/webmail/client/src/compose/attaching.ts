@@ -1,7 +1,7 @@
 // Adds files and images to a draft, within the server's size limit.
 
 import { formatSize, isolate, limits, t } from "../core";
-import { isRaster } from "../safe";
+import { decodeRaster, isRaster } from "../safe";
 import { toast } from "../ui";
 import { type Part, partsOctets } from "./content";
 import type { Draft } from "./draft";
@@ -41,35 +41,27 @@ export function embedFiles(draft: Draft, files: File[]): Part[] {
   return images;
 }
 
-function decodeDataUrl(url: string): Blob | undefined {
-  const [, type, data] = /^data:([^;,]+);base64,(.*)$/s.exec(url) ?? [];
-  if (type === undefined || data === undefined) return undefined;
-  try {
-    return new Blob([Uint8Array.from(atob(data), (octet) => octet.charCodeAt(0))], { type });
-  } catch {
-    return undefined;
-  }
-}
-
 /**
- * Makes parts of the images that sanitized HTML has as data URLs, because many programs do not show those. Removes the
- * images that no recipient could see: those that were copied from another message.
+ * Makes parts of the images that sanitized HTML has as data URLs, because many programs do not show those. An image that
+ * no recipient could see, or for which the message has no room, is left without a source.
  */
 export function adoptImages(draft: Draft, root: ParentNode): void {
   const known = new Set(draft.content.peek().parts.map((part) => `cid:${part.cid ?? ""}`));
-  const added: Part[] = [];
+  const added = new Map<string, Part>();
+  let room = attachmentLimit() - partsOctets(draft.content.peek());
   for (const image of root.querySelectorAll("img")) {
-    const { source } = image.dataset;
-    if (source !== undefined && (known.has(source) || /^https?:/i.test(source))) continue;
-    const file = decodeDataUrl(image.getAttribute("src") ?? "");
-    if (!file) {
-      image.remove();
-      continue;
-    }
-    const cid = newCid();
-    added.push(draft.files.add(file, `image.${file.type.replace("image/", "")}`, cid));
-    image.dataset.source = `cid:${cid}`;
+    const { source = "" } = image.dataset;
+    const url = image.getAttribute("src") ?? "";
     image.removeAttribute("src");
+    if (known.has(source) || /^https?:/i.test(source)) continue;
+    const file = added.has(url) ? undefined : decodeRaster(url);
+    if (file && file.size <= room) {
+      room -= file.size;
+      added.set(url, draft.files.add(file, `image.${file.type.replace("image/", "")}`, newCid()));
+    }
+    const cid = added.get(url)?.cid;
+    if (cid) image.dataset.source = `cid:${cid}`;
+    else delete image.dataset.source;
   }
-  if (added.length > 0) draft.addParts(added);
+  if (added.size > 0) draft.addParts([...added.values()]);
 }

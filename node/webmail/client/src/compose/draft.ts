@@ -1,55 +1,71 @@
 // A draft that is being written. Each change goes to the local copy at once, and to the server after a pause.
 
-import { signal } from "@preact/signals";
-import { parseRecipients } from "../contacts";
+import { computed, signal } from "@preact/signals";
+import { parseRecipients } from "../contacts/recipients";
 import { start, t } from "../core";
 import { type Content, type Part, RECIPIENT_ROLES, type RecipientRole, distinct, partsOctets, usedParts } from "./content";
 import { findFate } from "./fate";
 import { Files, isUploaded } from "./files";
 import { removeCopy, writeCopy } from "./local";
+import type { Missing } from "./missing";
 import { restMs, saveTime } from "./pace";
 import { problemText } from "./problems";
+import { type DraftEvent, type State, isActive, isSending, needsSaving, next } from "./state";
 import { isTemporary } from "./submission";
-import { type History, MissingFiles, createVersion, destroyReplaced, findInFamily } from "./versions";
+import { type History, MissingFiles, createVersion, destroyReplaced, findInFamily, newHistory } from "./versions";
 
-/** A hidden draft was closed or discarded, and the server has not confirmed that yet. */
-export type View = "docked" | "large" | "minimised" | "hidden";
+export type View = "docked" | "large" | "minimised";
+
+/** What the user has been warned of. It does not stop the next Send. */
+export type Warning = "noSubject" | "noAttachment" | "sentElsewhere" | "lostData";
+
+/** The body, as its window shows it. */
+export interface ShownText {
+  /** Resolves when no input method is composing. A new value of a plain text, or a new field, would end that. */
+  composed(): Promise<void>;
+  /** Adds to the end, and returns the whole body. */
+  append(text: string): string;
+  /** Returns a formatted body as plain text. */
+  aroundCursor?(): { before: string; after: string };
+}
 
 const LONGEST_RETRY_MS = 30_000;
-const LONG_WAIT_MS = 10_000;
 
 export class Draft {
   readonly content;
   readonly files;
-  readonly view = signal<View>("docked");
-  /** Counts how often the window was asked for. It takes the focus each time. */
-  readonly showings = signal(0);
+  /** Changes only by `step`. */
+  readonly state = signal<State>({ phase: "writing", saved: "untouched", source: "complete" });
+  readonly isShown = computed(() => this.state.value.phase === "writing");
   /** Whether the server lacks a change. */
-  readonly isChanged = signal(false);
-  /** Whether the saved version was sent, replaced or deleted elsewhere. Only a change saves the draft again. */
-  readonly hasEnded = signal(false);
+  readonly isChanged = computed(() => this.state.value.saved === "behind");
+  readonly isSending = computed(() => isSending(this.state.value));
+  readonly view = signal<View>("docked");
+  /** Is replaced each time that the window is to take the focus. */
+  readonly showing = signal<{ focus: "field" | "window" }>({ focus: "field" });
+  /** The local copy. A message that the user has not written needs none. */
+  readonly copy = signal<"kept" | "refused" | "unwanted">("kept");
+  /** How long the last change waits for a large version before it. */
+  readonly restingMs = signal(0);
   /** Why the last saving has failed. */
   readonly saveFailure = signal<{ text: string; isTemporary: boolean } | null>(null);
-  /** Whether the server gets the last change much later than usual. */
-  readonly waitsLong = signal(false);
-  /** Whether the browser has refused the local copy. */
-  readonly lacksCopy = signal(false);
   /** Why it was not sent. */
   readonly sendProblem = signal<string | null>(null);
-  readonly isSending = signal(false);
+  /** Why `missing` could not be loaded. */
+  readonly loadProblem = signal("");
   /** Counts the changes of the body that do not come from the editor. */
   readonly revision = signal(0);
   /** Every Email that this draft has been. */
   readonly emailIds = new Set<string>();
-  /** Is called after each attempt to save, and after a check that has found nothing to save. */
+  readonly warnings = new Set<Warning>();
+  /** Resolves when the draft is no longer loading. */
+  loading = Promise.resolve();
+  text: ShownText | undefined;
+  /** Where the user goes on typing after the loading has made the body plain. */
+  cursor: number | undefined;
+  /** Is called after each attempt to save, after a check that has found nothing to save, and after a failed loading. */
   onSaved: (() => void) | undefined;
-  /** False for a message that the user has not written. */
-  needsCopy = true;
-  /** Whether the user has been told that the message is already sent. */
-  isWarned = false;
-  /** Whether the user has chosen to send it without the attachment that it mentions. */
-  needsNoAttachment = false;
-  /** The content, as JSON, of the latest Email if that may have been sent. It is not replaced by an equal one. */
+  /** The latest Email if that may have been sent. Only a change by the user replaces it. */
   unconfirmed: string | undefined;
 
   /** Text in the recipients' fields that is no recipient yet. */
@@ -60,20 +76,58 @@ export class Draft {
   /** Until this time, the draft does not save itself. */
   private restEnd = 0;
   private failures = 0;
-  private isStopped = false;
+  private sendings = 0;
   private timer: ReturnType<typeof setTimeout> | undefined;
   private queue: Promise<unknown> = Promise.resolve();
 
   constructor(
     content: Content,
     readonly history: History,
+    public missing?: Missing,
   ) {
     this.content = signal(content);
     this.files = new Files(history.key, (key, blobId) => {
       this.setBlobs(new Map([[key, blobId]]));
       this.touch();
     });
+    if (missing) this.state.value = { ...this.state.peek(), source: "loading" };
     if (history.emailId) this.emailIds.add(history.emailId);
+    if (history.emailId) this.step("found");
+  }
+
+  /** Moves to the next state, and does what entering it requires. */
+  step(event: DraftEvent): void {
+    const before = this.state.peek();
+    const after = next(before, event);
+    this.state.value = after;
+    if (before.phase === "writing" && after.phase !== "writing") this.finishTyping();
+    if (!isActive(after)) clearTimeout(this.timer);
+    // Its Email may be in Trash, or be the version that was to be sent.
+    else if (!isActive(before)) this.fallBehind();
+    if (before.source === after.source) return;
+    if (after.source === "failed") this.onSaved?.();
+    if (after.source !== "complete") return;
+    this.missing = undefined;
+    if (after.saved !== "behind") return void this.check();
+    this.touch();
+    if (after.phase === "closing") void this.save();
+  }
+
+  /** Enters the phase `preparing`. Returns a test that fails once this sending has ended, also if another has begun. */
+  beginSending(): () => boolean {
+    const sending = ++this.sendings;
+    this.sendProblem.value = null;
+    this.fallBehind();
+    this.step("send");
+    return () => sending === this.sendings && this.isSending.peek();
+  }
+
+  /** Makes this the successor of a draft on the server. */
+  adopt(email: { id: string; messageId: string[] | null }): void {
+    const { family, emailId, submitted } = newHistory(email);
+    Object.assign(this.history, { family, emailId, submitted });
+    this.emailIds.add(email.id);
+    this.step("found");
   }
 
   /** Returns the content with the recipients that are still being typed. */
@@ -105,11 +159,10 @@ export class Draft {
     this.touch();
   }
 
-  /** Removes the window. What was typed into a recipients' field becomes a recipient. */
-  hide(): void {
+  /** Makes a recipient of what was typed into a recipients' field. */
+  private finishTyping(): void {
     this.amend(this.snapshot());
     for (const role of RECIPIENT_ROLES) this.typed[role] = "";
-    this.view.value = "hidden";
   }
 
   /** Adds parts. They are uploaded at the next change. */
@@ -124,51 +177,40 @@ export class Draft {
 
   /** Notes a change. */
   touch(): void {
-    if (this.isStopped) return;
+    if (!isActive(this.state.peek())) return;
+    this.unconfirmed = undefined;
+    this.fallBehind();
+  }
+
+  /** Writes the local copy, and plans the next version. */
+  private fallBehind(): void {
     this.changes += 1;
-    this.isChanged.value = true;
+    this.step("change");
     this.keep();
     this.files.uploadMissing(usedParts(this.content.peek()));
     const now = Date.now();
     this.firstChangeTime ??= now;
-    this.waitsLong.value = this.isResting && this.restEnd - now > LONG_WAIT_MS;
+    this.restingMs.value = this.isResting ? this.restEnd - now : 0;
     this.saveIn(saveTime(now, this.firstChangeTime, this.isResting ? this.restEnd : 0) - now);
   }
 
   /** Whether changes stay in the local copy for now, because the last version was large. */
   get isResting(): boolean {
-    return Date.now() < this.restEnd && !this.lacksCopy.peek();
+    return Date.now() < this.restEnd && this.copy.peek() === "kept";
   }
 
   /** Writes the local copy. */
   keep(): void {
-    if (!this.needsCopy) return;
+    if (this.copy.peek() === "unwanted" || this.state.peek().phase === "finished") return;
     const content = this.snapshot();
-    void writeCopy({ content, history: this.history, isSending: this.isSending.peek() }).then((isStored) => (this.lacksCopy.value = !isStored));
+    const copy = { content, history: this.history, isSending: this.isSending.peek(), missing: this.missing };
+    void writeCopy(copy).then((isStored) => (this.copy.value = isStored ? "kept" : "refused"));
     this.files.keep(content.parts);
   }
 
   async dropCopy(): Promise<void> {
-    this.isChanged.value = false;
     this.files.forgetStored();
     await removeCopy(this.history.key);
-  }
-
-  /** Ends the saving by itself, while the draft is sent or after it is discarded. */
-  stop(): void {
-    this.isStopped = true;
-    clearTimeout(this.timer);
-  }
-
-  /** Whether the user has discarded it, and the server has not confirmed that yet. */
-  get isDiscarded(): boolean {
-    return this.isStopped && this.view.peek() === "hidden";
-  }
-
-  resume(): void {
-    if (!this.isStopped) return;
-    this.isStopped = false;
-    this.touch();
   }
 
   /** Runs a task after the earlier ones, so that one request at a time changes the draft's Emails. */
@@ -180,21 +222,24 @@ export class Draft {
 
   private saveIn(delayMs: number): void {
     clearTimeout(this.timer);
-    if (!this.isStopped) this.timer = setTimeout(() => void this.save(), delayMs);
+    if (isActive(this.state.peek())) this.timer = setTimeout(() => void this.save(), delayMs);
   }
 
   /** Saves the changes. After a failure it tries again later. Never rejects. */
   save(): Promise<void> {
     clearTimeout(this.timer);
     return this.enqueue(async () => {
-      if (this.isStopped || !this.isChanged.peek()) return;
+      if (!needsSaving(this.state.peek())) return;
       this.firstChangeTime = undefined;
       try {
         const changes = this.changes;
         const isWhole = await this.store(false);
         this.failures = 0;
         this.saveFailure.value = null;
-        if (isWhole && changes === this.changes && !this.isStopped) await this.dropCopy();
+        if (isWhole && changes === this.changes && isActive(this.state.peek())) {
+          this.step("stored");
+          await this.dropCopy();
+        }
       } catch (error) {
         this.failures += 1;
         this.saveFailure.value = { text: problemText(error), isTemporary: isTemporary(error) };
@@ -209,31 +254,28 @@ export class Draft {
   /** Checks that the server still has the saved version, and saves it again if the server has lost it. Never rejects. */
   async check(): Promise<void> {
     const { changes, history } = this;
-    if (this.isStopped || this.isChanged.peek() || history.emailId === null) return;
+    if (!isActive(this.state.peek()) || this.isChanged.peek() || history.emailId === null) return;
     const check = ++this.checks;
     // After a failure, the next push checks again.
     const fate = await findFate(history, history.emailId).catch(() => undefined);
-    if (!fate || check !== this.checks || changes !== this.changes || this.isStopped) return;
-    if (fate.is === "lost" && !this.hasEnded.peek()) {
+    if (!fate || check !== this.checks || changes !== this.changes || !isActive(this.state.peek())) return;
+    if (fate.is === "lost" && this.state.peek().saved !== "ended") {
       history.emailId = null;
-      this.unconfirmed = undefined;
       this.touch();
       return this.save();
     }
     if (fate.is === "kept") history.seen = fate.seen;
-    this.hasEnded.value = fate.is !== "kept";
+    this.step(fate.is === "kept" ? "found" : "endedElsewhere");
     this.onSaved?.();
   }
 
   /** Saves the version that is sent, with all parts. Call it within `enqueue`. */
   async saveFinal(): Promise<void> {
     const parts = () => usedParts(this.content.peek());
-    const count = parts().length;
     // The second round has the files that the first has found to be missing.
     for (let round = 0; round < 2; round += 1) {
       this.files.uploadMissing(parts());
       await this.files.settled();
-      if (parts().length < count) throw new Error(t("An attachment was removed."));
       if (parts().every(isUploaded) && (await this.store(true))) return;
     }
     throw new Error(t("An attachment could not be uploaded. Try it again, or remove it."));
@@ -241,9 +283,8 @@ export class Draft {
 
   /** Replaces the draft's Email. Returns whether the new one has all parts. */
   private async store(isFinal: boolean, mayRepair = true): Promise<boolean> {
+    if (this.unconfirmed === this.history.emailId) return true;
     const content = this.snapshot();
-    if (this.unconfirmed !== undefined && this.unconfirmed === JSON.stringify(content)) return true;
-    this.unconfirmed = undefined;
     const parts = usedParts(content);
     const uploaded = parts.filter(isUploaded);
     this.restEnd = Date.now() + restMs(content.body.length + partsOctets({ ...content, parts: uploaded }));
@@ -257,7 +298,6 @@ export class Draft {
       return this.store(isFinal, false);
     }
     if (this.history.emailId) this.emailIds.add(this.history.emailId);
-    this.hasEnded.value = false;
     // The local copy must name the new blobs before the old ones end.
     this.keep();
     await destroyReplaced(this.history);

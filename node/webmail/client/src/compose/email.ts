@@ -1,7 +1,7 @@
 // Turns a draft into the properties of a new Email (RFC 8621 §4.6).
 
-import type { EmailCreate } from "../core";
-import { sanitizeForEditor, serializeForSending } from "../safe";
+import { type EmailCreate, offsetAt } from "../core";
+import { fixDirections, makeReadable, sanitizeForEditor, serializeForSending } from "../safe";
 import type { Address, Answered, Content, Part } from "./content";
 import { plainText } from "./markup";
 
@@ -24,7 +24,7 @@ function storable(addresses: Address[]): Address[] {
 
 /** Returns the current time with the offset of the user's zone. */
 function localNow(): string {
-  const east = -new Date().getTimezoneOffset();
+  const east = Math.round(offsetAt(Date.now()) / 60_000);
   const digits = (value: number) => String(Math.floor(value)).padStart(2, "0");
   const zone = `${east < 0 ? "-" : "+"}${digits(Math.abs(east) / 60)}:${digits(Math.abs(east) % 60)}`;
   return new Date(Date.now() + east * 60_000).toISOString().slice(0, 19) + zone;
@@ -32,9 +32,13 @@ function localNow(): string {
 
 function outgoingHtml(body: string): string {
   const fragment = sanitizeForEditor(body);
+  // Editing can take light text off its dark background.
+  makeReadable(fragment, "message");
+  fixDirections(fragment);
   // Many programs only indent a quote.
   for (const quote of fragment.querySelectorAll<HTMLElement>("blockquote:not([style])")) {
-    quote.style.cssText = "margin: 0 0 0 0.8ex; border-left: 2px solid #ccc; padding-left: 1ex";
+    const side = quote.closest("[dir]")?.getAttribute("dir") === "rtl" ? "right" : "left";
+    quote.style.cssText = `margin: 0; margin-${side}: 0.8ex; border-${side}: 2px solid #ccc; padding-${side}: 1ex`;
   }
   return serializeForSending(fragment);
 }

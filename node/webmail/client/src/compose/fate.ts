@@ -3,7 +3,7 @@
 
 import { Batch, start } from "../core";
 import { mailboxByRole } from "../mail/mailboxes";
-import { type History, type Sighting, isDiscardedElsewhere, isSentElsewhere } from "./versions";
+import { type History, type Sighting, isDiscardedElsewhere, isEditable, isSentElsewhere } from "./versions";
 
 export type Fate = { is: "kept"; seen: Sighting } | { is: "ended" } | { is: "lost" };
 
@@ -19,7 +19,7 @@ export async function findFate(history: History, emailId: string): Promise<Fate>
   const messageId = email?.messageId?.[0] ?? null;
   // A restored server may have given the id to another Email.
   if (email && (!seen || seen.messageId === messageId)) {
-    const isDraft = email.keywords.$draft && !email.mailboxIds[mailboxByRole(accountId, "trash")?.id ?? ""];
+    const isDraft = isEditable(history, email) && !email.mailboxIds[mailboxByRole(accountId, "trash")?.id ?? ""];
     return isDraft ? { is: "kept", seen: { state: got.result.state, messageId } } : { is: "ended" };
   }
   if (!changes?.error) return { is: "ended" };

@@ -118,6 +118,10 @@ export class Files {
     return this.running.size > 0;
   }
 
+  get hasFailed(): boolean {
+    return [...this.transfers.peek().values()].some(({ problem }) => problem !== undefined);
+  }
+
   /** Waits until the running uploads have ended. */
   async settled(): Promise<void> {
     await Promise.all([...this.running.values()].map(({ done }) => done));

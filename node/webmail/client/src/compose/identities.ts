@@ -29,19 +29,19 @@ export async function reloadIdentities(): Promise<void> {
 /** Waits for the server only the first time, so that a composer also opens without a connection. */
 export async function loadIdentities(): Promise<Identity[]> {
   // A new right to send is not always pushed.
-  if (state !== undefined) refresh();
+  if (state !== undefined) refreshIdentities();
   else await (firstLoad ??= reloadIdentities().finally(() => (firstLoad = undefined)));
   return identities.value;
 }
 
 /** If this fails, the known identities stay. The server checks the sender of each message. */
-function refresh(): void {
+export function refreshIdentities(): void {
   reloadIdentities().catch(() => undefined);
 }
 
 export function followIdentities(): () => void {
   return onPush("Identity", (change) => {
-    if (change.accountId === start.accountId && change.state !== state) refresh();
+    if (change.accountId === start.accountId && change.state !== state) refreshIdentities();
   });
 }
 

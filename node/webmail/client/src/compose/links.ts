@@ -1,7 +1,7 @@
 // Asks for the target of a link in the editor.
 
 import { t } from "../core";
-import { linkTarget } from "../safe";
+import { linkTarget, targetOfLink } from "../safe";
 import { prompt } from "../ui";
 import type { RichText } from "./squire";
 
@@ -16,16 +16,17 @@ export async function editLink(editor: RichText): Promise<void> {
   const range = editor.getSelection();
   const { startContainer } = range;
   const link = (startContainer instanceof Element ? startContainer : startContainer.parentElement)?.closest("a");
+  const present = (link && targetOfLink(link)) ?? "";
   const typed = await prompt({
     title: t("Link"),
     label: t("Web or mail address"),
-    value: link?.getAttribute("href") ?? "",
+    value: present,
     action: t("Apply"),
-    validate: (text) => ((link && !text.trim()) || target(text) ? undefined : t("This is not a web or mail address.")),
+    validate: (text) => ((link && ["", present].includes(text.trim())) || target(text) ? undefined : t("This is not a web or mail address.")),
   });
   if (typed !== undefined && link) range.selectNodeContents(link);
   editor.focus().setSelection(range);
-  if (typed === undefined) return;
+  if (typed === undefined || typed.trim() === present) return;
   const url = target(typed);
   if (url) editor.makeLink(url);
   else editor.removeLink();

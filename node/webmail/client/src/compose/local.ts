@@ -4,6 +4,7 @@
 import { onLogout, start, stored } from "../core";
 import { storeForAccount } from "../core/storage";
 import type { Content } from "./content";
+import type { Missing } from "./missing";
 import { type History, newHistory } from "./versions";
 
 export interface LocalCopy {
@@ -14,6 +15,7 @@ export interface LocalCopy {
   isSending: boolean;
   content: Content;
   history: History;
+  missing?: Missing | undefined;
 }
 
 const PREFIX = "draft.";
@@ -75,7 +77,7 @@ export async function writeCopy(draft: Omit<LocalCopy, "format" | "time">): Prom
 export function handOverCopy(content: Content, former: History, accountId: string): boolean {
   const fresh = newHistory();
   // The same key makes the copy replace a restored version, which must stay if it may have the files.
-  const history = { ...fresh, family: former.family, version: former.version, key: content.parts.length > 0 ? fresh.key : former.key };
+  const history = { ...fresh, folder: former.folder, family: former.family, version: former.version, key: content.parts.length > 0 ? fresh.key : former.key };
   const parts = content.parts.map((part) => ({ ...part, blob: null }));
   const answered = content.answered?.accountId === start.accountId ? null : content.answered;
   const copy: LocalCopy = { format: 1, time: Date.now(), isSending: false, content: { ...content, parts, answered }, history };

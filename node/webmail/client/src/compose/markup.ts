@@ -46,5 +46,5 @@ export function ownPart(html: string): HTMLElement {
 }
 
 export function hasFormatting(html: string): boolean {
-  return parse(html).querySelector("b, i, u, s, ul, ol, table, img, [style]:not(blockquote)") !== null;
+  return parse(html).querySelector("b, i, u, s, sub, sup, h1, h2, h3, h4, h5, h6, ul, ol, table, img, [style]:not(blockquote)") !== null;
 }

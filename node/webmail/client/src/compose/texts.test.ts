@@ -2,9 +2,11 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { toLocal } from "../core";
 import { withoutBlindCopies } from "./blind-copies";
-import { inputValue, suggestedTimes } from "./later";
+import { suggestedTimes } from "./later";
 import { parseMailto } from "./mailto";
+import { showLanguage } from "../core";
 import { mentionsAttachment, ownWords } from "./mentions";
 
 test("a mailto URL gives recipients, subject and text", () => {
@@ -28,6 +30,14 @@ test("Bcc is removed from the header only", async () => {
 });
 
 test("Monday morning is never today", () => {
-  const monday = (day: number) => inputValue(suggestedTimes(new Date(2024, 0, day, 7)).monday);
+  const monday = (day: number) => toLocal(suggestedTimes(new Date(2024, 0, day, 7)).monday.getTime()).slice(0, 16);
   assert.deepEqual([monday(1), monday(7)], ["2024-01-08T08:00", "2024-01-08T08:00"]);
+});
+
+test("the catalogue has the words that announce an attachment", (context) => {
+  showLanguage("de", { "attached, enclosed|words that announce a file": "Anhang, anbei," });
+  context.after(() => showLanguage("en"));
+  assert.deepEqual(["Siehe (Anhang)", "Anbei der Plan", "Kein Zusammenhang"].map(mentionsAttachment), [true, true, false]);
+  showLanguage("ja", { "attached, enclosed|words that announce a file": "同封、添付" });
+  assert.ok(mentionsAttachment("資料を添付します"));
 });

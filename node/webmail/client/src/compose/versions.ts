@@ -1,10 +1,12 @@
 // Saves a draft on the server. An Email cannot be changed, so each version is a new Email, and the earlier ones are
 // destroyed once it exists. A version's Message-ID names its draft, so that one whose response was lost is found too.
 
-import { Batch, type EmailBodyPart, type EmailFilter, MethodError, call, checkSet, randomId, start } from "../core";
+import { Batch, type Email, type EmailBodyPart, type EmailFilter, MethodError, call, checkSet, randomId, start } from "../core";
 import { ensureMailbox, mailboxByRole } from "../mail/mailboxes";
+import { asciiDomain } from "./addressing";
 import type { Content, Part } from "./content";
 import { emailOf } from "./email";
+import { ensureTemplatesFolder, templatesFolder } from "./templates-folder";
 
 /** A state of the account in which a draft's Email existed. */
 export interface Sighting {
@@ -28,6 +30,8 @@ export interface History {
   replaced: string[];
   /** The Emails that may have been sent. */
   submitted: string[];
+  /** Where the versions are, if not in Drafts. */
+  folder?: "templates" | undefined;
 }
 
 /** How many of the newest Emails of a mailbox are searched for versions. */
@@ -48,14 +52,6 @@ export function newHistory(draft?: { id: string; messageId: string[] | null }): 
   };
 }
 
-function asciiDomain(email: string): string {
-  try {
-    return new URL(`http://${email.slice(email.lastIndexOf("@") + 1)}`).hostname;
-  } catch {
-    return "localhost";
-  }
-}
-
 export function leaves(part: EmailBodyPart): EmailBodyPart[] {
   return part.subParts?.length ? part.subParts.flatMap((inner) => leaves(inner)) : [part];
 }
@@ -69,22 +65,31 @@ function newest(batch: Batch, filter: EmailFilter) {
   });
 }
 
-function newestDrafts(batch: Batch, mailboxId: string) {
-  return newest(batch, { inMailbox: mailboxId, hasKeyword: "$draft" });
+function newestVersions(batch: Batch, history: History, mailboxId: string) {
+  return newest(batch, { inMailbox: mailboxId, ...(!history.folder && { hasKeyword: "$draft" }) });
+}
+
+function folderOf(history: History): Promise<string> {
+  return history.folder ? ensureTemplatesFolder() : ensureMailbox(start.accountId, "drafts");
+}
+
+/** Returns whether an Email is still a draft, or still a template. */
+export function isEditable(history: History, email: Pick<Email, "keywords" | "mailboxIds">): boolean {
+  return Boolean(history.folder ? email.mailboxIds[templatesFolder(start.accountId)?.id ?? ""] : email.keywords.$draft);
 }
 
 /** Adds the calls that find a draft's versions. The returned function gives their ids after the response. */
 function findVersions(batch: Batch, history: History, mailboxId: string): () => string[] {
   const { accountId } = start;
-  const ids = newestDrafts(batch, mailboxId).ref("/ids");
+  const ids = newestVersions(batch, history, mailboxId).ref("/ids");
   const recent = batch.add("Email/get", { accountId, ids, properties: ["messageId"] });
   const knownIds = [...history.replaced, ...(history.emailId ? [history.emailId] : [])];
-  const known = batch.add("Email/get", { accountId, ids: knownIds, properties: ["keywords"] });
+  const known = batch.add("Email/get", { accountId, ids: knownIds, properties: ["keywords", "mailboxIds"] });
   const prefix = `${history.family}.${history.key}.`;
   return () => {
     const own = recent.result.list.filter((email) => email.messageId?.[0]?.startsWith(prefix));
     // Another program may have sent one of them, and then it is no draft any more.
-    const drafts = known.result.list.filter((email) => email.keywords.$draft);
+    const drafts = known.result.list.filter((email) => isEditable(history, email));
     return [...new Set([...own, ...drafts].map((email) => email.id))];
   };
 }
@@ -99,12 +104,13 @@ export async function createVersion(
   options: { parts: Part[]; isFinal: boolean },
 ): Promise<Map<string, string>> {
   const { accountId } = start;
-  const mailboxId = await ensureMailbox(accountId, "drafts");
-  const messageId = `${history.family}.${history.key}.${history.version}@${asciiDomain(content.from.email)}`;
+  const mailboxId = await folderOf(history);
+  const messageId = `${history.family}.${history.key}.${history.version}@${asciiDomain(content.from.email) ?? "localhost"}`;
   // The server puts images of the text in front of attachments.
   const parts = [...options.parts].sort((one, other) => Number(one.cid === null) - Number(other.cid === null));
   const batch = new Batch();
-  const draft = emailOf(content, { mailboxId, messageId, parts, isFinal: options.isFinal });
+  const version = emailOf(content, { mailboxId, messageId, parts, isFinal: options.isFinal });
+  const draft = history.folder ? { ...version, keywords: { $seen: true as const } } : version;
   const set = batch.add("Email/set", { accountId, create: { draft } });
   const created = batch.add("Email/get", {
     accountId,
@@ -146,7 +152,7 @@ export async function trashVersions(history: History): Promise<void> {
   if (history.version === 0 && history.emailId === null) return;
   const { accountId } = start;
   const batch = new Batch();
-  const versions = findVersions(batch, history, await ensureMailbox(accountId, "drafts"));
+  const versions = findVersions(batch, history, await folderOf(history));
   await batch.send();
   const latest = versions().find((id) => id === history.emailId);
   history.replaced = versions().filter((id) => id !== latest);
@@ -176,7 +182,7 @@ export async function isDiscardedElsewhere(history: History): Promise<boolean> {
   const trash = mailboxByRole(accountId, "trash");
   if (!trash) return false;
   const batch = new Batch();
-  const trashed = batch.add("Email/get", { accountId, ids: newestDrafts(batch, trash.id).ref("/ids"), properties: ["messageId"] });
+  const trashed = batch.add("Email/get", { accountId, ids: newestVersions(batch, history, trash.id).ref("/ids"), properties: ["messageId"] });
   await batch.send();
   return trashed.result.list.some(({ messageId }) => messageId?.[0]?.startsWith(`${history.family}.${history.key}.`));
 }
@@ -185,7 +191,7 @@ export async function isDiscardedElsewhere(history: History): Promise<boolean> {
 export async function findInFamily(history: History, part: Part): Promise<string | undefined> {
   const { accountId } = start;
   const batch = new Batch();
-  const ids = newestDrafts(batch, await ensureMailbox(accountId, "drafts")).ref("/ids");
+  const ids = newestVersions(batch, history, await folderOf(history)).ref("/ids");
   const drafts = batch.add("Email/get", { accountId, ids, properties: ["messageId", "attachments"] });
   await batch.send();
   const family = drafts.result.list.filter((email) => email.messageId?.[0]?.startsWith(`${history.family}.`));

@@ -1,33 +1,55 @@
 // The drafts that this tab has open: opening, closing, discarding, and recovering those that a tab has left behind.
 
-import { signal } from "@preact/signals";
-import { isNarrow, plural, t } from "../core";
+import { computed, signal } from "@preact/signals";
+import { connection, plural, start, t } from "../core";
 import { atMost } from "../core/wait";
-import { confirm, toast, toastError } from "../ui";
+import { type ToastHandle, confirm, toast, toastError } from "../ui";
+import { complete } from "./completion";
 import { Draft, type View } from "./draft";
 import { copyKeys, handOverCopy, readCopy, removeCopy } from "./local";
 import { claim } from "./ownership";
+import type { State } from "./state";
 import { fileInSent, findSubmission } from "./submission";
 import { trashVersions } from "./versions";
 
 export const drafts = signal<Draft[]>([]);
 
+/** The draft that is not minimised. There is at most one. */
+export const openDraft = computed(() => drafts.value.find((draft) => draft.isShown.value && draft.view.value !== "minimised"));
+
 /** How long a logout waits for the server. */
 const LOGOUT_WAIT_MS = 8_000;
 
 const claims = new Map<string, ReturnType<typeof claim>>();
+/** The toasts that point to a minimised draft with a problem. */
+const reports = new WeakMap<Draft, ToastHandle>();
 
-/** Shows a draft. Other windows are minimised if they would not fit beside it. */
-export function show(draft: Draft, view: View = "docked"): void {
+function register(draft: Draft): void {
   const { key } = draft.history;
   if (!claims.has(key)) claims.set(key, claim(key));
-  const others = drafts.peek().filter((other) => other !== draft && ["docked", "large"].includes(other.view.peek()));
-  const beside = isNarrow.peek() || view === "large" || draft.content.peek().answered ? undefined : others.at(-1);
-  if (view !== "minimised") for (const other of others) other.view.value = other === beside ? "docked" : "minimised";
-  draft.onSaved = undefined;
-  if (view !== "minimised") draft.showings.value += 1;
-  draft.view.value = view;
   if (!drafts.peek().includes(draft)) drafts.value = [...drafts.peek(), draft];
+}
+
+/** Shows a draft, and minimises the one that was open. */
+export function show(draft: Draft, view: View = "docked", focus: "field" | "window" = "field"): void {
+  reports.get(draft)?.close();
+  const open = openDraft.peek();
+  if (view !== "minimised" && open && open !== draft) open.view.value = "minimised";
+  draft.onSaved = undefined;
+  if (view !== "minimised") draft.showing.value = { focus };
+  draft.view.value = view;
+  draft.step("reopen");
+  register(draft);
+}
+
+/** Shows a draft after an answer of the server. While the user types elsewhere, it stays minimised, and a toast says why. */
+export function bringBack(draft: Draft, problem?: string): void {
+  const isTyping = document.activeElement?.matches("input:not([type=checkbox]), textarea, [contenteditable], dialog *") === true;
+  const isBusy = isTyping || openDraft.peek() !== undefined;
+  // A key that was meant for the list must not end up in the text.
+  show(draft, isBusy ? "minimised" : "docked", problem ? "window" : "field");
+  const action = { label: t("Show draft"), run: () => draft.isShown.peek() && show(draft) };
+  if (isBusy && problem) reports.set(draft, toast(problem, { tone: "bad", action, durationMs: Infinity }));
 }
 
 function release(key: string): void {
@@ -37,7 +59,8 @@ function release(key: string): void {
 
 /** Removes the window of a draft that the server has, or that is sent or discarded. */
 export function forget(draft: Draft): void {
-  draft.stop();
+  reports.get(draft)?.close();
+  draft.step("finish");
   draft.files.releaseUrls();
   drafts.value = drafts.peek().filter((other) => other !== draft);
   release(draft.history.key);
@@ -45,48 +68,49 @@ export function forget(draft: Draft): void {
 
 /** Hides a draft at once. It returns if the server refuses it. */
 export function close(draft: Draft): void {
-  if (draft.isSending.peek()) return show(draft, "minimised");
   const isChanged = draft.isChanged.peek();
-  if (!isChanged && draft.history.emailId === null) return forget(draft);
-  draft.hide();
+  if (draft.state.peek().saved === "untouched") return forget(draft);
+  draft.step("close");
+  register(draft);
   let isExplained = false;
+  const explain = () => {
+    if (!isExplained) toast(t("The draft is kept on this device until the server can be reached."));
+    isExplained = true;
+  };
   draft.onSaved = () => {
     const failure = draft.saveFailure.peek();
     if (!draft.isChanged.peek()) {
       forget(draft);
-      if (isChanged) toast(t("Draft saved"));
-    } else if (failure?.isTemporary) {
-      if (!isExplained) toast(t("The draft is kept on this device until the server can be reached."));
-      isExplained = true;
-    } else {
-      // A file is still being uploaded, or the user must act.
-      show(draft, failure ? "docked" : "minimised");
-    }
+      if (isChanged) toast(draft.history.folder ? t("Template saved") : t("Draft saved"));
+    } else if (draft.state.peek().source === "failed") bringBack(draft, draft.loadProblem.peek());
+    else if (failure?.isTemporary) explain();
+    else if (failure) bringBack(draft, t("The draft is not saved on the server. {reason}", { reason: failure.text }));
+    else if (draft.files.hasFailed) bringBack(draft, t("An attachment could not be uploaded. Try it again, or remove it."));
+    // Another version follows an upload.
+    else void draft.files.settled().then(() => draft.save());
   };
-  void (isChanged ? draft.save() : draft.check());
+  if (isChanged && connection.peek() !== "online") explain();
+  if (draft.state.peek().source === "failed") draft.onSaved();
+  else void (isChanged ? draft.save() : draft.check());
 }
 
 export function discard(draft: Draft): void {
-  const isWritten = draft.isChanged.peek() || draft.history.emailId !== null;
-  if (!isWritten) return forget(draft);
-  draft.stop();
+  const { origin } = draft.missing ?? {};
+  if (origin?.is === "draft" && origin.message.accountId === start.accountId) draft.adopt({ id: origin.message.emailId, messageId: null });
+  if (draft.state.peek().saved === "untouched") return forget(draft);
+  draft.step("discard");
   draft.files.cancelAll();
-  draft.hide();
   draft.unconfirmed = undefined;
-  const restore = () => {
-    show(draft);
-    draft.resume();
-  };
-  const shown = toast(t("Draft discarded"), { undo: restore });
+  const shown = toast(draft.history.folder ? t("Template moved to Trash") : t("Draft discarded"), { undo: () => show(draft) });
   const trash = async () => {
     await trashVersions(draft.history);
-    if (draft.view.peek() !== "hidden") return;
+    if (draft.state.peek().phase !== "discarding") return;
     forget(draft);
     await draft.dropCopy();
   };
   draft.enqueue(trash).catch((error: unknown) => {
     shown.close();
-    restore();
+    bringBack(draft);
     toastError(error, t("The draft was not discarded."));
   });
 }
@@ -97,8 +121,8 @@ async function recover(key: string): Promise<Draft | undefined> {
   claims.set(key, claimed);
   const isOwn = (await claimed) !== undefined;
   const copy = isOwn ? await readCopy(key) : undefined;
-  const { found } = copy?.isSending ? await findSubmission(copy.history.submitted) : {};
-  if (copy && found?.emailId !== copy.history.emailId) return new Draft(copy.content, copy.history);
+  const { found } = copy?.isSending ? await findSubmission({ emailIds: copy.history.submitted }) : {};
+  if (copy && found?.emailId !== copy.history.emailId) return new Draft(copy.content, copy.history, copy.missing);
   if (found) await fileInSent(found.emailId);
   if (isOwn) await removeCopy(key);
   release(key);
@@ -114,6 +138,7 @@ export async function recoverDrafts(): Promise<void> {
   for (const draft of recovered) {
     show(draft, "minimised");
     draft.touch();
+    complete(draft);
     void draft.save();
   }
   if (recovered.length > 0) toast(plural(recovered.length, "{count} unsent draft was recovered", "{count} unsent drafts were recovered"));
@@ -124,8 +149,8 @@ export async function recoverDrafts(): Promise<void> {
  * of another person, so only the page that shows the drafts may hand them over. Returns whether the page may be left.
  */
 export async function handOverDrafts(accountId: string): Promise<boolean> {
-  const isWritten = (draft: Draft) => draft.isChanged.peek() || (draft.history.emailId !== null && !draft.hasEnded.peek());
-  const written = drafts.peek().filter((draft) => isWritten(draft) && !draft.isDiscarded);
+  const isWritten = ({ saved, phase }: State) => (saved === "behind" || saved === "current") && phase !== "discarding";
+  const written = drafts.peek().filter((draft) => isWritten(draft.state.peek()));
   if (written.length === 0) return true;
   const isWanted = await confirm({
     title: t("This account was restored or created again"),
@@ -147,11 +172,13 @@ export async function handOverDrafts(accountId: string): Promise<boolean> {
 
 /** Saves the open drafts before a logout, which removes their local copies. Returns whether to log out. */
 export async function saveDrafts(): Promise<boolean> {
-  await atMost(LOGOUT_WAIT_MS, Promise.all(drafts.peek().map((draft) => (draft.isChanged.peek() ? draft.save() : draft.check()))));
+  const settle = (draft: Draft) => draft.loading.then(() => (draft.isChanged.peek() ? draft.save() : draft.check()));
+  await atMost(LOGOUT_WAIT_MS, Promise.all(drafts.peek().map(settle)));
   // A copy that is left may be that of another tab.
   if (!drafts.peek().some((draft) => draft.isChanged.peek()) && (await copyKeys()).length === 0) return true;
+  const isSending = drafts.peek().some((draft) => draft.isSending.peek());
   return confirm({
-    title: t("A draft is not saved"),
+    title: isSending ? t("A message is not sent yet") : t("A draft is not saved"),
     text: t("Its last changes are lost if you log out now."),
     action: t("Log out anyway"),
     danger: true,

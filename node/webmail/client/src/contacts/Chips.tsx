@@ -5,7 +5,7 @@ import type { TargetedKeyboardEvent } from "preact";
 
 import { CAPABILITY, hasCapability, isolate, t } from "../core";
 import { Icon, openMenu, toast, toastError } from "../ui";
-import { addToContacts } from "./open";
+import { addToContacts } from "./add";
 import { formatRecipient, isValidAddress } from "./recipients";
 import type { Recipient } from "./recipients";
 

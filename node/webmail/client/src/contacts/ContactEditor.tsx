@@ -35,11 +35,11 @@ function check(before: Form, form: Form): void {
   if (form.birthday !== before.birthday && year + month + day > 0 && !isDate) throw new Error(t("The birthday is not a valid date."));
 }
 
-export function ContactEditor({ existing, recipient, ...dialog }: EditorProps<Located> & { recipient?: Recipient }) {
+export function ContactEditor({ existing, recipient, typed, ...dialog }: EditorProps<Located> & { recipient?: Recipient }) {
   const before = useMemo(() => formOf(existing?.card ?? {}), []);
   const first = useMemo(() => (existing ? before : formFor(recipient)), []);
   const uid = useMemo(newUid, []);
-  const [form, setForm] = useState(first);
+  const [form, setForm] = useState(typed ? { ...first, given: typed } : first);
   const bind = <Field extends keyof Form>(field: Field) => ({
     value: form[field],
     onValue: (value: Form[Field]) => setForm((old) => ({ ...old, [field]: value })),

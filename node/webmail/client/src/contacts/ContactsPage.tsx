@@ -1,10 +1,10 @@
 // The page Contacts: the address books, the list of one view, and the open card.
 
 import { ArrowDownUp, BookUser, Building2, Contact, Pencil, Plus, SearchX, Trash2, UserPlus, Users } from "lucide";
-import { useEffect, useMemo, useState } from "preact/hooks";
+import { useEffect, useMemo } from "preact/hooks";
 
 import { CAPABILITY, formatNumber, hasCapability, isNarrow, isPhone, navigate, t, useShortcuts, useTitle } from "../core";
-import { Button, Empty, Fab, Failure, Menu, NavLink, SearchField, Skeleton, Workspace, closeDrawer, useFullScreen } from "../ui";
+import { Button, Empty, Fab, Failure, Menu, NavLink, Skeleton, Workspace, closeDrawer, useFullScreen } from "../ui";
 import { bookName, loadShelf, noteChange, placeOf } from "./books";
 import type { Book, Shelf } from "./books";
 import { deleteBook, deletedCards, nameBook } from "./changes";
@@ -17,8 +17,6 @@ import { useLoaded } from "./loaded";
 
 /** The tab of My account that imports, exports, shares and restores address books. */
 const ACCOUNT_TAB = "/#/mine?tab=calendars";
-/** The pause in typing after which the list shows the results. */
-const PAUSE_MS = 200;
 
 interface Props {
   shelf: Shelf | undefined;
@@ -122,20 +120,4 @@ export function ContactsPage() {
       ) : <Empty icon={Contact} title={t("Calendars and contacts are not turned on for this server.")} />}
     </Workspace>
   );
-}
-
-/** The search field of the top bar. The list follows it while the user types. */
-export function ContactsSearch() {
-  const { view, text } = currentPosition();
-  const [typed, setTyped] = useState(text);
-  const search = (wanted: string) => {
-    if (wanted.trim() === text) return;
-    navigate(linkTo({ view: wanted.trim() ? "search" : "all", text: wanted.trim() }), { replace: view === "search" });
-  };
-  useEffect(() => setTyped((old) => (old.trim() === text ? old : text)), [text]);
-  useEffect(() => {
-    const timer = setTimeout(() => search(typed), PAUSE_MS);
-    return () => clearTimeout(timer);
-  }, [typed, text]);
-  return <SearchField label={t("Search contacts")} value={typed} onValue={setTyped} onSubmit={search} onClear={() => search("")} />;
 }

@@ -2,7 +2,7 @@
 
 import { ArrowLeft, CalendarPlus, Mail, Pencil, Search, Trash2, UserX } from "lucide";
 
-import { newEvent } from "../calendar";
+import { newEvent } from "../calendar/Editor";
 import { compose } from "../compose";
 import { CAPABILITY, call, formatList, goBack, hasCapability, isNarrow, navigate, plural, t, useShortcuts } from "../core";
 import { searchHref } from "../mail/routes";
@@ -10,12 +10,12 @@ import { Button, Empty, Failure, IconButton, Menu, Spinner } from "../ui";
 import { bookName, bookOf, noteChange, placeOf } from "./books";
 import type { Shelf } from "./books";
 import { firstOf, nameOf, photoOf, recipientsOf } from "./card";
-import type { Located } from "./card";
+import type { Located, Summary } from "./card";
 import { deleteCard, memberKey, toggleMember } from "./changes";
 import { CardLines, Portrait } from "./ContactList";
 import { editCard } from "./editors";
 import { Facts } from "./Facts";
-import { linkTo, titleOf } from "./listing";
+import { linkTo, listedCards, titleOf } from "./listing";
 import type { Position } from "./listing";
 import { useLoaded } from "./loaded";
 import { addressesOf, membersOf } from "./lookup";
@@ -109,15 +109,29 @@ function Content({ shelf, position, shown }: Props & { shown: Shown }) {
   );
 }
 
+/** Shows what the list knows of a card, until the rest is loaded. */
+function Preview({ card }: { card: Summary }) {
+  return (
+    <article class="contact-preview" aria-busy="true">
+      <header>
+        <Portrait card={card} size={72} />
+        <h2><bdi>{titleOf(card)}</bdi></h2>
+      </header>
+      <Facts card={card} more={[]} />
+    </article>
+  );
+}
+
 export function Details({ shelf, position, place }: Props & { place: string }) {
   const { value: shown, error } = useLoaded(place, (signal) => load(place, signal));
+  const listed = listedCards.get(place);
   const back = () => goBack(linkTo(position));
   useShortcuts(t("Contacts"), [{ keys: ["u", "Escape"], run: back, when: () => isNarrow.value }]);
   return (
     <>
       {isNarrow.value && <div class="contact-bar"><IconButton icon={ArrowLeft} label={t("Back")} onClick={back} /></div>}
       {error !== undefined && <Failure error={error} onRetry={noteChange} />}
-      {error === undefined && shown === undefined && <Spinner />}
+      {error === undefined && shown === undefined && (listed ? <Preview card={listed} /> : <Spinner />)}
       {shown === null && <Empty icon={UserX} title={t("This contact no longer exists.")} />}
       {shown && <Content shelf={shelf} position={position} shown={shown} />}
     </>

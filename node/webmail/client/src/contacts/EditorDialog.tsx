@@ -61,4 +61,6 @@ export function EditorDialog({ title, books, book: first, isChanged, save, close
 /** What both editors get. Without `existing`, they create a card. */
 export interface EditorProps<T> extends Pick<Props, "books" | "book" | "close"> {
   existing?: T;
+  /** What was typed into the first field while the editor loaded. */
+  typed?: string;
 }

@@ -15,7 +15,7 @@ type Fact = [term: string, content: ComponentChildren, entry?: Entry];
 function dateText(date: CardDate | undefined): string {
   const { year, month, day } = partsOf(date);
   if (!month || !day) return year ? String(year) : "";
-  return formatDate(new Date(year || 2000, month - 1, day), { year: year ? "numeric" : undefined, month: "long", day: "numeric" });
+  return formatDate(Date.UTC(year || 2000, month - 1, day), { timeZone: "UTC", year: year ? "numeric" : undefined, month: "long", day: "numeric" });
 }
 
 function addressText({ components, full }: PostalAddress): string {

@@ -15,11 +15,11 @@ import type { Member } from "./lookup";
 import { RecipientField } from "./RecipientField";
 import { isValidAddress, keyOf } from "./recipients";
 
-export function GroupEditor({ existing, members, ...dialog }: EditorProps<Group> & { members: Member[] }) {
+export function GroupEditor({ existing, members, typed, ...dialog }: EditorProps<Group> & { members: Member[] }) {
   const oldName = existing ? nameOf(existing.card) : "";
   const before = useMemo(() => addressesOf(members), []);
   const uid = useMemo(newUid, []);
-  const [name, setName] = useState(oldName);
+  const [name, setName] = useState(typed ?? oldName);
   const [recipients, setRecipients] = useState(before);
   const save = async ({ accountId, id: bookId }: Book) => {
     if (!name.trim()) throw new Error(t("Enter a name."));

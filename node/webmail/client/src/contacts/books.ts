@@ -26,6 +26,7 @@ const changes = signal(0);
 /** The states that `loaded` has, by account and type. */
 const states = new Map<string, string>();
 let loaded: { version: string; shelf: Promise<Shelf> } | undefined;
+let latest: Shelf | undefined;
 let stopPush: (() => void) | undefined;
 
 /** Returns a text that changes with each change of a book or a card. It is reactive. */
@@ -75,11 +76,14 @@ export function loadShelf(): Promise<Shelf> {
   const version = contactsVersion();
   if (loaded?.version !== version) {
     const attempt = { version, shelf: fetchShelf() };
-    attempt.shelf.catch(() => (attempt.version = ""));
+    attempt.shelf.then((shelf) => loaded === attempt && (latest = shelf), () => (attempt.version = ""));
     loaded = attempt;
   }
   return loaded.shelf;
 }
+
+/** Returns the shelf that was loaded last. It can lack the latest change. */
+export const knownShelf = (): Shelf | undefined => latest;
 
 export function bookName({ name, isCompany, isDefault, owner }: Book): string {
   if (isCompany) return t("Company");

@@ -70,7 +70,7 @@ declare module "../core/jmap/methods" {
     "AddressBook/get": Get<AddressBook>;
     "AddressBook/set": Put<AddressBook, { name: string }, { onDestroyRemoveContents?: boolean }>;
     "ContactCard/get": Get<Card>;
-    "ContactCard/set": Put<Card, Record<string, unknown>>;
+    "ContactCard/set": Put<Card, Record<string, unknown>, { undelete?: boolean; undeleteEtag?: string; withEtags?: boolean }>;
     "ContactCard/query": Query<CardCondition>;
   }
 }

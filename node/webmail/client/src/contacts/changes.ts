@@ -40,15 +40,21 @@ export async function currentCard(accountId: Id, id: Id): Promise<Card> {
   return card;
 }
 
+/** Creates a deleted card again, with the lines that JSON cannot express. */
+async function undelete(accountId: Id, card: Patch, undeleteEtag?: string): Promise<void> {
+  const result = await call("ContactCard/set", { accountId, create: { card }, undelete: true, undeleteEtag }, { idempotent: true }).finally(noteChange);
+  if (!result.notCreated?.card?.existingId) checkSet(result);
+}
+
 /** Deletes a card. Undo creates it again with its UID, so that it is in its groups again. */
 export async function deleteCard({ accountId, card }: Located): Promise<void> {
   const { id, ...content } = card;
   const place = placeOf(accountId, id);
   deletedCards.value = [...deletedCards.value, place];
   try {
-    const result = await call("ContactCard/set", { accountId, destroy: [id] }, { idempotent: true }).finally(noteChange);
+    const result = await call("ContactCard/set", { accountId, destroy: [id], withEtags: true }, { idempotent: true }).finally(noteChange);
     if (result.notDestroyed?.[id]?.type !== "notFound") checkSet(result);
-    toast(card.kind === "group" ? t("Group deleted") : t("Contact deleted"), { undo: () => void createCard(accountId, content).catch(toastError) });
+    toast(card.kind === "group" ? t("Group deleted") : t("Contact deleted"), { undo: () => void undelete(accountId, content, result.oldEtags?.[id]).catch(toastError) });
   } catch (error) {
     deletedCards.value = deletedCards.value.filter((other) => other !== place);
     toastError(error);

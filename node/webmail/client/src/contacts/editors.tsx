@@ -1,24 +1,24 @@
 // Opens the editor that fits a card, on the page Contacts.
 
-import { navigate } from "../core";
+import { navigate, t } from "../core";
 import { showDialog, toastError } from "../ui";
-import { loadShelf } from "./books";
 import type { Book } from "./books";
 import type { Located } from "./card";
 import { GroupEditor } from "./GroupEditor";
 import { linkTo } from "./listing";
 import type { Position } from "./listing";
-import { membersOf } from "./lookup";
-import { booksFor, editContact } from "./open";
+import type { Member } from "./lookup";
+import { booksFor, editContact, shelfFor } from "./open";
 
-async function editGroup({ existing, book }: { existing?: Located; book?: Book }): Promise<string | undefined> {
-  const choice = booksFor(await loadShelf(), existing, book);
-  const members = existing ? await membersOf(existing) : [];
-  return showDialog<string>((close) => <GroupEditor {...choice} existing={existing} members={members} close={close} />);
+async function editGroup({ existing, book, members = [] }: { existing?: Located; book?: Book; members?: Member[] }): Promise<string | undefined> {
+  const loaded = await shelfFor(t("New group"), { label: t("Name"), value: "" });
+  if (!loaded) return undefined;
+  const choice = booksFor(loaded.data, existing, book);
+  return showDialog<string>((close) => <GroupEditor {...choice} existing={existing} members={members} typed={loaded.typed} close={close} />);
 }
 
-export function editCard(existing: Located): void {
-  (existing.card.kind === "group" ? editGroup : editContact)({ existing }).catch(toastError);
+export function editCard(existing: Located & { members: Member[] }): void {
+  (existing.card.kind === "group" ? editGroup({ existing, members: existing.members }) : editContact({ existing })).catch(toastError);
 }
 
 /** Lets the user create a card, and then shows it. `book` is the one that is open. */

@@ -77,7 +77,7 @@ export function Places({ value, onValue }: Props<Place[]>) {
 export function Birthday({ value, onValue }: Props<Form["birthday"]>) {
   const options = (count: number, label: (n: number) => string, none: string) =>
     Array.from({ length: count + 1 }, (_, n) => ({ value: n, label: n === 0 ? none : label(n) }));
-  const months = options(12, (month) => formatDate(new Date(2000, month - 1, 15), { month: "long" }), t("Month"));
+  const months = options(12, (month) => formatDate(Date.UTC(2000, month - 1, 15), { month: "long" }), t("Month"));
   return (
     <div class="contact-birthday" role="group" aria-label={t("Birthday")}>
       <Select label={t("Birthday")} options={months} value={value.month} onValue={(month) => onValue({ ...value, month })} />

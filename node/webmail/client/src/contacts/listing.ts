@@ -50,11 +50,15 @@ export function titleOf(card: Summary): string {
   return nameOf(card) || firstOf(card.emails)?.address || t("No name");
 }
 
+/** The cards that lists have shown, by their place. */
+export const listedCards = new Map<string, Summary>();
+
 export async function fetchRows(rows: Row[], signal?: AbortSignal): Promise<Located<Summary>[]> {
   const accounts = [...new Set(rows.map(({ accountId }) => accountId))];
   const lists = await Promise.all(accounts.map(async (accountId) => {
     const ids = rows.filter((row) => row.accountId === accountId).map(({ id }) => id);
     const { list } = await getAll("ContactCard/get", { accountId, ids, properties: SUMMARY }, { signal });
+    for (const card of list) listedCards.set(placeOf(accountId, card.id), card);
     return list.map((card) => ({ accountId, card }));
   }));
   return lists.flat();

@@ -1,8 +1,8 @@
 // Opens the editor of contacts, from any page.
 
 import { href, navigate, t } from "../core";
-import { showDialog, toast, toastError } from "../ui";
-import { bookOf, defaultBook, loadShelf, placeOf } from "./books";
+import { loadForEditor, showDialog, toast, toastError } from "../ui";
+import { bookOf, defaultBook, knownShelf, loadShelf, placeOf } from "./books";
 import type { Book, Shelf } from "./books";
 import type { Located } from "./card";
 import { ContactEditor } from "./ContactEditor";
@@ -18,16 +18,27 @@ export function booksFor(shelf: Shelf, existing?: Located, wanted?: Book): { boo
   return { books, book };
 }
 
+/** Returns the shelf for an editor: at once if it is known. */
+export function shelfFor(title: string, field?: { label: string; value: string }): Promise<{ data: Shelf; typed?: string } | undefined> {
+  const known = knownShelf();
+  return known ? Promise.resolve({ data: known }) : loadForEditor({ title, field }, loadShelf());
+}
+
 /** Resolves to the place of the card if the user has saved it. */
 export async function editContact(start: { existing?: Located; book?: Book; recipient?: Recipient }): Promise<string | undefined> {
-  const choice = booksFor(await loadShelf(), start.existing, start.book);
-  return showDialog<string>((close) => <ContactEditor {...start} {...choice} close={close} />);
+  const field = start.existing || start.recipient ? undefined : { label: t("First name"), value: "" };
+  const loaded = await shelfFor(start.existing ? t("Edit contact") : t("New contact"), field);
+  if (!loaded) return undefined;
+  const choice = booksFor(loaded.data, start.existing, start.book);
+  return showDialog<string>((close) => <ContactEditor {...start} {...choice} typed={loaded.typed} close={close} />);
 }
 
 /** Opens the editor with a name and an address, unless an address book has that address. */
 export function addToContacts(recipient: Recipient): void {
   const run = async () => {
-    const [known] = await cardsWith(recipient.email);
+    const found = await loadForEditor({ title: t("Add to contacts") }, cardsWith(recipient.email));
+    if (!found) return;
+    const [known] = found.data;
     const place = known ? placeOf(known.accountId, known.card.id) : await editContact({ recipient });
     if (!place) return;
     const action = { label: t("Show"), run: () => navigate(href(["contacts", "all", place])) };

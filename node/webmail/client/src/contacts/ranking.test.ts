@@ -15,6 +15,12 @@ test("beginnings of words match, without case and accents", () => {
   assert.deepEqual(names("三"), ["张三"]);
 });
 
+test("letters without a decomposition match as they are typed", () => {
+  const all = ["Søren Großmann", "Łukasz Yıldız", "İpek O’Neil", "Jurgen Strasse"].map((name, n) => person(name, `${n}@a.test`));
+  const found = ["soren grossm", "lukasz yildiz", "ipek o'n", "Jürgen Straße"].flatMap((text) => names(text, all));
+  assert.deepEqual(found, all.map(({ name }) => name));
+});
+
 test("a frequent recipient comes first, with the name in the address book", () => {
   assert.deepEqual(names("an", [...people, person("jo", "J@a.test", 2)]), ["Jörg Anders", "Ann Lee", "Hans"]);
 });

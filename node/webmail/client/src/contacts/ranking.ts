@@ -18,9 +18,13 @@ export interface Candidate {
 const SUGGESTIONS = 8;
 const WITHOUT_SPACES = /[\p{sc=Han}\p{sc=Hangul}\p{sc=Hiragana}\p{sc=Katakana}\p{sc=Thai}]/u;
 
-/** Returns a text without case and accents. */
+/** What is typed for the letters that Unicode does not decompose. The server's search has the same list. */
+const TYPED: Record<string, string> = { ı: "i", ß: "ss", æ: "ae", œ: "oe", ø: "o", ł: "l", đ: "d", ð: "d", ħ: "h", þ: "th", ς: "σ", ی: "ي", ى: "ي", ک: "ك" };
+
+/** Returns a text without case, accents, and the forms of apostrophes and hyphens. */
 function fold(text: string): string {
-  return text.normalize("NFKD").replace(/\p{M}/gu, "").toLowerCase();
+  const plain = text.replace(/[´ʹʻʼ‘-‛′]/g, "'").replace(/[‐-―−]/g, "-").normalize("NFKD").toLowerCase();
+  return plain.replace(/[\p{M}\p{Cf}]/gu, "").replace(/\P{ASCII}/gu, (letter) => TYPED[letter] ?? letter);
 }
 
 function hasWordStart(text: string, word: string): boolean {

@@ -2,7 +2,6 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { chinese } from "sterna:chinese";
 import { errorText, RequestError, SetFailure } from "./errors";
 import { formatDateTime, formatListDate, formatRelative, formatSize } from "./format";
 import { isolate, plural, showLanguage, t } from "./i18n";
@@ -81,6 +80,20 @@ test("backoff is limited, and can be ended", async () => {
   await woken;
 });
 
+test("a catalogue has its own plural forms, and English fills its gaps", (context) => {
+  showLanguage("pl", {
+    "{count} files": { one: "jeden plik", few: "{count} pliki", many: "{count} plików", other: "" },
+    "{count} days": { one: "", few: "", many: "", other: "{count} dnia" },
+    Undo: "Cofnij",
+    "Empty|folder": "",
+  });
+  context.after(() => showLanguage("en"));
+  assert.deepEqual([1, 3, 5, 22].map((count) => plural(count, "{count} file", "{count} files")), ["jeden plik", "3 pliki", "5 plików", "22 pliki"]);
+  assert.equal(plural(3, "{count} day", "{count} days"), "3 dnia");
+  assert.deepEqual([1, 3].map((count) => plural(count, "{count} week", "{count} weeks")), ["1 week", "3 weeks"]);
+  assert.deepEqual([t("Undo"), t("Empty|folder"), t("Missing")], ["Cofnij", "Empty", "Missing"]);
+});
+
 test("values are never read as placeholders", () => {
   assert.equal(t("{a} and {b}|context", { a: "{b}", b: "$&" }), "{b} and $&");
   assert.equal(plural(1, "{count} file", "{count} files"), "1 file");
@@ -94,7 +107,7 @@ test("formats follow the language", (context) => {
   assert.equal(formatRelative(new Date(2020, 5, 15, 9), now), "3 hours ago");
   assert.equal(formatDateTime("no date"), "");
   assert.deepEqual([0, 1536, 1023 * 1024].map(formatSize), ["0 B", "1.5 KB", "1 MB"]);
-  showLanguage("zh", chinese);
+  showLanguage("zh", { Undo: "撤销" });
   context.after(() => showLanguage("en"));
   assert.equal(formatListDate(new Date(2020, 2, 3), now), "3月3日");
   assert.equal(t("Undo"), "撤销");

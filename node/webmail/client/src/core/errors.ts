@@ -9,6 +9,7 @@ export class RequestError extends Error {
   constructor(
     readonly status: number,
     readonly detail = "",
+    readonly body?: unknown,
   ) {
     super(detail || `HTTP status ${status}`);
   }
@@ -16,7 +17,7 @@ export class RequestError extends Error {
   /** Reads a problem document (RFC 7807). */
   static of(status: number, body: string): RequestError {
     const problem = parseJson(body);
-    return new RequestError(status, isObject(problem) && typeof problem.detail === "string" ? problem.detail : "");
+    return new RequestError(status, isObject(problem) && typeof problem.detail === "string" ? problem.detail : "", problem);
   }
 
   /** Whether the server may have carried out the request. */

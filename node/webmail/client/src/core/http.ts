@@ -58,6 +58,7 @@ export interface HttpOptions extends RequestOptions {
   /** The default is POST with `json`, and else GET. */
   method?: string;
   json?: unknown;
+  headers?: Record<string, string>;
 }
 
 /** Sends a request once, and reads its whole response with `read`, so that a broken body is a failure too. */
@@ -71,7 +72,7 @@ export async function exchange<T>(path: string, options: HttpOptions, read: (res
   try {
     const response = await fetch(path, {
       method: options.method ?? (hasBody ? "POST" : "GET"),
-      headers: { "X-CSRF-Token": start.csrfToken, ...(hasBody && { "Content-Type": "application/json" }) },
+      headers: { ...options.headers, "X-CSRF-Token": start.csrfToken, ...(hasBody && { "Content-Type": "application/json" }) },
       body,
       // Otherwise the browser would keep downloaded mail on disk after the logout.
       cache: "no-store",

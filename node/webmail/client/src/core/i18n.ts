@@ -1,40 +1,49 @@
 // Texts in the user's language. The English text is the key under which its translation is looked up.
 
 import { type ReadonlySignal, signal } from "@preact/signals";
-import type { Language } from "./appearance";
+import { formatNumber, regionalVariant } from "./region";
 
 type Values = Record<string, string | number>;
 
-const hasPage = typeof document !== "undefined";
-const current = signal<Language>("en");
-let chinese: Record<string, string> = {};
+/** The section `webmail` of a catalogue. A text with a count may have a form for each plural category of CLDR. */
+export type Translations = Record<string, string | Record<string, string>>;
 
-export const language: ReadonlySignal<Language> = current;
+const current = signal("en");
+let translations: Translations = {};
 
-/** Shows the texts in a language. Chinese needs its translations once, which `language.ts` loads. */
-export function showLanguage(chosen: Language, translations = chinese): void {
-  chinese = translations;
-  current.value = chosen;
+/** The tag of the language that is shown. */
+export const language: ReadonlySignal<string> = current;
+
+/** Shows the texts in a language. `language.ts` loads its translations. */
+export function showLanguage(tag: string, texts: Translations = {}): void {
+  translations = texts;
+  current.value = tag;
 }
 
-/** Returns the locale for `Intl`: the browser's regional variant of the language, if it has one. */
+/** Returns the locale for words that `Intl` supplies. Digits follow `region.ts`. */
 export function locale(): string {
-  const chosen = current.value;
-  if (chosen === "zh") return "zh-CN";
-  // Some systems report tags that `Intl` refuses, such as `en-US@posix`.
-  return (hasPage ? navigator.languages : []).find((tag) => /^en-[A-Z]{2}$/.test(tag)) ?? "en-US";
+  return regionalVariant(current.value);
 }
+
+/** Returns a form of a translation. It is empty if the catalogue has none. */
+function translated(text: string, category: string): string {
+  // Reading the signal shows the text again in another language.
+  const found = current.value ? translations[text] : undefined;
+  return (typeof found === "object" ? found[category] || found.other : found) ?? "";
+}
+
+const withoutContext = (text: string) => text.replace(/\|[\w -]+$/, "");
+const filled = (text: string, values: Values) => text.replace(/\{(\w+)\}/g, (whole, name: string) => String(values[name] ?? whole));
 
 /** Translates a text, and replaces each `{name}`. An ending such as `|folder` tells equal texts apart and is not shown. */
 export function t(text: string, values: Values = {}): string {
-  const translated = (current.value === "zh" ? chinese[text] : undefined) ?? text.replace(/\|[\w -]+$/, "");
-  return translated.replace(/\{(\w+)\}/g, (whole, name: string) => String(values[name] ?? whole));
+  return filled(translated(text, "other") || withoutContext(text), values);
 }
 
-/** Translates a text with `{count}`. Chinese has one form, which is listed under `other`. */
+/** Translates a text with `{count}`. A catalogue lists its forms under `other`. */
 export function plural(count: number, one: string, other: string, values: Values = {}): string {
-  const isOne = new Intl.PluralRules(locale()).select(count) === "one";
-  return t(isOne ? one : other, { count: count.toLocaleString(locale()), ...values });
+  const form = translated(other, new Intl.PluralRules(current.value).select(count));
+  return filled(form || withoutContext(count === 1 ? one : other), { count: formatNumber(count), ...values });
 }
 
 /** Keeps the direction of foreign text from affecting the sentence around it. */

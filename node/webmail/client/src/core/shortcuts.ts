@@ -33,6 +33,8 @@ export const areShortcutsOn = preference("shortcuts", true);
 /** The newest is first. */
 let scopes: { current: Scope }[] = [];
 let pending: { stroke: string; at: number } | undefined;
+/** The keys for a page that is still loading. */
+let held: { events: KeyboardEvent[]; isReplaying: boolean } | undefined;
 
 /** Binds shortcuts while the component is mounted. With `within`, only for keys that are pressed inside that element. */
 export function useShortcuts(group: string, shortcuts: Shortcut[], options: Pick<Scope, "within"> = {}): void {
@@ -69,10 +71,50 @@ function candidates(target: Element | null, stroke: string): Shortcut[] {
   return [...local, ...global].flatMap((scope) => scope.shortcuts).filter((shortcut) => shortcut.when?.() ?? true);
 }
 
+/**
+ * Keeps the keys that are meant for a page, until it has its shortcuts. The result ends that: it passes the keys on
+ * if the page is shown, and else drops them.
+ */
+export function holdKeys(): (isShown: boolean) => Promise<void> {
+  const own: NonNullable<typeof held> = { events: [], isReplaying: false };
+  held = own;
+  return async (isShown) => {
+    own.isReplaying = true;
+    while (isShown && own.events.length > 0) {
+      // The page, or the editor that the last key has opened, is drawn first.
+      await new Promise((drawn) => setTimeout(drawn));
+      const event = own.events.shift();
+      if (event) replay(event);
+    }
+    if (held === own) held = undefined;
+  };
+}
+
+function replay(event: KeyboardEvent): void {
+  const field = document.activeElement;
+  if (!(field instanceof HTMLInputElement)) return runShortcut(event);
+  field.value = event.key === "Backspace" ? field.value.slice(0, -1) : field.value + event.key;
+  field.dispatchEvent(new Event("input", { bubbles: true }));
+}
+
+/** Returns whether a key has to wait for a page. The first does not if it leads elsewhere. */
+function mustWait(event: KeyboardEvent): boolean {
+  if (!held || !/^(.|Space|Shift\+Space|Backspace)$/u.test(strokeOf(event, event.getModifierState("AltGraph")))) return false;
+  if (held.isReplaying) return true;
+  if (document.activeElement?.closest(`${FIELDS}, ${LAYERS}`)) return false;
+  return held.events.length > 0 || (!pending && !/^[g/? ]$/.test(event.key));
+}
+
 /** Runs the shortcut of a `keydown` event, which may come from a frame. */
 export function handleKey(event: KeyboardEvent): void {
   // The browser's autofill sends events without a key.
   if (event.defaultPrevented || event.isComposing || !event.key || /^(Shift|Control|Alt|AltGraph|Meta)$/.test(event.key)) return;
+  if (!mustWait(event)) return runShortcut(event);
+  event.preventDefault();
+  held?.events.push(event);
+}
+
+function runShortcut(event: KeyboardEvent): void {
   const stroke = strokeOf(event, event.getModifierState("AltGraph"));
   const first = pending && Date.now() - pending.at < SEQUENCE_MS ? pending.stroke : undefined;
   pending = undefined;

@@ -2,6 +2,16 @@
 
 import { parseJson, specified } from "./json";
 
+/** A language that the server has a catalogue for. */
+export interface Language {
+  tag: string;
+  name: string;
+  direction: string;
+  /** How it was translated, such as `model`. */
+  translation: string;
+  sections: string[];
+}
+
 export interface Start {
   address: string;
   name: string;
@@ -10,6 +20,10 @@ export interface Start {
   brand: { name: string; logo: string | null };
   preferences: Record<string, unknown>;
   mayAdminister: boolean;
+  /** A node of an earlier release writes neither of these. */
+  languages?: Language[];
+  /** The tag that fits the browser's languages, or else that of the domain. */
+  automaticLanguage?: string;
 }
 
 /** Unit tests have no page. */

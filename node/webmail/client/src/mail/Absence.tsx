@@ -44,7 +44,7 @@ export function AbsenceNotice() {
   if (!isEnabled || (fromDate && !isPast(fromDate)) || (toDate && isPast(toDate))) return null;
   return (
     <Banner class="mail-absence" tone="warn" icon={Plane} actions={<Button small onClick={end}>{t("End now")}</Button>}>
-      <a href="/#/mine?tab=absence">{t("The out-of-office reply is on")}</a>
+      <a href="#/settings/absence">{t("The out-of-office reply is on")}</a>
     </Banner>
   );
 }

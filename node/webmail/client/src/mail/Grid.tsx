@@ -6,16 +6,16 @@ import { toastError } from "../ui";
 import type { Rows } from "./results";
 import { Row, rowId } from "./Row";
 import { useScrolling } from "./use_scrolling";
-import { type View, open, openKey } from "./views";
+import { type View, isCompact, open, openKey } from "./views";
 
 /** Heights in pixels. All rows have the same, so that a position needs no measuring. */
-const ROW_HEIGHT = 72;
-const PHONE_ROW_HEIGHT = 82;
+const ROW_HEIGHTS = { usual: 72, compact: 42 };
+const PHONE_ROW_HEIGHTS = { usual: 82, compact: 56 };
 
 export function Grid({ view, rows, label }: { view: View; rows: Rows; label: string }) {
   const { list, selection } = view;
   const element = useRef<HTMLDivElement>(null);
-  const rowHeight = isPhone.value ? PHONE_ROW_HEIGHT : ROW_HEIGHT;
+  const rowHeight = (isPhone.value ? PHONE_ROW_HEIGHTS : ROW_HEIGHTS)[isCompact.value ? "compact" : "usual"];
   const scrolling = useScrolling(element, list, rows, rowHeight);
   const cursor = list.find(selection.cursor.value);
   /** The position to which the cursor moves once that row is loaded. */
@@ -54,8 +54,8 @@ export function Grid({ view, rows, label }: { view: View; rows: Rows; label: str
   }, [opened]);
 
   useShortcuts(t("Mail"), [
-    { keys: "j", label: t("Older conversation"), run: next(1) },
-    { keys: "k", label: t("Newer conversation"), run: next(-1) },
+    { keys: "j", label: list.query.order ? t("Next conversation") : t("Older conversation"), run: next(1) },
+    { keys: "k", label: list.query.order ? t("Previous conversation") : t("Newer conversation"), run: next(-1) },
   ]);
   useShortcuts(
     t("Mail"),
@@ -80,6 +80,7 @@ export function Grid({ view, rows, label }: { view: View; rows: Rows; label: str
       ref={element}
       class="mail-grid"
       style={{ "--row": `${rowHeight}px` }}
+      data-compact={isCompact.value || undefined}
       role="grid"
       tabIndex={0}
       aria-label={label}

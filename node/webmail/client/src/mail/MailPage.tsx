@@ -2,7 +2,7 @@
 
 import { Flag, FolderX, ListChecks, Mail, SearchX, SquarePen } from "lucide";
 import { useEffect, useLayoutEffect, useRef } from "preact/hooks";
-import { compose } from "../compose";
+import { DraftPlace, compose } from "../compose";
 import { MethodError, isNarrow, isolate, start, t, useTitle } from "../core";
 import { Conversation } from "../reader";
 import { Button, Empty, Fab, Failure, Skeleton, useFullScreen } from "../ui";
@@ -12,7 +12,9 @@ import { emptyFolder, emptyingLabel, isEmpty } from "./folder_deletion";
 import { Grid } from "./Grid";
 import { folderIcon } from "./icons";
 import { accountName, mailboxName, roleName } from "./mailboxes";
-import { has } from "./message";
+import { type Message, has } from "./message";
+import { settleReturned } from "./postponing";
+import { previewOf } from "./preview";
 import { FLAGGED, SEARCH, listHref } from "./routes";
 import { useMailShortcuts } from "./shortcuts";
 import { storeOf } from "./store";
@@ -59,7 +61,11 @@ function List({ view, title }: { view: View; title: string }) {
   const { list, selection } = view;
   useLayoutEffect(() => {
     const deactivate = list.activate();
+    const settle = () => document.hidden && settleReturned(list, place.peek().threadId);
+    document.addEventListener("visibilitychange", settle);
     return () => {
+      document.removeEventListener("visibilitychange", settle);
+      settleReturned(list);
       deactivate();
       selection.clear();
     };
@@ -98,6 +104,18 @@ function NoList({ problem }: { problem: string | undefined }) {
   );
 }
 
+/** Shows what the list has of a conversation while that is loaded. */
+function Outline({ message }: { message: Message }) {
+  const [from] = message.from ?? [];
+  return (
+    <div class="mail-outline">
+      <bdi>{message.subject?.trim() || t("(no subject)")}</bdi>
+      <bdi>{from?.name || from?.email}</bdi>
+      <bdi class="muted">{previewOf(message)}</bdi>
+    </div>
+  );
+}
+
 function Reading({ view, threadId }: { view: View | undefined; threadId: string }) {
   const { accountId, emailId } = place.value;
   const store = storeOf(accountId);
@@ -108,11 +126,12 @@ function Reading({ view, threadId }: { view: View | undefined; threadId: string 
   const read = new Set(store.members(threadId).filter((one) => has(one, "$seen")).map(({ id }) => id));
   const known = emailIds && { emailIds: [...emailIds], unreadIds: emailIds.filter((id) => !read.has(id)) };
   const subject = view && openSubject(view);
+  const row = subject?.rows.find(({ preview }) => preview !== undefined);
   const onGone = () => place.peek().threadId === threadId && place.peek().emailId === emailId && close();
   return (
     <>
       {view && subject && <ReadingBar view={view} subject={subject} />}
-      <Conversation key={`${accountId} ${threadId} ${emailId ?? ""} ${single}`} accountId={accountId} threadId={threadId} emailId={emailId} single={single} mailboxId={view?.list.query.mailboxId} known={known} onGone={onGone} />
+      <Conversation key={`${accountId} ${threadId} ${emailId ?? ""} ${single}`} accountId={accountId} threadId={threadId} emailId={emailId} single={single} mailboxId={view?.list.query.mailboxId} known={known} outline={row && <Outline message={row} />} onGone={onGone} />
     </>
   );
 }
@@ -156,6 +175,7 @@ export function MailPage() {
         ) : (
           <Empty icon={Mail} title={view?.selection.isActive.value ? selectionText(view) : t("No conversation is open")} text={t("Press ? to see the keyboard shortcuts.")} />
         )}
+        <DraftPlace />
       </section>
     </div>
   );

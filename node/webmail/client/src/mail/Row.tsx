@@ -1,10 +1,10 @@
 // One row of the list: a conversation or a message.
 
-import { Archive, Check, Clock, Flag, Paperclip, Reply, Trash2, TriangleAlert } from "lucide";
+import { AlarmClock, Archive, BellOff, Check, Clock, Flag, Paperclip, Reply, Trash2, TriangleAlert } from "lucide";
 import { Fragment } from "preact";
 import { useMemo } from "preact/hooks";
 import { scheduledAt } from "../compose";
-import { formatDateTime, formatListDate, formatNumber, isPhone, language, plural, t } from "../core";
+import { formatDateTime, formatListDate, formatNumber, formatSize, isPhone, language, plural, t } from "../core";
 import { Avatar, Icon, openMenu, toastError } from "../ui";
 import { commandsFor, rowSubject, selectionSubject, summaryOf } from "./commands";
 import { beginDrag } from "./drag";
@@ -12,6 +12,7 @@ import { SWIPE, useGestures } from "./gestures";
 import { mailboxById, mailboxName } from "./mailboxes";
 import { type Message, foldersOf } from "./message";
 import { previewOf } from "./preview";
+import { returnText } from "./SnoozeDialog";
 import { type Summary, snippetParts } from "./summary";
 import { type View, open, openKey } from "./views";
 
@@ -59,6 +60,8 @@ function Text({ view: { list }, message, summary }: Pick<Props, "view" | "messag
         {summary.isUnread && <span class="mail-dot" role="img" aria-label={t("Unread")} />}
         <People summary={summary} />
         <span class="push" />
+        {list.query.order === "size" && message.size !== undefined && <span class="mail-size">{formatSize(message.size)}</span>}
+        {summary.isMuted && <Icon icon={BellOff} size={14} label={t("Muted")} />}
         {summary.isAnswered && <Icon icon={Reply} size={14} label={t("Answered")} />}
         {summary.hasAttachment && <Icon icon={Paperclip} size={14} label={t("Has an attachment")} />}
         {sendAt && <Icon icon={Clock} size={14} label={t("Scheduled")} />}
@@ -67,6 +70,8 @@ function Text({ view: { list }, message, summary }: Pick<Props, "view" | "messag
       <div class="mail-line mail-subject-line">
         {summary.isPhishing && <span class="mail-phishing"><Icon icon={TriangleAlert} size={13} />{t("Possible phishing")}</span>}
         <bdi class="mail-subject truncate"><Marked snippet={snippet?.subject} text={message.subject?.trim() || t("(no subject)")} /></bdi>
+        {summary.returnsAt && <span class="mail-snooze"><Icon icon={AlarmClock} size={13} label={t("Snoozed until")} />{returnText(summary.returnsAt)}</span>}
+        {summary.hasReturned && <span class="mail-snooze"><Icon icon={AlarmClock} size={13} />{t("Back from snooze")}</span>}
         {folders.slice(0, 2).map((folder) => <bdi key={folder.id} class="mail-folder truncate">{mailboxName(folder)}</bdi>)}
       </div>
       <bdi class="mail-preview truncate"><Marked snippet={snippet?.preview} text={previewOf(message)} /></bdi>
@@ -95,7 +100,7 @@ function mouseHandlers({ view, message }: Props, touch: { isTouch: boolean; isUs
       event.preventDefault();
       if (touch.isTouch) return;
       const all = commandsFor(view, subject());
-      openMenu({ x: event.clientX, y: event.clientY }, [all.hasUnread ? all.read : all.unread, all.flag, "separator", all.archive, all.move, all.junk, all.remove], t("Actions"));
+      openMenu({ x: event.clientX, y: event.clientY }, [all.hasUnread ? all.read : all.unread, all.flag, "separator", all.archive, all.snooze, all.mute, all.move, all.junk, all.remove], t("Actions"));
     },
     onDragStart: (event: DragEvent) => {
       const count = selection.has(message) ? (selection.everything.peek()?.count ?? selection.rows.peek().length) : 1;

@@ -11,6 +11,7 @@ import { beginDrag, carried, dragged } from "./drag";
 import { folderMenu, isMovable, moveFolder, newFolder, parentsFor } from "./folder_actions";
 import { folderIcon } from "./icons";
 import { type Folder, folderTree, mailAccounts, mailboxName, mayCreateAtTop } from "./mailboxes";
+import { snooze } from "./postponing";
 import { FLAGGED, folderHref, placeHref } from "./routes";
 import { quota } from "./startup";
 import { storeOf } from "./store";
@@ -33,6 +34,7 @@ function dropOn(event: DragEvent, accountId: string, mailbox?: Mailbox): (() => 
   if (what === undefined) return undefined;
   if ("target" in what) {
     const isSame = what.target.accountId === accountId && what.target.mailboxId === mailbox?.id;
+    if (mailbox?.role === "snoozed") return what.target.accountId === accountId && !isSame ? () => snooze(what.target) : undefined;
     return mailbox?.myRights.mayAddItems && !isSame ? () => moveTo(what.target, { accountId, mailboxId: mailbox.id }) : undefined;
   }
   const isParent = mailbox ? parentsFor(accountId, what.folder)(mailbox) : what.folder.parentId !== null && mayCreateAtTop(accountId);
@@ -61,7 +63,7 @@ function FolderItem({ accountId, folder, isFolded }: { accountId: string; folder
   const isMailPage = ["mail", undefined].includes(route.value.path[0]);
   const isOpen = isMailPage && place.value.accountId === accountId && openMailbox.value?.id === mailbox.id;
   const isDrafts = mailbox.role === "drafts";
-  const count = isDrafts ? mailbox.totalEmails : ["sent", "trash"].includes(mailbox.role ?? "") ? 0 : storeOf(accountId).unreadIn(mailbox);
+  const count = isDrafts ? mailbox.totalEmails : ["snoozed", "sent", "trash"].includes(mailbox.role ?? "") ? 0 : storeOf(accountId).unreadIn(mailbox);
   const menuLabel = t("Actions for {folder}", { folder: isolate(name) });
   const showMenu = (event: MouseEvent, anchor: Element | { x: number; y: number }) => {
     event.preventDefault();

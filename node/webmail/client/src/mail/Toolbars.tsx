@@ -1,13 +1,14 @@
 // The bars above the list and above the open conversation.
 
-import { ArrowLeft, ChevronDown, ChevronUp, ListFilter, X } from "lucide";
+import { ArrowDownUp, ArrowLeft, ChevronDown, ChevronUp, ListFilter, X } from "lucide";
 import { formatNumber, isNarrow, isPhone, navigate, plural, t } from "../core";
 import { Checkbox, IconButton, Menu, type MenuItem, toastError } from "../ui";
 import { type Command, type Subject, commandsFor } from "./commands";
 import { folderMenu } from "./folder_actions";
 import { mailAccounts } from "./mailboxes";
+import { ORDERS, isOfMessages, orderName } from "./orders";
 import { type QuickFilter, SEARCH, listHref } from "./routes";
-import { type View, close, open, openKey, openMailbox, place, showsConversations } from "./views";
+import { type View, close, isCompact, open, openKey, openMailbox, place, showsConversations } from "./views";
 
 function CommandButton({ command: { label, icon, shortcut, disabled, run } }: { command: Command }) {
   return <IconButton icon={icon} label={label} shortcut={shortcut} disabled={disabled} onClick={run} />;
@@ -33,7 +34,7 @@ export function selectionText({ selection }: View): string {
 
 function SelectionActions({ view, subject }: { view: View; subject: Subject }) {
   const all = commandsFor(view, subject);
-  const more = [all.read, all.unread, all.flag, subject.rows.length === 0 && all.unflag, all.junk];
+  const more = [all.read, all.unread, all.flag, subject.rows.length === 0 && all.unflag, all.snooze, all.mute, subject.rows.length === 0 && all.unmute, all.junk];
   return (
     <>
       <span class="mail-selected truncate">{view.selection.everything.value ? t("All") : selectionText(view)}</span>
@@ -50,16 +51,26 @@ function viewItems(): MenuItem[] {
   const here = place.value;
   const filter = (label: string, wanted?: QuickFilter) => ({ label, checked: here.filter === wanted, run: () => navigate(listHref({ ...here, filter: wanted })) });
   const accounts = here.folder === SEARCH ? mailAccounts() : [];
+  const mayGroup = !isOfMessages(here.order);
   return [
     filter(t("All mail")),
     filter(t("Unread"), "unread"),
     filter(t("Flagged"), "flagged"),
     "separator",
-    { label: t("Group into conversations"), checked: showsConversations.value, run: () => (showsConversations.value = !showsConversations.value) },
+    { label: t("Group into conversations"), checked: showsConversations.value && mayGroup, disabled: !mayGroup, run: () => (showsConversations.value = !showsConversations.value) },
+    { label: t("Compact list"), checked: isCompact.value, run: () => (isCompact.value = !isCompact.value) },
     ...(accounts.length > 1
       ? [{ heading: t("Search in") }, ...accounts.map(({ id, name }) => ({ label: name, checked: id === here.accountId, run: () => navigate(listHref({ ...here, accountId: id })) }))]
       : []),
   ];
+}
+
+function SortMenu() {
+  const here = place.value;
+  const role = openMailbox.value?.role;
+  const items = [undefined, ...ORDERS].map((order) => ({ label: orderName(order, role), checked: here.order === order, run: () => navigate(listHref({ ...here, order })) }));
+  const label = here.order ? t("Sort: {name}", { name: orderName(here.order, role) }) : t("Sort");
+  return <Menu label={label} icon={ArrowDownUp} class={here.order && "mail-sorted"} items={items} />;
 }
 
 function countText({ list }: View): string {
@@ -82,6 +93,7 @@ export function ListBar({ view, title, selected }: { view: View; title: string; 
           <bdi class="mail-title truncate">{title}</bdi>
           <span class="mail-total">{countText(view)}</span>
           <span class="push" />
+          <SortMenu />
           <Menu label={filterName ? t("Filter: {name}", { name: filterName }) : t("Filter")} icon={ListFilter} text={filterName} small={filterName !== undefined} items={viewItems} />
           {mailbox && <Menu label={t("Folder actions")} items={() => folderMenu(accountId, mailbox)} />}
         </>
@@ -97,13 +109,16 @@ export function ReadingBar({ view, subject }: { view: View; subject: Subject }) 
     const message = view.list.at(index + step);
     return { disabled: message === undefined, run: () => message && open(view, message) };
   };
-  const newer = { label: t("Newer conversation"), icon: ChevronUp, shortcut: "k", ...neighbour(-1) };
-  const older = { label: t("Older conversation"), icon: ChevronDown, shortcut: "j", ...neighbour(1) };
+  const isByDate = view.list.query.order === undefined;
+  const rare = [all.junk, all.mute];
+  const newer = { label: isByDate ? t("Newer conversation") : t("Previous conversation"), icon: ChevronUp, shortcut: "k", ...neighbour(-1) };
+  const older = { label: isByDate ? t("Older conversation") : t("Next conversation"), icon: ChevronDown, shortcut: "j", ...neighbour(1) };
   return (
     <div class="mail-bar no-print">
       <IconButton icon={isNarrow.value ? ArrowLeft : X} label={t("Back")} shortcut="u" onClick={close} />
       {isPhone.value && <span class="push" />}
-      {[all.archive, all.remove, all.junk, all.move, all.unread, all.flag].map((command) => <CommandButton key={command.shortcut} command={command} />)}
+      {[all.archive, all.remove, all.snooze, all.move, all.unread, all.flag, ...(isPhone.value ? [] : rare)].map((command) => <CommandButton key={command.shortcut} command={command} />)}
+      {isPhone.value && <Menu label={t("More actions for the conversation")} items={rare} />}
       {!isPhone.value && <span class="push" />}
       {!isPhone.value && [newer, older].map((command) => <CommandButton key={command.shortcut} command={command} />)}
     </div>

@@ -8,6 +8,7 @@ import { accountName, ensureMailbox, isDeleted, mailboxById, mailboxByRole, mail
 import { type Message, flagsOf, foldersOf, isIn } from "./message";
 import { type Origin, leftFolders, markedMembers, moveEdit, movedMembers } from "./plans";
 import { editStep, transferStep } from "./steps";
+import { stopping } from "./stopping";
 import { storeOf } from "./store";
 import { type Target, idsOf } from "./targets";
 import { currentView, place, stepAside } from "./views";
@@ -26,14 +27,14 @@ interface Chosen {
   ids: string[];
 }
 
-function originOf(target: Target): Origin {
+export function originOf(target: Target): Origin {
   const list = currentView()?.list;
   const open = list?.store.accountId === target.accountId ? list.query.mailboxId : undefined;
   return { mailboxId: "mailboxId" in target ? target.mailboxId : open, roleOf: (id) => roleOf(target.accountId, id) };
 }
 
 /** Returns the messages that move. From a search, `preferred` names a folder whose messages move alone if there are any. */
-async function choose(target: Target, preferred?: string): Promise<Chosen> {
+export async function choose(target: Target, preferred?: string): Promise<Chosen> {
   const origin = originOf(target);
   const from = { ...origin, mailboxId: origin.mailboxId ?? preferred };
   const pick = (members: Message[], hits: ReadonlySet<string>) => movedMembers(members, from, hits).filter((one) => !hasLeft({ target, origin }, one));
@@ -46,7 +47,7 @@ function hasLeft({ target, origin }: Omit<Chosen, "ids">, message: Message): boo
 }
 
 /** Ends the selection, and moves on from the rows that leave. */
-function leave({ target, origin, ids }: Chosen): void {
+export function leave({ target, origin, ids }: Chosen): void {
   const view = currentView();
   if (view?.list.store.accountId !== target.accountId) return;
   const { store, query } = view.list;
@@ -88,16 +89,17 @@ async function move(chosen: Chosen, destination: Destination): Promise<void> {
   const enters = [destination.mailboxId];
   const edit = (message: Message) => (isCopy ? { mailboxIds: flagsOf(enters, true) } : moveEdit(message, origin, destination.mailboxId));
   const leaves = (message: Message) => leftFolders(message, origin).filter((id) => mayRemove(target.accountId, id));
-  const steps = inBatches(chosen.ids).map((ids) =>
+  const stepOf = (ids: string[]) =>
     destination.accountId === target.accountId
       ? editStep(from, ids, (message) => (hasLeft(chosen, message) ? undefined : edit(message)))
-      : transferStep(from, storeOf(destination.accountId), ids, (message) => (hasLeft(chosen, message) ? undefined : { enters, leaves: leaves(message) })),
-  );
+      : transferStep(from, storeOf(destination.accountId), ids, (message) => (hasLeft(chosen, message) ? undefined : { enters, leaves: leaves(message) }));
+  const isDeletion = roleOf(destination.accountId, destination.mailboxId) === "trash";
+  const steps = inBatches(chosen.ids).map((ids) => (isDeletion ? stopping(target.accountId, ids, stepOf(ids)) : stepOf(ids)));
   if (!isCopy) leave(chosen);
   await runJob({ steps, done: (count) => movedText(chosen, destination, count), failed: t("The mail could not be moved.") });
 }
 
-async function reporting(failed: string, action: () => Promise<void>): Promise<void> {
+export async function reporting(failed: string, action: () => Promise<void>): Promise<void> {
   try {
     await action();
   } catch (error) {
@@ -106,7 +108,7 @@ async function reporting(failed: string, action: () => Promise<void>): Promise<v
 }
 
 /** Runs an action that takes messages out of their folder, if the user may do that. */
-async function removing(target: Target, action: () => Promise<void>): Promise<void> {
+export async function removing(target: Target, action: () => Promise<void>): Promise<void> {
   if (mayRemove(target.accountId, originOf(target).mailboxId)) await reporting(t("The mail could not be moved."), action);
   else toast(t("You may not remove mail from this folder."), { tone: "bad" });
 }
@@ -135,7 +137,7 @@ export async function chooseFolderAndMove(target: Target): Promise<void> {
   const destination = await chooseFolder({
     title: isCopy ? t("Copy to") : t("Move to"),
     accountId: target.accountId,
-    accepts: (accountId, mailbox) => mailbox.myRights.mayAddItems && !isDeleted(accountId, mailbox) && (accountId !== target.accountId || mailbox.id !== mailboxId),
+    accepts: (accountId, mailbox) => mailbox.myRights.mayAddItems && mailbox.role !== "snoozed" && !isDeleted(accountId, mailbox) && (accountId !== target.accountId || mailbox.id !== mailboxId),
     mayCreate: true,
   });
   if (destination) await moveTo({ ...target, mailboxId }, destination);
@@ -165,7 +167,7 @@ async function deleteForGood(chosen: Chosen, trash: string | undefined, ask: (co
   const plan = (message: Message) => ({ mailboxIds: flagsOf(only === undefined ? foldersOf(message) : [only], false) });
   leave(chosen);
   await runJob({
-    steps: inBatches(ids).map((batch) => editStep(storeOf(target.accountId), batch, plan, true)),
+    steps: inBatches(ids).map((batch) => stopping(target.accountId, batch, editStep(storeOf(target.accountId), batch, plan, true))),
     done: (count) => plural(count, "Message deleted permanently", "{count} messages deleted permanently"),
     failed: t("The mail could not be deleted."),
     isFinal: true,

@@ -1,11 +1,12 @@
 // The actions that toolbars, menus and keys offer for some rows.
 
-import { Archive, Flag, FlagOff, FolderInput, type IconNode, Mail, MailOpen, ShieldAlert, ShieldCheck, Trash2 } from "lucide";
+import { AlarmClock, Archive, Bell, BellOff, Flag, FlagOff, FolderInput, type IconNode, Mail, MailOpen, ShieldAlert, ShieldCheck, Trash2 } from "lucide";
 import { start, t } from "../core";
 import { archive, chooseFolderAndMove, markJunk, markNotJunk, remove, setKeyword } from "./actions";
 import type { MailList } from "./list";
-import { mailboxById, roleOf } from "./mailboxes";
+import { mailboxById, mayHaveMailbox, roleOf } from "./mailboxes";
 import { type Message, foldersOf } from "./message";
+import { setMuted, snooze } from "./postponing";
 import { targetOf } from "./selection";
 import { type Summary, summarize } from "./summary";
 import type { Target } from "./targets";
@@ -88,6 +89,9 @@ export function commandsFor({ list, selection }: View, { target, rows, isOpen }:
     return marking("$seen", false)(marked);
   };
   const unflag = { ...command(t("Remove flag"), FlagOff, "s", marking("$flagged", false)), disabled: lacks("maySetKeywords") };
+  const unmute = { ...command(t("Unmute"), Bell, "m", (muted) => setMuted(muted, false)), disabled: lacks("maySetKeywords") };
+  const isMuted = summaries.length > 0 && summaries.every((one) => one.isMuted);
+  const maySnooze = !isFixed && !lacks("maySetKeywords") && mayHaveMailbox(accountId, "snoozed") && !["drafts", "junk", "trash"].some(isAllIn);
   return {
     archive: { ...command(t("Archive"), Archive, "e", archive), disabled: isFixed || isAllIn("archive") },
     remove: command(isAllIn("trash") ? t("Delete permanently") : t("Delete"), Trash2, "#", remove),
@@ -97,6 +101,9 @@ export function commandsFor({ list, selection }: View, { target, rows, isOpen }:
     unread: { ...command(t("Mark as unread"), Mail, "U", markUnread), disabled: lacks("maySetSeen") },
     flag: isFlagged ? unflag : { ...command(t("Flag"), Flag, "s", marking("$flagged", true)), disabled: lacks("maySetKeywords") },
     unflag,
+    snooze: { ...command(t("Snooze"), AlarmClock, "b", snooze), disabled: !maySnooze },
+    mute: isMuted ? unmute : { ...command(t("Mute"), BellOff, "m", (muted) => setMuted(muted, true)), disabled: unmute.disabled },
+    unmute,
     hasUnread: summaries.length === 0 || summaries.some((one) => one.isUnread),
   };
 }

@@ -1,6 +1,7 @@
 // What the user does to folders, and the menu that offers it.
 
 import { CheckCheck, FolderInput, FolderPlus, Pencil, Trash2 } from "lucide";
+import { stoppingScheduled } from "../compose";
 import { type Mailbox, isolate, t } from "../core";
 import { type MenuItem, prompt, toast, toastError } from "../ui";
 import { markFolderRead } from "./actions";
@@ -37,7 +38,10 @@ export function parentsFor(accountId: string, mailbox: Mailbox): (parent: Mailbo
 export async function moveFolder(accountId: string, mailbox: Mailbox, parentId: string | null): Promise<void> {
   const moveTo = (id: string | null) => updateFolder(accountId, mailbox.id, { parentId: id });
   const report = (error: unknown) => toastError(error, t("The folder could not be changed."));
-  await moveTo(parentId).then(() => toast(t("Folder moved"), { undo: () => void moveTo(mailbox.parentId).catch(report) }), report);
+  const mailboxIds = subtree(accountId, mailbox).map(({ id }) => id);
+  // A folder can be dragged into Trash.
+  const moved = stoppingScheduled(accountId, { mailboxIds }, () => moveTo(parentId));
+  await moved.then(([, resume]) => toast(t("Folder moved"), { undo: () => void moveTo(mailbox.parentId).then(resume, report) }), report);
 }
 
 async function chooseParent(accountId: string, mailbox: Mailbox): Promise<void> {

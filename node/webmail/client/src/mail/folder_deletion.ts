@@ -1,5 +1,6 @@
 // Deletes folders, and empties Trash and Junk. A deleted folder moves into Trash, from where it can return as it was.
 
+import { stoppingScheduled } from "../compose";
 import { type Mailbox, isolate, navigate, plural, t } from "../core";
 import { confirm, toast, toastError } from "../ui";
 import { confirmDeletion, deleteAllIn } from "./actions";
@@ -30,7 +31,8 @@ async function destroy(accountId: string, top: Mailbox, asked: readonly Mailbox[
   if (mailboxById(accountId, top.id)?.parentId !== top.parentId) return;
   const folders = subtree(accountId, top).filter(({ id }) => asked.some((one) => one.id === id));
   leave(accountId, folders);
-  await destroyFolders(accountId, folders.map(({ id }) => id).reverse(), messagesIn(asked) > 0);
+  const mailboxIds = folders.map(({ id }) => id).reverse();
+  await stoppingScheduled(accountId, { mailboxIds }, () => destroyFolders(accountId, mailboxIds, messagesIn(asked) > 0));
 }
 
 async function deleteForGood(accountId: string, mailbox: Mailbox): Promise<void> {
@@ -48,9 +50,10 @@ async function moveToTrash(accountId: string, mailbox: Mailbox): Promise<void> {
   const taken = new Set(mailboxesOf(accountId).filter((one) => one.parentId === trash).map((one) => one.name));
   let free = name;
   for (let number = 2; taken.has(free); number += 1) free = `${name} (${number})`;
-  await updateFolder(accountId, id, { parentId: trash, name: free });
+  const mailboxIds = subtree(accountId, mailbox).map((one) => one.id);
+  const [, resume] = await stoppingScheduled(accountId, { mailboxIds }, () => updateFolder(accountId, id, { parentId: trash, name: free }));
   leave(accountId, subtree(accountId, mailbox));
-  const undo = () => updateFolder(accountId, id, { parentId, name }).catch((error) => toastError(error, t("This could not be undone.")));
+  const undo = () => updateFolder(accountId, id, { parentId, name }).then(resume, (error) => toastError(error, t("This could not be undone.")));
   toast(t("Folder moved to Trash"), { undo });
 }
 

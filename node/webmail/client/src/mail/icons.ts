@@ -1,9 +1,10 @@
 // The icons of folders.
 
-import { Archive, FilePen, Folder, type IconNode, Inbox, Send, ShieldAlert, Trash2 } from "lucide";
+import { AlarmClock, Archive, FilePen, Folder, type IconNode, Inbox, Send, ShieldAlert, Trash2 } from "lucide";
 
 const OF_ROLES = new Map([
   ["inbox", Inbox],
+  ["snoozed", AlarmClock],
   ["drafts", FilePen],
   ["sent", Send],
   ["archive", Archive],

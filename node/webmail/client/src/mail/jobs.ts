@@ -64,13 +64,22 @@ async function runWithProgress(steps: readonly Step[]): Promise<Summary> {
 }
 
 let lastUndo = Promise.resolve();
+let waitingUndos = 0;
 
-/** Takes a job back. It waits for the undo before it, which may change the same messages. */
-function undo(running: Promise<Summary>, done: Job["done"]): void {
+/**
+ * Takes a job back. A single step's own undo begins at once. Any other waits for the job and for the undo before it,
+ * which may change the same messages.
+ */
+function undo({ steps, done }: Pick<Job, "steps" | "done">, running: Promise<Summary>): void {
+  const run = (back: readonly Step[], count: number) =>
+    runJob({ steps: back, done: done && (() => t("Undone: {action}", { action: done(count) })), failed: t("This could not be undone."), isFinal: true });
+  const prompt = steps.length === 1 && waitingUndos === 0 ? steps[0]?.undo : undefined;
+  if (prompt) return void run([prompt], prompt.size);
+  waitingUndos += 1;
   lastUndo = lastUndo.then(async () => {
-    const { undo: steps, count } = await running;
-    const text = done && (() => t("Undone: {action}", { action: done(count) }));
-    await runJob({ steps, done: text, failed: t("This could not be undone."), isFinal: true });
+    const { undo: back, count } = await running;
+    await run(back, count);
+    waitingUndos -= 1;
   });
 }
 
@@ -78,7 +87,7 @@ function undo(running: Promise<Summary>, done: Job["done"]): void {
 export async function runJob({ steps, done, failed, isFinal }: Job): Promise<void> {
   if (steps.length === 0) return;
   const running = steps.length > 1 ? runWithProgress(steps) : runSteps(steps, () => true);
-  const offer = isFinal ? {} : { undo: () => undo(running, done) };
+  const offer = isFinal ? {} : { undo: () => undo({ steps, done }, running) };
   const early = done && steps.length === 1 && !isFinal ? toast(done(sizeOf(steps)), offer) : undefined;
   const { count, error, isCut } = await running;
   if (error === undefined && !isCut) {

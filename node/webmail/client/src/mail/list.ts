@@ -3,7 +3,8 @@
 import { computed, signal } from "@preact/signals";
 import { Batch, type EmailFilter, type Reference, type SearchSnippet, call, isAbort, limits } from "../core";
 import { MEMBER_PROPERTIES, type Message, ROW_PROPERTIES, STATE_PROPERTIES, exists, isIn } from "./message";
-import { type Results, type Rows, endOf, withChanges, withPage } from "./results";
+import { type Order, RETURNED_FIRST, comparatorsOf } from "./orders";
+import { type Results, type Rows, endOf, interleaved, withChanges, withPage } from "./results";
 import type { Follower, MailStore } from "./store";
 
 /** Rows of the first request: a tall screen, and the margin below it. */
@@ -12,17 +13,20 @@ const FIRST_ROWS = 40;
 const MARGIN_ROWS = 15;
 /** Ids above and below the screen that a query asks for. The server reads all results up to the position each time. */
 const MARGIN_IDS = 200;
+/** The same for an order in which the server sorts all results for each query. */
+const SORTED_MARGIN_IDS = 1000;
 /** Maximum changes of the results that are applied one by one. */
 const MAX_CHANGES = 400;
 /** Number of the newest messages of a long conversation whose senders are loaded. */
 const NAMED_MEMBERS = 20;
-/** The order that the server reads from its index without sorting. */
-export const NEWEST_FIRST = [{ property: "receivedAt", isAscending: false }];
+/** Maximum rows that have left the folder, and that an undo puts back before the server answers. */
+const DEPARTED_ROWS = 1000;
 
 export interface ListQuery {
   filter: EmailFilter;
   /** The folder that is shown. A search has none. */
   mailboxId: string | undefined;
+  order: Order | undefined;
   isCollapsed: boolean;
   /** Whether the server has the number of results without reading them. */
   isCounted: boolean;
@@ -39,6 +43,8 @@ export class MailList implements Follower {
   scrollOffset = 0;
   /** Rows that stay though they no longer match, such as a message that was read in a list of unread ones. */
   private readonly kept = signal<readonly string[]>([]);
+  /** The ids of the results, and between them those of kept rows and of rows that have left the folder. */
+  private sequence: readonly string[] = [];
   private screen = { first: 0, count: 0 };
   private revision = 0;
   private requests: AbortController | undefined;
@@ -94,17 +100,26 @@ export class MailList implements Follower {
   }
 
   private withKept(results: Results): readonly string[] {
-    if (this.kept.value.length === 0) return results.ids;
-    const ids = [...results.ids];
-    const keys = new Set(ids.flatMap((id) => this.store.message(id) ?? []).map((message) => this.keyOf(message)));
-    for (const message of this.kept.value.flatMap((id) => this.store.message(id) ?? [])) {
-      if (keys.has(this.keyOf(message))) continue;
+    const kept = this.kept.value;
+    if (this.sequence.length === results.ids.length) return results.ids;
+    const present = new Set(results.ids);
+    const keys = new Set(results.ids.flatMap((id) => this.store.message(id) ?? []).map((message) => this.keyOf(message)));
+    return this.sequence.filter((id) => {
+      if (present.has(id)) return true;
+      const message = this.store.message(id);
+      const isWanted = kept.includes(id) || this.store.isEntering(id, this.query.mailboxId);
+      if (message === undefined || !isWanted || keys.has(this.keyOf(message))) return false;
       keys.add(this.keyOf(message));
-      const older = ids.findIndex((id) => (this.store.message(id)?.receivedAt ?? "~") <= message.receivedAt);
-      if (older > 0 || (older === 0 && results.start === 0)) ids.splice(older, 0, message.id);
-      else if (older < 0 && endOf(results) === results.total) ids.push(message.id);
-    }
-    return ids;
+      return true;
+    });
+  }
+
+  private take(results: Results): void {
+    let room = DEPARTED_ROWS;
+    const mayReturn = (id: string) => this.store.isEntering(id, this.query.mailboxId) || (this.isGone(id) && (room -= 1) >= 0);
+    this.sequence = interleaved(this.sequence, results, (id) => this.kept.peek().includes(id) || mayReturn(id));
+    this.revision = this.store.revision;
+    this.results.value = results;
   }
 
   /** Begins to load and to follow changes. Returns the function that ends both. */
@@ -202,8 +217,12 @@ export class MailList implements Follower {
 
   /** The arguments that `Email/query` and `Email/queryChanges` share. */
   get arguments() {
-    const { filter, isCollapsed, isCounted } = this.query;
-    return { accountId: this.store.accountId, filter, sort: NEWEST_FIRST, collapseThreads: isCollapsed, calculateTotal: isCounted };
+    const { filter, order, mailboxId, isCollapsed, isCounted } = this.query;
+    const role = this.store.mailboxesById.peek().get(mailboxId ?? "")?.role;
+    // No mail has returned when that folder appears, so both orders are equal then.
+    const hasReturns = order === undefined && role === "inbox" && this.store.mailboxes.peek().some((one) => one.role === "snoozed");
+    const sort = hasReturns ? RETURNED_FIRST : comparatorsOf(order, role);
+    return { accountId: this.store.accountId, filter, sort, collapseThreads: isCollapsed, calculateTotal: isCounted };
   }
 
   /** Loads all that the first screen shows with one request. */
@@ -222,8 +241,7 @@ export class MailList implements Follower {
     this.store.emailState ??= baseline.result.state;
     details.take();
     if (members && !members.error) this.store.putMessages(members.result);
-    this.revision = this.store.revision;
-    this.results.value = results;
+    this.take(results);
   }
 
   /** Adds the calls for what rows show. `take` stores their responses. */
@@ -266,15 +284,15 @@ export class MailList implements Follower {
     const results = this.results.peek();
     const rows = this.rows.peek();
     const gone = Math.max(0, (results?.total ?? 0) - (rows?.total ?? 0));
-    const before = MARGIN_IDS + this.kept.peek().length;
-    const limit = before + gone + this.screen.count + MARGIN_IDS;
+    const margin = this.query.order === undefined || this.query.order === "oldest" ? MARGIN_IDS : SORTED_MARGIN_IDS;
+    const before = margin + this.kept.peek().length;
+    const limit = before + gone + this.screen.count + margin;
     const position = Math.max(0, Math.min(this.screen.first, rows?.total ?? 0) - before);
     const batch = new Batch();
     const page = batch.add("Email/query", { ...this.arguments, limit, ...(anchor === undefined ? { position } : { anchor, anchorOffset: -before }) });
     await batch.send({ signal });
     if (page.error?.type === "anchorNotFound") return this.loadIds(signal);
-    this.revision = this.store.revision;
-    this.results.value = withPage(results, page.result, limit);
+    this.take(withPage(results, page.result, limit));
   }
 
   private async loadChanges(results: Results, signal: AbortSignal): Promise<void> {
@@ -288,8 +306,7 @@ export class MailList implements Follower {
       return this.loadIds(signal, anchor);
     }
     details.take();
-    this.revision = this.store.revision;
-    this.results.value = changed;
+    this.take(changed);
   }
 
   /** Returns the messages of the rows from `first` to `last`, also of those that are not loaded. */

@@ -5,9 +5,9 @@ import { CAPABILITY, type Mailbox, accountsWith, call, checkSet, locale, session
 import { storeOf } from "./store";
 
 /** The roles that have a fixed place at the top of the tree. */
-const ROLES = ["inbox", "drafts", "sent", "archive", "junk", "trash"];
+const ROLES = ["inbox", "snoozed", "drafts", "sent", "archive", "junk", "trash"];
 /** The names on the server are English, as mail programs expect them. */
-const NEW_NAMES = { drafts: "Drafts", sent: "Sent", archive: "Archive", junk: "Junk", trash: "Trash" };
+const NEW_NAMES = { snoozed: "Snoozed", drafts: "Drafts", sent: "Sent", archive: "Archive", junk: "Junk", trash: "Trash" };
 
 export type CreatedRole = keyof typeof NEW_NAMES;
 
@@ -46,6 +46,8 @@ export function roleName(role: string | null): string | undefined {
   switch (role) {
     case "inbox":
       return t("Inbox");
+    case "snoozed":
+      return t("Snoozed");
     case "drafts":
       return t("Drafts");
     case "sent":
@@ -167,7 +169,9 @@ async function createMailbox(accountId: string, role: CreatedRole): Promise<stri
   const isOwn = accountId === start.accountId;
   const present = mailboxFor(accountId, role);
   if (present?.role === role) return present.id;
-  const create = { made: { name: NEW_NAMES[role], role: isOwn ? role : null, isSubscribed: true } };
+  // Mail returns only from a folder with that role, which is the one role that a team's members may give.
+  const needsRole = role === "snoozed";
+  const create = { made: { name: NEW_NAMES[role], role: isOwn || needsRole ? role : null, isSubscribed: true } };
   let failure: unknown;
   try {
     checkSet(await call("Mailbox/set", present ? { accountId, update: { [present.id]: { role } } } : { accountId, create }));
@@ -176,7 +180,7 @@ async function createMailbox(accountId: string, role: CreatedRole): Promise<stri
     failure = error;
   }
   await store.sync();
-  const made = mailboxFor(accountId, role);
+  const made = needsRole ? mailboxByRole(accountId, role) : mailboxFor(accountId, role);
   if (made) return made.id;
   throw failure ?? store.error.peek();
 }

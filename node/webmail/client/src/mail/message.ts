@@ -7,7 +7,7 @@ export const STATE_PROPERTIES = ["threadId", "mailboxIds", "keywords", "received
 /** What a row needs of the other messages of its conversation. */
 export const MEMBER_PROPERTIES = [...STATE_PROPERTIES, "from", "hasAttachment"] as const;
 /** What a row needs of the message that it shows. */
-export const ROW_PROPERTIES = [...MEMBER_PROPERTIES, "to", "subject", "preview"] as const;
+export const ROW_PROPERTIES = [...MEMBER_PROPERTIES, "to", "subject", "preview", "size"] as const;
 
 type Flags = Readonly<Record<string, boolean>>;
 
@@ -23,6 +23,7 @@ export interface Message {
   hasAttachment?: boolean;
   subject?: string | null;
   preview?: string;
+  size?: number;
 }
 
 /** The mailboxes and keywords to add (`true`) and to remove (`false`). Leaving the last mailbox destroys a message. */

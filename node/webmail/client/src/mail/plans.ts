@@ -1,6 +1,7 @@
 // Decides which messages of a conversation an action concerns, and what it does to each.
 
 import { type Edit, type Message, exists, flagsOf, foldersOf, has, isIn } from "./message";
+import { withoutSnooze } from "./snooze_keywords";
 
 /** Where an action starts. */
 export interface Origin {
@@ -52,7 +53,9 @@ export function moveEdit(message: Message, origin: Origin, destination: string):
   const left = leftFolders(message, origin).filter((id) => id !== destination);
   const mailboxIds = { ...flagsOf(left, false), [destination]: true };
   const role = origin.roleOf(destination);
-  if (role === "junk") return { mailboxIds, keywords: { $junk: true, $notjunk: false } };
+  const keywords = withoutSnooze(message);
+  if (role === "junk") return { mailboxIds, keywords: { ...keywords, $junk: true, $notjunk: false } };
   const leavesJunk = role !== "trash" && left.some((id) => origin.roleOf(id) === "junk");
-  return leavesJunk ? { mailboxIds, keywords: { $junk: false, $notjunk: true } } : { mailboxIds };
+  if (leavesJunk) return { mailboxIds, keywords: { ...keywords, $junk: false, $notjunk: true } };
+  return Object.keys(keywords).length > 0 ? { mailboxIds, keywords } : { mailboxIds };
 }

@@ -16,6 +16,22 @@ test("a preview leaves out what programs add", () => {
   assert.equal(shown("[image: Logo] Sale \u200c \u034f\u200c ===== now [image.png] [cid:a"), "Sale now");
 });
 
+test("a preview leaves out the line above a quote in any language", () => {
+  for (const line of [
+    "Am Mo., 4. Jan. 2027 um 09:05 Uhr schrieb Ann Miller <ann@example.org>:",
+    "Am 04.01.27 um 09:05 schrieb Ann Miller:",
+    "Am Montag, 4. Januar 2027, 09:05:17 MEZ hat Ann <ann@example.org> Folgendes geschrieben:",
+    "Le lun. 4 janv. 2027 à 09:05, Ann Miller <ann@example.org> a écrit :",
+    "El lun, 4 ene 2027 a las 9:05, Ann Miller (<ann@example.org>) escribió:",
+    "Em seg., 4 de jan. de 2027 às 09:05, Ann Miller <ann@example.org> escreveu:",
+    "Il giorno lun 4 gen 2027 alle ore 09:05 Ann Miller <ann@example.org> ha scritto:",
+    "пн, 4 янв. 2027 г. в 09:05, Ann Miller <ann@example.org>:",
+    "2027年1月4日(月) 9:05 Ann Miller <ann@example.org>:",
+    "-----Ursprüngliche Nachricht----- Von: Ann Miller",
+    "---------- Message transféré --------- De : Ann Miller",
+  ]) assert.equal(shown(`Gut, danke! Tom ${line}`), "Gut, danke! Tom", line);
+});
+
 test("a preview keeps the writer's words", () => {
-  for (const text of ["On 3 May Tom wrote: we accept.", "Thanks, Ann Miller", "[urgent] a -- b", "می\u200cروم"]) assert.equal(shown(text), text);
+  for (const text of ["On 3 May Tom wrote: we accept.", "Thanks, Ann Miller", "Am 4.1.2027 um 9:05 mit Ann Miller: Budget", "--- Agenda --- first the budget", "[urgent] a -- b", "می\u200cروم"]) assert.equal(shown(text), text);
 });

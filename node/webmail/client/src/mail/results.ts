@@ -78,3 +78,20 @@ export function displacement(before: Rows, after: Rows, first: number, count: nu
   }
   return 0;
 }
+
+/** Returns the ids of `after`, with the `retained` ones of `before` that it lacks, each before the id that has followed it. */
+export function interleaved(before: readonly string[], after: Rows, retained: (id: string) => boolean): string[] {
+  const present = new Set(after.ids);
+  const preceding = new Map<string, string[]>();
+  let run: string[] = [];
+  let hasOverlap = after.start === 0 && after.ids.length === after.total;
+  for (const id of before) {
+    if (present.has(id)) {
+      preceding.set(id, run);
+      run = [];
+      hasOverlap = true;
+    } else if (retained(id)) run.push(id);
+  }
+  const last = hasOverlap && endOf(after) === after.total ? run : [];
+  return [...after.ids.flatMap((id) => [...(preceding.get(id) ?? []), id]), ...last];
+}

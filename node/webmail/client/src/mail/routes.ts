@@ -1,6 +1,7 @@
 // The fragments of the mail page.
 
 import { href, start } from "../core";
+import { ORDERS, type Order } from "./orders";
 
 /** Narrows a folder to some of its messages. */
 export type QuickFilter = "unread" | "flagged";
@@ -12,6 +13,7 @@ export interface Place {
   folder: string;
   query?: string | undefined;
   filter?: QuickFilter | undefined;
+  order?: Order | undefined;
   threadId?: string | undefined;
   emailId?: string | undefined;
 }
@@ -30,12 +32,13 @@ export function parsePlace(path: readonly string[], query: URLSearchParams): Pla
     folder: second ?? (first === "" ? "inbox" : first),
     query: query.get("q") ?? undefined,
     filter: filter === "unread" || filter === "flagged" ? filter : undefined,
+    order: ORDERS.find((order) => order === query.get("sort")),
     threadId: threadId === "" ? undefined : threadId,
     emailId: query.get("email") ?? undefined,
   };
 }
 
-export function placeHref({ accountId, folder, query, filter, threadId, emailId }: Place): string {
+export function placeHref({ accountId, folder, query, filter, order, threadId, emailId }: Place): string {
   const isOwn = accountId === start.accountId;
   const isSearch = folder === SEARCH;
   const path = ["mail", isOwn || isSearch ? folder : `${accountId}~${folder}`];
@@ -43,6 +46,7 @@ export function placeHref({ accountId, folder, query, filter, threadId, emailId 
     q: query,
     account: isSearch && !isOwn ? accountId : undefined,
     filter,
+    sort: order,
     email: emailId,
   });
 }

@@ -1,6 +1,6 @@
 // The operators of a search, and the conditions of RFC 8621 §4.4.1 that they stand for.
 
-import { type EmailCondition, isolate, t } from "../core";
+import { type EmailCondition, fromWall, isolate, parseDay, t, toInstant, toLocal, wall } from "../core";
 
 /** A mistake in a search. Its message is a sentence for the user. */
 export class SearchError extends Error {}
@@ -13,7 +13,7 @@ export interface SearchContext {
   findFolder: (name: string) => string | undefined;
 }
 
-type TextField = "text" | "from" | "to" | "cc" | "bcc" | "subject" | "body";
+type TextField = "text" | "from" | "to" | "cc" | "bcc" | "subject" | "body" | "fileName";
 type Operator = (value: string, context: SearchContext) => EmailCondition;
 
 const STATES = new Map<string, EmailCondition>([
@@ -23,6 +23,7 @@ const STATES = new Map<string, EmailCondition>([
   ["starred", { hasKeyword: "$flagged" }],
   ["unflagged", { notKeyword: "$flagged" }],
   ["answered", { hasKeyword: "$answered" }],
+  ["muted", { hasKeyword: "$muted" }],
   ["draft", { hasKeyword: "$draft" }],
 ]);
 
@@ -37,9 +38,8 @@ const utc = (date: Date): string => date.toISOString().replace(/\.\d+Z$/u, "Z");
 /** Returns the beginning of a day in the user's time zone. */
 function dayOf(value: string): string {
   const parts = /^([1-9]\d{3})(?:[-/.年](?:(\d\d?)(?:[-/.月](?:(\d\d?)日?)?)?)?)?$/u.exec(value.normalize("NFKC"));
-  const month = Number(parts?.[2] ?? 1) - 1;
-  const date = new Date(Number(parts?.[1]), month, Number(parts?.[3] ?? 1));
-  if (date.getMonth() === month) return utc(date);
+  const day = parts ? parseDay(`${parts[1]}-${parts[2] ?? 1}-${parts[3] ?? 1}`) : /\d{4}\.?$/u.test(value) && parseDay(value);
+  if (day) return utc(new Date(toInstant(day)));
   throw new SearchError(t("“{value}” is not a date. Write it as year-month-day, such as 2025-03-31.", { value: isolate(value) }));
 }
 
@@ -48,15 +48,17 @@ function timeAgo(value: string, now: Date): string {
   if (!parts) throw new SearchError(t("“{value}” is not a period. Write 12h, 3d, 2w, 6m or 1y.", { value: isolate(value) }));
   const count = Number(parts[1]);
   const unit = parts[2];
-  const date = new Date(now);
-  if (unit === "h") date.setHours(date.getHours() - count);
-  else if (unit === "d" || unit === "w") date.setDate(date.getDate() - count * (unit === "w" ? 7 : 1));
+  if (unit === "h") return utc(new Date(Math.max(0, now.getTime() - count * 3_600_000)));
+  // Its fields in UTC are what the user's clock and calendar show.
+  const date = new Date(wall(toLocal(now.getTime())));
+  const day = date.getUTCDate();
+  if (unit === "d" || unit === "w") date.setUTCDate(day - count * (unit === "w" ? 7 : 1));
   else {
-    date.setMonth(date.getMonth() - count * (unit === "y" ? 12 : 1));
+    date.setUTCMonth(date.getUTCMonth() - count * (unit === "y" ? 12 : 1));
     // That month is too short for today's day, so the date has run into the next.
-    if (date.getDate() !== now.getDate()) date.setDate(0);
+    if (date.getUTCDate() !== day) date.setUTCDate(0);
   }
-  return utc(new Date(Math.max(0, date.getTime())));
+  return utc(new Date(date.getTime() > 0 ? Math.max(0, toInstant(fromWall(date.getTime()))) : 0));
 }
 
 function octetsOf(value: string): number {
@@ -90,8 +92,7 @@ const OPERATORS = new Map<string, Operator>([
   ["bcc", person("bcc")],
   ["subject", (value) => textCondition("subject", value)],
   ["body", (value) => textCondition("body", value)],
-  // JMAP has no condition for the names of files alone.
-  ["filename", (value) => ({ ...textCondition("text", value), hasAttachment: true })],
+  ["filename", (value) => textCondition("fileName", value)],
   ["has", content],
   ["is", state],
   ["in", inFolder],

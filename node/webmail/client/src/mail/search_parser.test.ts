@@ -29,6 +29,7 @@ test("operators become their conditions", () => {
     'subject:"a b"': { subject: '"a b"' },
     "body:re:x": { body: "re:x" },
     "has:attachment": { hasAttachment: true },
+    "filename:inv.pdf": { fileName: "inv.pdf" },
     "is:unread": { notKeyword: "$seen" },
     "is:read": { hasKeyword: "$seen" },
     "is:flagged": { hasKeyword: "$flagged" },

@@ -2,8 +2,9 @@
 
 import { computed, signal } from "@preact/signals";
 import { Batch, type EmailFilter } from "../core";
-import { type MailList, NEWEST_FIRST } from "./list";
+import type { MailList } from "./list";
 import type { Message } from "./message";
+import { NEWEST_FIRST } from "./orders";
 import type { Target } from "./targets";
 
 /** A list of up to this many rows is selected row by row. A longer one is selected by its query. */

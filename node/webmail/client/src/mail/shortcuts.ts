@@ -53,12 +53,15 @@ export function useMailShortcuts(): void {
     { keys: ["#", "Delete"], label: t("Delete"), run: act("remove") },
     { keys: "!", label: t("Junk, or not junk"), run: act("junk") },
     { keys: "v", label: t("Move"), run: act("move") },
+    { keys: "b", label: t("Snooze"), run: act("snooze") },
+    { keys: "m", label: t("Mute, or unmute"), run: act("mute") },
     { keys: "s", label: t("Flag"), run: act("flag") },
     { keys: "I", label: t("Mark as read"), run: act("read") },
     { keys: "U", label: t("Mark as unread"), run: act("unread") },
   ]);
   useShortcuts(t("Go to"), [
     { keys: "g i", label: t("Inbox"), run: goTo("inbox") },
+    { keys: "g b", label: t("Snoozed"), run: goTo("snoozed") },
     { keys: "g d", label: t("Drafts"), run: goTo("drafts") },
     { keys: "g t", label: t("Sent"), run: goTo("sent") },
     { keys: "g a", label: t("Archive|folder"), run: goTo("archive") },

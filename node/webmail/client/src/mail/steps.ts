@@ -1,7 +1,7 @@
 // The writes of an action. Each step changes a batch of messages, and returns the step that takes that back.
 
-import { type SetError, SetFailure, call, setAll } from "../core";
-import { type Edit, type Message, edited, effective, exists, flagsOf, foldersOf, isIn, patchOf, reversal } from "./message";
+import { type Patch, type SetError, SetFailure, call, getAll, setAll } from "../core";
+import { type Edit, type Message, STATE_PROPERTIES, edited, effective, exists, flagsOf, foldersOf, isIn, patchOf, reversal } from "./message";
 import type { MailStore } from "./store";
 
 export interface Outcome {
@@ -15,6 +15,8 @@ export interface Outcome {
 export interface Step {
   size: number;
   run(): Promise<Outcome>;
+  /** Set as soon as the step has shown its result, if it can be taken back before it has ended. */
+  undo?: Step;
 }
 
 type Plan = (message: Message) => Edit | undefined;
@@ -38,24 +40,36 @@ function permitted(store: MailStore, message: Message, edit: Edit): Edit {
   return { ...edit, keywords: Object.fromEntries(Object.entries(edit.keywords ?? {}).filter(([keyword]) => mayChange(keyword))) };
 }
 
-/** Shows the edits at once, and sends them. Those that the server refuses vanish again. */
-async function apply(store: MailStore, messages: readonly Message[], plan: Plan): Promise<{ done: Done[]; error: unknown }> {
-  const planned = messages.filter(exists).flatMap((before) => {
+function planned(store: MailStore, messages: readonly Message[], plan: Plan): Done[] {
+  return messages.filter(exists).flatMap((before) => {
     const wanted = plan(before);
     const edit = wanted && effective(before, permitted(store, before, wanted));
-    return edit ? [{ before, edit, stays: exists(edited(before, edit)) }] : [];
+    return edit ? [{ before, edit }] : [];
   });
-  if (planned.length === 0) return { done: [], error: undefined };
-  const update = Object.fromEntries(planned.filter(({ stays }) => stays).map(({ before, edit }) => [before.id, patchOf(edit)]));
-  const destroy = planned.filter(({ stays }) => !stays).map(({ before }) => before.id);
-  const edits = new Map(planned.map(({ before, edit }) => [before.id, edit]));
+}
+
+const editsOf = (all: readonly Done[]) => new Map(all.map(({ before, edit }) => [before.id, edit]));
+const stays = ({ before, edit }: Done): boolean => exists(edited(before, edit));
+
+/** Returns a patch after which a moved message has exactly its new folders, wherever another client has put it. */
+function exactPatch({ before, edit }: Done): Patch {
+  const hasMoved = Object.keys(edit.mailboxIds ?? {}).length > 0;
+  return hasMoved ? { ...patchOf({ keywords: edit.keywords ?? {} }), mailboxIds: edited(before, edit).mailboxIds } : patchOf(edit);
+}
+
+/** Shows the edits at once, and sends them. Those that the server refuses vanish again. */
+async function send(store: MailStore, all: readonly Done[], patch = ({ edit }: Done): Patch => patchOf(edit)): Promise<{ done: Done[]; error: unknown }> {
+  if (all.length === 0) return { done: [], error: undefined };
+  const update = Object.fromEntries(all.filter(stays).map((one) => [one.before.id, patch(one)]));
+  const destroy = all.filter((one) => !stays(one)).map(({ before }) => before.id);
+  const edits = editsOf(all);
   const withdraw = store.assume(edits);
   try {
     const result = await store.write(() => setAll("Email/set", { accountId: store.accountId, update, destroy }, { idempotent: true }));
     const refusals = { ...result.notUpdated, ...result.notDestroyed };
     for (const id of Object.keys(refusals)) edits.delete(id);
     store.changed();
-    return { done: planned.filter(({ before }) => edits.has(before.id)), error: failureOf(refusals) };
+    return { done: all.filter(({ before }) => edits.has(before.id)), error: failureOf(refusals) };
   } catch (error) {
     withdraw();
     throw error;
@@ -64,18 +78,40 @@ async function apply(store: MailStore, messages: readonly Message[], plan: Plan)
   }
 }
 
+/** Returns the step that takes edits back. It needs no answer from the server before it shows its result. */
+function undoStep(store: MailStore, done: readonly Done[]): Step {
+  const byId = new Map(done.map((one) => [one.before.id, one]));
+  const back: Plan = (now) => {
+    const one = byId.get(now.id);
+    return one && reversal(one.before, one.edit, now);
+  };
+  const run = async (): Promise<Outcome> => {
+    const { done: undone, error } = await send(store, planned(store, await store.read([...byId.keys()]), back), exactPatch);
+    return { count: undone.length, error };
+  };
+  return { size: byId.size, run };
+}
+
+/** Reads messages from the server, and meanwhile shows what the plan does to those that the page has. */
+async function readFresh(store: MailStore, ids: readonly string[], plan: Plan): Promise<Message[]> {
+  const withdraw = store.assume(editsOf(planned(store, ids.flatMap((id) => store.message(id) ?? []), plan)));
+  // The earlier edits must have arrived, because those that are shown are not laid over the answer.
+  const read = store.write(() => getAll("Email/get", { accountId: store.accountId, ids, properties: STATE_PROPERTIES }));
+  return (await read.finally(withdraw)).list;
+}
+
 /** Returns the step that edits messages. With `isFresh`, the plan sees what the server has now. */
 export function editStep(store: MailStore, ids: readonly string[], plan: Plan, isFresh = false): Step {
-  const run = async (): Promise<Outcome> => {
-    const { done, error } = await apply(store, await store.read(ids, isFresh), plan);
-    const byId = new Map(done.map((one) => [one.before.id, one]));
-    const back: Plan = (now) => {
-      const one = byId.get(now.id);
-      return one && reversal(one.before, one.edit, now);
-    };
-    return { count: done.length, error, undo: editStep(store, [...byId.keys()], back, true) };
+  const step: Step = {
+    size: ids.length,
+    async run() {
+      const edits = planned(store, await (isFresh ? readFresh(store, ids, plan) : store.read(ids)), plan);
+      step.undo = undoStep(store, edits);
+      const { done, error } = await send(store, edits);
+      return { count: done.length, error, undo: undoStep(store, done) };
+    },
   };
-  return { size: ids.length, run };
+  return step;
 }
 
 /** The folders that a message enters in another account, and those that it leaves in its own. */
@@ -101,7 +137,7 @@ async function copy(from: MailStore, to: MailStore, entering: ReadonlyMap<string
   const originals = new Map(refusals.flatMap(([id, { existingId }]) => (existingId === undefined ? [] : [[existingId, id]])));
   const entersOf = ({ id }: Message) => entering.get(originals.get(id) ?? "") ?? [];
   const existing = await to.read([...originals.keys()], true);
-  const { done, error } = await apply(to, existing, (message) => ({ mailboxIds: flagsOf(entersOf(message), true) }));
+  const { done, error } = await send(to, planned(to, existing, (message) => ({ mailboxIds: flagsOf(entersOf(message), true) })));
   const changed = new Set(done.map(({ before }) => before.id));
   for (const message of existing) {
     const gained = entersOf(message).filter((id) => !isIn(message, id));
@@ -119,7 +155,7 @@ async function transfer(from: MailStore, to: MailStore, messages: readonly Messa
   const entering = new Map([...passages].flatMap(([id, { enters }]) => (enters.length > 0 ? [[id, enters]] : [])));
   const copied = entering.size > 0 ? await copy(from, to, entering).finally(withdraw) : void withdraw();
   const arrived = messages.filter(({ id }) => passages.has(id) && (!entering.has(id) || copied?.arrivals.has(id)));
-  const { error } = await apply(from, arrived, ({ id }) => leaving(id));
+  const { error } = await send(from, planned(from, arrived, ({ id }) => leaving(id)));
   const returns = new Map<string, Passage>();
   for (const [original, { id, gained }] of copied?.arrivals ?? []) returns.set(id, { enters: passages.get(original)?.leaves ?? [], leaves: gained });
   const undo = transferStep(to, from, [...returns.keys()], ({ id }) => returns.get(id));

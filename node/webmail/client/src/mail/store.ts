@@ -121,6 +121,11 @@ export class MailStore {
     return result;
   }
 
+  /** Returns whether an edit that the server has not confirmed puts a message into a folder. */
+  isEntering(id: string, mailboxId: string | undefined): boolean {
+    return mailboxId !== undefined && [...this.pending].some((edits) => edits.get(id)?.mailboxIds?.[mailboxId] === true);
+  }
+
   /** Shows edits before the server has them. Returns the function that ends this. */
   assume(edits: ReadonlyMap<string, Edit>): () => void {
     this.pending.add(edits);

@@ -25,6 +25,7 @@ function operators(): [term: string, meaning: string][] {
     ["larger:", t("Larger than 500K or 10M")],
     ["is:read", t("Read|state")],
     ["is:flagged", t("Flagged")],
+    ["is:muted", t("Muted")],
     ["cc:", t("With a copy to a person")],
     ["body:", t("Words in the text")],
     ["before:", t("Before a day, such as 2025-03-31")],

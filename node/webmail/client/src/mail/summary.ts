@@ -1,8 +1,9 @@
 // What a row says about its conversation, as plain data.
 
 import { type EmailAddress, t } from "../core";
-import { type Message, has, isIn, isUnread } from "./message";
+import { type Message, exists, foldersOf, has, isIn, isUnread } from "./message";
 import { type Origin, shownMembers } from "./plans";
+import { MUTED, RETURNED, returnTime } from "./snooze_keywords";
 
 /** Maximum names in a row. */
 const NAMES = 3;
@@ -18,6 +19,11 @@ export interface Summary {
   hasAttachment: boolean;
   hasDraft: boolean;
   isPhishing: boolean;
+  isMuted: boolean;
+  /** Whether it is back in the inbox after a snooze. */
+  hasReturned: boolean;
+  /** When the first of its snoozed messages returns. */
+  returnsAt: Date | undefined;
 }
 
 /** Returns names for a row: whole if there is one, else the first names of the first person and the last ones. */
@@ -46,6 +52,8 @@ export function summarize(message: Message, thread: { members: readonly Message[
   const isAllOwn = senders.length > 0 && senders.every(({ email }) => email.toLowerCase() === ownAddress.toLowerCase());
   const recipients = message.to ?? [];
   const isToPeople = isOutgoing || (isAllOwn && recipients.length > 0);
+  const isInRole = (one: Message, role: string) => foldersOf(one).some((id) => origin.roleOf(id) === role);
+  const returns = here.filter((one) => isInRole(one, "snoozed")).flatMap((one) => returnTime(one) ?? []);
   return {
     people: namesOf(isToPeople ? recipients : senders.length > 0 ? senders : (message.from ?? []), ownAddress),
     isToPeople,
@@ -56,6 +64,9 @@ export function summarize(message: Message, thread: { members: readonly Message[
     hasAttachment: shown.some((one) => one.hasAttachment),
     hasDraft: shown.some((one) => has(one, "$draft")),
     isPhishing: shown.some((one) => has(one, "$phishing")),
+    isMuted: [message, ...thread.members].some((one) => exists(one) && has(one, MUTED)),
+    hasReturned: here.some((one) => has(one, RETURNED) && isInRole(one, "inbox")),
+    returnsAt: returns.sort((a, b) => a.getTime() - b.getTime())[0],
   };
 }
 

@@ -1,8 +1,8 @@
 // What an action concerns, and how that becomes a list of messages.
 
 import { type EmailFilter, call } from "../core";
-import { NEWEST_FIRST } from "./list";
 import type { Message } from "./message";
+import { NEWEST_FIRST } from "./orders";
 import { storeOf } from "./store";
 
 /** Ids that one query asks for. Each query reads the results before its position again, so they are few and large. */

@@ -25,7 +25,7 @@ export interface Scrolling {
 
 export function useScrolling(element: RefObject<HTMLElement>, list: MailList, rows: Rows, rowHeight: number): Scrolling {
   const [, redraw] = useReducer<number, void>((count) => count + 1, 0);
-  const state = useRef({ rows, scrollTop: 0, screen: innerHeight, isMoved: true, rest: 0 }).current;
+  const state = useRef({ rows, rowHeight, scrollTop: 0, screen: innerHeight, isMoved: true, rest: 0 }).current;
   const heights = { full: rows.total * rowHeight, screen: state.screen };
   const pageRows = Math.ceil(state.screen / rowHeight);
   const moveTo = (offset: number) => {
@@ -33,6 +33,8 @@ export function useScrolling(element: RefObject<HTMLElement>, list: MailList, ro
     state.scrollTop = scrollTopAt(list.scrollOffset, heights);
     state.isMoved = true;
   };
+  if (state.rowHeight !== rowHeight) moveTo((list.scrollOffset * rowHeight) / state.rowHeight);
+  state.rowHeight = rowHeight;
   const isAtTop = list.scrollOffset < 1;
   const moved = isAtTop || state.rows === rows ? 0 : displacement(state.rows, rows, Math.floor(list.scrollOffset / rowHeight), pageRows);
   const isPastEnd = !isAtTop && list.scrollOffset > heights.full - heights.screen + 1;

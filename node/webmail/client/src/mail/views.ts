@@ -6,6 +6,7 @@ import { type EmailFilter, type Mailbox, choicePreference, goBack, isNarrow, isP
 import { type ListQuery, MailList } from "./list";
 import { findMailbox, isDiscarded, mailboxById, mailboxByRole, mailboxesOf } from "./mailboxes";
 import { type Message, has } from "./message";
+import { isOfMessages } from "./orders";
 import { FLAGGED, type Place, SEARCH, listHref, parsePlace, placeHref } from "./routes";
 import { SearchError } from "./search_operators";
 import { parseSearch } from "./search_parser";
@@ -16,6 +17,7 @@ import { storeOf } from "./store";
 const KEPT_VIEWS = 8;
 
 export const showsConversations = preference("conversations", true);
+export const isCompact = preference("compactList", false);
 const afterAction = choicePreference("afterAction", ["next", "list"], "next");
 
 export interface View {
@@ -32,22 +34,22 @@ export const openMailbox = computed((): Mailbox | undefined => {
   return mailboxById(accountId, folder) ?? mailboxByRole(accountId, folder);
 });
 
-function queryOf({ accountId, folder, query = "", filter: quick }: Place, mailbox: Mailbox | undefined): ListQuery {
+function queryOf({ accountId, folder, query = "", filter: quick, order }: Place, mailbox: Mailbox | undefined): ListQuery {
   const narrowed = (filter: EmailFilter): EmailFilter =>
     quick ? { operator: "AND", conditions: [filter, quick === "unread" ? { notKeyword: "$seen" } : { hasKeyword: "$flagged" }] } : filter;
-  const isCollapsed = showsConversations.value && mailbox?.role !== "drafts";
+  const isCollapsed = showsConversations.value && mailbox?.role !== "drafts" && !isOfMessages(order);
   if (folder === SEARCH) {
     const findFolder = (name: string) => findMailbox(accountId, name)?.id;
     const { filter, hasText } = parseSearch(query, { now: new Date(), address: start.address, findFolder });
-    return { filter: narrowed(filter), mailboxId: undefined, isCollapsed, isCounted: false, hasSnippets: hasText };
+    return { filter: narrowed(filter), mailboxId: undefined, order, isCollapsed, isCounted: false, hasSnippets: hasText };
   }
   if (folder === FLAGGED) {
     const filter = { hasKeyword: "$flagged", inMailboxOtherThan: mailboxesOf(accountId).map(({ id }) => id).filter((id) => isDiscarded(accountId, id)).sort() };
-    return { filter: narrowed(filter), mailboxId: undefined, isCollapsed, isCounted: false, hasSnippets: false };
+    return { filter: narrowed(filter), mailboxId: undefined, order, isCollapsed, isCounted: false, hasSnippets: false };
   }
   if (mailbox === undefined) throw new SearchError(t("This folder does not exist, or is no longer shared with you."));
   if (!mailbox.myRights.mayReadItems) throw new SearchError(t("You may not read the mail in this folder."));
-  return { filter: narrowed({ inMailbox: mailbox.id }), mailboxId: mailbox.id, isCollapsed, isCounted: !quick, hasSnippets: false };
+  return { filter: narrowed({ inMailbox: mailbox.id }), mailboxId: mailbox.id, order, isCollapsed, isCounted: !quick, hasSnippets: false };
 }
 
 /** The last one is the newest. */
@@ -65,12 +67,12 @@ function viewFor(key: string, accountId: string, query: ListQuery): View {
 
 /** The list of the place, or a sentence on why it has none. Nothing while the account's mailboxes are loading. */
 export const shown = computed((): View | string | undefined => {
-  const { accountId, folder, query, filter } = place.value;
+  const { accountId, folder, query, filter, order } = place.value;
   if (!storeOf(accountId).isLoaded.value) return undefined;
   try {
     const listQuery = queryOf(place.value, openMailbox.value);
     // The filter of a search can depend on the time, so its text identifies it.
-    return viewFor(JSON.stringify([accountId, folder === SEARCH ? [query] : listQuery.filter, filter, listQuery.isCollapsed]), accountId, listQuery);
+    return viewFor(JSON.stringify([accountId, folder === SEARCH ? [query] : listQuery.filter, filter, order, listQuery.isCollapsed]), accountId, listQuery);
   } catch (error) {
     if (error instanceof SearchError) return error.message;
     throw error;

@@ -15,15 +15,15 @@ const NAMED_RECIPIENTS = 3;
 /** Further addresses of a field are shown on request. */
 const LISTED_ADDRESSES = 30;
 
-/** Returns what can be done with an address. */
-export function addressMenu(address: EmailAddress): MenuItem[] {
+/** Returns what can be done with an address. `tools` replace the link to the blocked senders. */
+export function addressMenu(address: EmailAddress, tools?: MenuItem[]): MenuItem[] {
   const copy = () => navigator.clipboard.writeText(address.email).then(() => toast(t("Address copied")), toastError);
   return [
     { heading: withoutControls(address.email) },
     { label: t("Write a message"), icon: SquarePen, run: () => compose({ to: [address] }) },
     { label: t("Add to contacts"), icon: UserPlus, run: () => addToContacts(address) },
     { label: t("Find mail from this address"), icon: Search, run: () => navigate(searchHref(`from:${address.email}`)) },
-    address.email !== start.address && { label: t("Block or allow senders"), icon: ShieldBan, href: "/#/mine?tab=senders" },
+    ...(tools ?? [address.email !== start.address && { label: t("Block or allow senders"), icon: ShieldBan, href: "#/settings/senders" }]),
     // Only a page with TLS has the clipboard.
     isSecureContext && { label: t("Copy address"), icon: Copy, run: () => void copy() },
   ];
@@ -78,7 +78,7 @@ function otherSender({ from, sender, headers }: Content): string | undefined {
 
 function recipientLine({ to, cc, bcc }: Content): string {
   const all = [to ?? [], cc ?? [], bcc ?? []].flat();
-  const name = (one: EmailAddress) => (one.email.toLowerCase() === start.address ? t("me") : isolate(displayName(one)));
+  const name = (one: EmailAddress) => (one.email.toLowerCase() === start.address ? t("me|recipient") : isolate(displayName(one)));
   const names = all.slice(0, NAMED_RECIPIENTS).map(name).join(", ");
   if (all.length === 0) return t("to undisclosed recipients");
   if (all.length <= NAMED_RECIPIENTS) return t("to {names}", { names });

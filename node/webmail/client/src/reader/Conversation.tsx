@@ -2,19 +2,23 @@
 
 import { ChevronsDownUp, ChevronsUpDown, Forward, MailX, Printer, Reply, ReplyAll } from "lucide";
 import { useEffect, useMemo, useRef, useState } from "preact/hooks";
-import { forward, reply } from "../compose";
+import { forward, offersReplyAll, reply } from "../compose";
 import { plural, t, usePush, useShortcuts } from "../core";
 import { setKeyword } from "../mail/actions";
+import { offerForPrinting } from "../safe";
 import { Button, Empty, Failure, IconButton, Skeleton } from "../ui";
+import { useAnswering } from "./answering";
 import { Message } from "./MessageView";
 import { isUnread, withoutControls, type Summary } from "./message";
-import { printMessages } from "./print";
+import { printMessages, printoutOf } from "./print";
 import { ThreadView, type Place } from "./thread";
 import "./reader.css";
 
 interface Props extends Place {
   /** Called when no message of the conversation exists any more. */
   onGone?: (() => void) | undefined;
+  /** What is shown until the messages are loaded. */
+  outline?: preact.ComponentChildren;
 }
 
 /** Fewer collapsed messages are not worth a button in their place. */
@@ -25,7 +29,7 @@ export function Conversation(props: Props) {
   return <Loader key={[accountId, threadId, emailId, single].join(" ")} {...props} />;
 }
 
-function Loader({ onGone, ...place }: Props) {
+function Loader({ onGone, outline, ...place }: Props) {
   const [view] = useState(() => {
     const made = new ThreadView(place);
     // An effect would delay the request by a frame.
@@ -33,6 +37,7 @@ function Loader({ onGone, ...place }: Props) {
     return made;
   });
   useEffect(() => () => view.close(), [view]);
+  useAnswering(view, place);
   usePush("Email", ({ accountId, state }) => {
     if (accountId === place.accountId && state !== view.state) void view.refresh();
   });
@@ -47,6 +52,7 @@ function Loader({ onGone, ...place }: Props) {
   if (view.error.value) return <Failure error={view.error.value} onRetry={() => void view.refresh()} />;
   return (
     <div class="conversation-loading">
+      {outline}
       <Skeleton rows={4} />
     </div>
   );
@@ -65,18 +71,19 @@ function Messages({ view, place }: Shown) {
   const sent = messages.filter(({ keywords }) => !keywords.$draft);
   const open = view.open.value;
   const isAllOpen = sent.every(({ id }) => open.has(id));
-  const subject = withoutControls(messages[0]?.subject ?? "").trim() || t("(no subject)");
+  const subject = withoutControls(messages.find((one) => one.subject !== null)?.subject ?? "").trim() || t("(no subject)");
   const toggleAll = () => view.setOpen((isAllOpen ? sent.slice(0, -1) : sent).map(({ id }) => id), !isAllOpen);
   const print = () => void printMessages(view, accountId, sent);
   useReadMarks({ view, place }, messages);
+  useEffect(() => offerForPrinting(() => printoutOf(view, accountId)), [view, accountId]);
   useKeys({ box, accountId, sent, toggleAll, print });
   useEffect(() => {
     const asked = Array.from(box.current?.querySelectorAll<HTMLElement>(".message.open") ?? []);
     if (asked[0]?.dataset.email !== emailId) asked.find((one) => one.dataset.email === emailId)?.scrollIntoView();
   }, [emailId]);
 
-  // The first message and the one before the first open one stay.
-  const foldable = messages.findIndex(({ id, keywords }, at) => at > 0 && (open.has(id) || keywords.$draft)) - 2;
+  // The first message and the one before the first open or unread one stay.
+  const foldable = messages.findIndex((one, at) => at > 0 && (open.has(one.id) || isUnread(one) || one.keywords.$draft)) - 2;
   const folded = !isUnfolded && foldable >= FOLDED_MESSAGES ? foldable : 0;
   const loaded = view.loaded().length;
   const earlier = folded + (view.ids.value?.length ?? 0) - loaded;
@@ -96,6 +103,7 @@ function Messages({ view, place }: Shown) {
         )}
         {sent.length > 0 && <IconButton class="desktop-only" icon={Printer} label={t("Print conversation")} onClick={print} />}
       </div>
+      {view.error.value !== undefined && !view.contents.value.has(sent.at(-1)?.id ?? "") && <Failure error={view.error.value} onRetry={() => void view.refresh()} />}
       {messages.slice(0, 1).map(row)}
       {earlier > 0 && (
         <button type="button" class="conversation-more" onClick={showEarlier}>
@@ -117,7 +125,7 @@ function Answers({ view, accountId, last }: { view: ThreadView; accountId: strin
   if (!last) return null;
   const message = { accountId, emailId: last.id };
   const content = view.contents.value.get(last.id);
-  const hasOthers = (content?.to?.length ?? 0) + (content?.cc?.length ?? 0) > 1;
+  const hasOthers = content !== undefined && offersReplyAll(accountId, content);
   return (
     <div class="conversation-answers no-print">
       <Button icon={Reply} onClick={() => reply(message)}>{t("Reply")}</Button>
@@ -127,18 +135,16 @@ function Answers({ view, accountId, last }: { view: ThreadView; accountId: strin
   );
 }
 
-/** Marks each message as read when it first appears in a visible tab, so that "Mark as unread" lasts. */
-function useReadMarks({ view, place: { accountId, threadId } }: Shown, messages: Summary[]): void {
+/** Marks each message as read when its text first appears in a visible tab, so that "Mark as unread" lasts. */
+function useReadMarks({ view, place: { accountId } }: Shown, messages: Summary[]): void {
   const handled = useMemo(() => new Set<string>(), []);
+  const shown = messages.filter(({ id }) => view.open.value.has(id) && view.contents.value.has(id));
   useEffect(() => {
     const mark = () => {
       if (document.hidden) return;
-      const isFirst = handled.size === 0;
-      const emailIds = messages.filter((one) => !handled.has(one.id) && isUnread(one)).map(({ id }) => id);
-      for (const { id } of messages) handled.add(id);
-      const hasUnloaded = (view.ids.value?.length ?? 0) > view.loaded().length;
-      if (isFirst && hasUnloaded) void setKeyword({ accountId, threadIds: [threadId] }, "$seen", true);
-      else if (emailIds.length > 0) void setKeyword({ accountId, emailIds }, "$seen", true);
+      const emailIds = shown.filter((one) => !handled.has(one.id) && isUnread(one)).map(({ id }) => id);
+      for (const { id } of shown) handled.add(id);
+      if (emailIds.length > 0) void setKeyword({ accountId, emailIds }, "$seen", true);
     };
     mark();
     document.addEventListener("visibilitychange", mark);

@@ -1,17 +1,18 @@
 // One message of a conversation, collapsed or open.
 
 import { Flag, Paperclip, Reply } from "lucide";
-import { useState } from "preact/hooks";
-import { ScheduledNotice, editDraft, reply, scheduledAt } from "../compose";
+import { useMemo, useState } from "preact/hooks";
+import { ScheduledNotice, TemplateNotice, editDraft, reply, scheduledAt } from "../compose";
 import { formatDateTime, formatListDate, isPhone, t } from "../core";
 import { previewOf } from "../mail/preview";
 import { Avatar, Badge, Failure, Icon, IconButton, Menu, Skeleton } from "../ui";
 import { Addresses } from "./Addresses";
 import { Body, type Look } from "./Body";
+import { knownTexts } from "./earlier";
 import { factsOf } from "./facts";
 import { waysToLeave } from "./listFields";
 import { messageMenu } from "./menu";
-import { displayName, withoutControls, type Content, type Summary } from "./message";
+import { displayName, isUnread, withoutControls, type Content, type Summary } from "./message";
 import type { ThreadView } from "./thread";
 import { Unsubscribe } from "./Unsubscribe";
 import { WarningNotice } from "./WarningNotice";
@@ -39,6 +40,7 @@ export function Message(props: Props) {
         <Avatar name={from?.name ?? undefined} email={from?.email ?? ""} size={isOpen ? 36 : 28} />
         <button type="button" class="message-toggle" aria-expanded={isDraft ? undefined : isOpen} onClick={toggle}>
           {isDraft && <Badge tone="warn">{t("Draft")}</Badge>}
+          {!isOpen && isUnread(summary) && <span class="message-unread" role="img" aria-label={t("Unread")} />}
           {!isOpen && scheduledAt({ accountId, emailId: id }) && <Badge tone="warn">{t("Scheduled")}</Badge>}
           <bdi class="message-from">{from?.email === name ? <Address email={name} /> : name}</bdi>
           <bdi class="message-aside">
@@ -59,7 +61,7 @@ export function Message(props: Props) {
       </div>
       {content && <Opened {...props} content={content} look={look} setLook={setLook} />}
       {isOpen && error !== undefined && <Failure error={error} onRetry={() => void view.loadContents([id])} />}
-      {isOpen && error === undefined && !content && <Skeleton rows={2} />}
+      {isOpen && error === undefined && !content && view.error.value === undefined && <Skeleton rows={2} />}
     </article>
   );
 }
@@ -88,13 +90,16 @@ function Opened({ view, accountId, summary, content, look, setLook }: OpenedProp
   const facts = factsOf(accountId, summary, content);
   // An answer tells the sender of junk that the address is read.
   const ways = facts.isSuspect ? undefined : waysToLeave(content.headers, facts.verdict);
+  const before = view.contentsBefore(summary.id);
+  const earlier = useMemo(() => (before.length > 0 ? () => knownTexts(before) : undefined), [before.map(({ blobId }) => blobId).join()]);
   return (
     <>
       <Addresses content={content} isConfirmed={facts.confirmedSender !== undefined}>
         {ways && <Unsubscribe accountId={accountId} emailId={summary.id} ways={ways} />}
       </Addresses>
       <ScheduledNotice accountId={accountId} emailId={summary.id} />
-      {facts.warning && <WarningNotice warning={facts.warning} accountId={accountId} emailId={summary.id} />}
+      <TemplateNotice accountId={accountId} emailId={summary.id} mailboxIds={summary.mailboxIds} />
+      {facts.warning && <WarningNotice warning={facts.warning} accountId={accountId} emailId={summary.id} isInJunk={facts.isInJunk} />}
       <Body
         accountId={accountId}
         content={content}
@@ -102,6 +107,7 @@ function Opened({ view, accountId, summary, content, look, setLook }: OpenedProp
         confirmedSender={facts.confirmedSender}
         look={look}
         setLook={setLook}
+        earlier={earlier}
         loadWhole={() => view.loadContents([summary.id], true)}
       />
     </>

@@ -1,8 +1,8 @@
-// Says why a message is junk or deserves care, and lets the user object.
+// Says why a message is junk or deserves care, and lets the user report it or object.
 
 import { Globe, ShieldAlert, TriangleAlert } from "lucide";
 import { t } from "../core";
-import { markNotJunk, setKeyword } from "../mail/actions";
+import { markJunk, markNotJunk, setKeyword } from "../mail/actions";
 import { Banner, Button, Icon } from "../ui";
 import type { Warning } from "./warning";
 
@@ -10,9 +10,10 @@ interface Props {
   warning: Warning;
   accountId: string;
   emailId: string;
+  isInJunk: boolean;
 }
 
-export function WarningNotice({ warning: { kind, text }, accountId, emailId }: Props) {
+export function WarningNotice({ warning: { kind, text }, accountId, emailId, isInJunk }: Props) {
   if (kind === "outside") {
     return (
       <p class="notice message-note">
@@ -26,6 +27,8 @@ export function WarningNotice({ warning: { kind, text }, accountId, emailId }: P
     await setKeyword(target, "$notjunk", true);
     await setKeyword(target, "$phishing", false);
   };
+  const mayReport = !isInJunk && (kind === "phishing" || kind === "forged");
+  const report = () => Promise.all([kind === "forged" && setKeyword(target, "$phishing", true), markJunk(target)]);
   const title = {
     harmful: t("Do not open its files."),
     phishing: t("This may be phishing."),
@@ -36,7 +39,8 @@ export function WarningNotice({ warning: { kind, text }, accountId, emailId }: P
   const actions = (
     <>
       {kind === "junk" && <Button small onClick={() => void markNotJunk(target)}>{t("Not junk")}</Button>}
-      {kind === "phishing" && <Button small onClick={() => void trust()}>{t("I trust this message")}</Button>}
+      {mayReport && <Button small variant={kind === "phishing" ? "primary" : undefined} onClick={() => void report()}>{t("Report phishing")}</Button>}
+      {kind === "phishing" && <Button small variant="plain" onClick={() => void trust()}>{t("I trust this message")}</Button>}
     </>
   );
   const isSerious = kind === "harmful" || kind === "phishing";

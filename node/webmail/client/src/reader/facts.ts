@@ -10,6 +10,7 @@ import { warningFor, type Warning } from "./warning";
 export interface Facts {
   verdict: Verdict;
   warning: Warning | undefined;
+  isInJunk: boolean;
   /** Whether the message must cause no request by itself, and offers none but for its images. */
   isSuspect: boolean;
   /** The address in From, in lower case, if it is confirmed and the message is not suspect. */
@@ -19,13 +20,14 @@ export interface Facts {
 export function factsOf(accountId: string, { keywords, mailboxIds }: Summary, content: Content): Facts {
   const authors = (content.from ?? []).map(({ email }) => email.toLowerCase());
   const verdict = readVerdict(content.headers, authors);
+  const isInJunk = Object.keys(mailboxIds).some((id) => mailboxById(accountId, id)?.role === "junk");
   const warning = warningFor(verdict, {
-    isInJunk: Object.keys(mailboxIds).some((id) => mailboxById(accountId, id)?.role === "junk"),
+    isInJunk,
     isPhishing: "$phishing" in keywords,
     isExternal: "$external" in keywords,
   });
   const isSuspect = warning !== undefined && warning.kind !== "outside" && warning.kind !== "unscanned";
-  return { verdict, warning, isSuspect, confirmedSender: verdict.isAuthenticated && !isSuspect ? authors[0] : undefined };
+  return { verdict, warning, isInJunk, isSuspect, confirmedSender: verdict.isAuthenticated && !isSuspect ? authors[0] : undefined };
 }
 
 /** The addresses whose remote images always load. */

@@ -1,82 +1,77 @@
-// The files of a message, be they its parts or within a winmail.dat, and what can be shown of each.
+// The files of a message, what can be shown of each, and how they are saved.
 
-import { download, downloadUrl, saveFile, t, type EmailBodyPart } from "../core";
+import { CARD_TYPE, defaultFileName, download, downloadUrl, extras, formatSize, saveFile, t, TEXT_TYPE, type EmailBodyPart } from "../core";
 import { rasterType } from "../safe";
 import { withoutControls } from "./message";
-import { readTnef } from "./tnef";
 
 /** Larger files are only downloaded. */
-const PREVIEW_OCTETS = { image: 30 << 20, text: 1 << 20 };
-
-const TEXT_TYPE = /^(text\/(plain|csv|markdown|x-[\w-]+|calendar|vcard|rfc822-headers)|application\/json|message\/.*(status|notification|headers))$/;
+const PREVIEW_OCTETS = { image: 30 << 20, pdf: 100 << 20, cards: 4 << 20, text: 1 << 20 };
+/** More is not put into one archive, which the browser holds until it is saved. */
+const ARCHIVE = { octets: 256 << 20, files: 1_000 };
+/** A longer name loses its beginning. */
+const NAME_CHARACTERS = 500;
 
 export interface AttachedFile {
   name: string;
   type: string;
   size: number;
-  /** The part, unless the file was unpacked from one. */
-  part?: EmailBodyPart;
-  read(signal: AbortSignal): Promise<Blob>;
+  /** Where the server has it, unless it is within the HTML. */
+  stored?: { accountId: string; part: EmailBodyPart };
+  read(signal?: AbortSignal): Promise<Blob>;
   save(): void;
 }
 
+export type PreviewKind = keyof typeof PREVIEW_OCTETS | "message";
+
+function kindOf({ name, type }: AttachedFile): PreviewKind | undefined {
+  if (rasterType(type, name) !== null) return "image";
+  if (/^message\/(rfc822|global)$/.test(type) || /\.eml$/i.test(name)) return "message";
+  if (/\/(x-)?pdf$/.test(type) || /\.pdf$/i.test(name)) return "pdf";
+  if (CARD_TYPE.test(type) || /\.(vcf|vcard)$/i.test(name)) return "cards";
+  return TEXT_TYPE.test(type) || /\.(txt|log|csv|md)$/i.test(name) ? "text" : undefined;
+}
+
 /** Returns how a file opens. HTML, SVG and all else that could run is only downloaded. */
-export function previewKind({ name, type, size, part }: AttachedFile): "image" | "text" | "message" | undefined {
-  if (rasterType(type, name) !== null) return size <= PREVIEW_OCTETS.image ? "image" : undefined;
-  if (part && (/^message\/(rfc822|global)$/.test(type) || /\.eml$/i.test(name))) return "message";
-  const isText = TEXT_TYPE.test(type) || /\.(txt|log|csv|md)$/i.test(name);
-  return isText && size <= PREVIEW_OCTETS.text ? "text" : undefined;
+export function previewKind(file: AttachedFile): PreviewKind | undefined {
+  const kind = kindOf(file);
+  return kind === "message" || (kind && file.size <= PREVIEW_OCTETS[kind]) ? kind : undefined;
 }
 
 export function fileOfPart(accountId: string, part: EmailBodyPart): AttachedFile {
   const { type, size } = part;
   const blobId = part.blobId ?? "";
-  const name = withoutControls(part.name ?? "").trim() || defaultName(type);
+  const name = withoutControls(part.name ?? "").trim().slice(-NAME_CHARACTERS) || defaultFileName(type);
   return {
     name,
     type,
     size,
-    part,
+    stored: { accountId, part },
     read: (signal) => download(accountId, blobId, { signal }),
     save: () => saveFile(downloadUrl(accountId, blobId, name, "application/octet-stream"), name),
   };
 }
 
-function defaultName(type: string): string {
-  if (type === "message/rfc822") return `${t("Attached message")}.eml`;
-  const extension = /^(?:image\/|text\/(?=html)|application\/(?=pdf))(\w+)/.exec(type)?.[1];
-  return `${t("Attachment")}.${extension ?? (TEXT_TYPE.test(type) ? "txt" : "bin")}`;
-}
-
-export function isTnef({ name, type }: AttachedFile): boolean {
-  return type.endsWith("tnef") || name.toLowerCase() === "winmail.dat";
-}
-
-export interface Unpacked {
-  files: AttachedFile[];
-  hasOnlyRtf: boolean;
-}
-
-/** Returns the files within a winmail.dat. */
-export async function unpack(file: AttachedFile, signal: AbortSignal): Promise<Unpacked> {
-  const octets = new Uint8Array(await (await file.read(signal)).arrayBuffer());
-  const { files: packed, hasOnlyRtf } = readTnef(octets);
-  const files = packed.map((found) => {
-    // With the sender's type, the URL of this blob could be a page of this origin.
-    const blob = new Blob([found.content], { type: "application/octet-stream" });
-    const type = found.type || blob.type;
-    const name = withoutControls(found.name) || defaultName(type);
-    return { name, type, size: blob.size, read: () => Promise.resolve(blob), save: () => saveFile(blob, name) };
-  });
-  return { files, hasOnlyRtf };
-}
-
-/** Decodes text in the named charset, or else as UTF-8. */
-export function decodeText(octets: ArrayBuffer, charset: string | null | undefined): string {
+/** Returns the picture in a `data:` URL, or undefined if that is damaged. */
+export function fileOfDataUrl(url: string): AttachedFile | undefined {
+  const type = rasterType(/^data:([\w/]+);base64,/i.exec(url)?.[1] ?? "");
   try {
-    // The server names US-ASCII for a file without a charset.
-    return new TextDecoder(charset && charset !== "us-ascii" ? charset : "utf-8").decode(octets);
+    const blob = new Blob([Uint8Array.from(atob(url.slice(url.indexOf(",") + 1)), (character) => character.charCodeAt(0))]);
+    const name = defaultFileName(type ?? "");
+    return type === null ? undefined : { name, type, size: blob.size, read: () => Promise.resolve(blob), save: () => saveFile(blob, name) };
   } catch {
-    return new TextDecoder().decode(octets);
+    return undefined;
   }
+}
+
+/** Saves files as one ZIP archive. If one of them cannot be read, nothing is saved. */
+export async function saveArchive(files: AttachedFile[], title: string): Promise<void> {
+  if (files.length > ARCHIVE.files || files.reduce((sum, { size }) => sum + size, 0) > ARCHIVE.octets) {
+    const limits = { count: ARCHIVE.files, size: formatSize(ARCHIVE.octets) };
+    throw new Error(t("An archive holds at most {count} files and {size}. Download these one by one.", limits));
+  }
+  const { safeName, zip } = await extras.load();
+  const read = [];
+  for (const file of files) read.push({ name: file.name, content: await file.read() });
+  const { stem } = safeName(`${withoutControls(title).trim().slice(0, 80) || t("Attachments")}.zip`);
+  saveFile(await zip(read, new Date()), `${stem}.zip`);
 }

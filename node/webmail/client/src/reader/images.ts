@@ -14,14 +14,19 @@ const PARALLEL_IMAGES = 3;
 /** The messages, by blob id, whose remote images the user has allowed while the page is open. */
 export const allowedMessages = signal(new Set<string>());
 
+/** The images of the messages that are open. */
+export const shownImages = new WeakMap<Content, MessageImages>();
+
 export class MessageImages {
-  /** Whether a remote image could not be fetched. */
+  /** Whether an image is missing from the message, could not be fetched, or is beyond the limit. */
   readonly hasFailed = signal(false);
 
   private readonly accountId: string;
   private readonly content: Content;
   private readonly stop = new AbortController();
   private readonly urls = new Map<string, Promise<string | null>>();
+  /** The URLs that are there, by source and by blob id. */
+  private readonly ready = new Map<string, string>();
   private readonly waiting: (() => void)[] = [];
   private running = 0;
 
@@ -34,6 +39,7 @@ export class MessageImages {
     return (source) => {
       if (!source.startsWith("cid:")) return allowsRemote ? this.once(source, () => this.remote(source)) : Promise.resolve(null);
       const part = partOfCid(this.content, source);
+      if (!part) this.hasFailed.value = true;
       return part ? this.ofPart(part) : Promise.resolve(null);
     };
   }
@@ -44,6 +50,12 @@ export class MessageImages {
     return this.once(blobId, () => download(this.accountId, blobId, { type: raster, signal: this.stop.signal }));
   }
 
+  /** Returns the URL of a part, or of a `cid:` or web source, if it is loaded. */
+  loaded(source: string | EmailBodyPart): string | undefined {
+    const found = typeof source === "string" && source.startsWith("cid:") ? partOfCid(this.content, source) : source;
+    return this.ready.get(typeof found === "string" ? found : (found?.blobId ?? ""));
+  }
+
   /** Stops fetching, and frees the images. */
   close(): void {
     this.stop.abort();
@@ -51,19 +63,17 @@ export class MessageImages {
   }
 
   private async remote(url: string): Promise<Blob> {
-    try {
-      const response = await http("/mail/image", { method: "POST", json: { url }, signal: this.stop.signal });
-      return await response.blob();
-    } catch (error) {
-      this.hasFailed.value = true;
-      throw error;
-    }
+    const response = await http("/mail/image", { method: "POST", json: { url }, signal: this.stop.signal });
+    return response.blob();
   }
 
-  private once(key: string, fetch: () => Promise<Blob>): Promise<string | null> {
-    const url = this.urls.get(key) ?? (this.urls.size < MESSAGE_IMAGES ? this.inTurn(fetch) : undefined);
-    if (url) this.urls.set(key, url);
-    return url ?? Promise.resolve(null);
+  private async once(key: string, fetch: () => Promise<Blob>): Promise<string | null> {
+    const pending = this.urls.get(key) ?? (this.urls.size < MESSAGE_IMAGES ? this.inTurn(fetch) : undefined);
+    if (pending) this.urls.set(key, pending);
+    const url = (await pending) ?? null;
+    if (url === null) this.hasFailed.value = true;
+    else this.ready.set(key, url);
+    return url;
   }
 
   private async inTurn(fetch: () => Promise<Blob>): Promise<string | null> {

@@ -9,6 +9,7 @@ import { addressMenu } from "./Addresses";
 import type { Look } from "./Body";
 import type { Content, Summary } from "./message";
 import { printMessages } from "./print";
+import { senderTools } from "./sender_tools";
 import { saveMessage, showSource } from "./Source";
 import type { ThreadView } from "./thread";
 import { valuesOf } from "./verdict";
@@ -29,6 +30,7 @@ export function messageMenu({ view, accountId, summary, content, look, setLook }
   const isFromList = valuesOf(content.headers, "list-post").some((value) => value.includes("mailto:"));
   const hasAlternative = content.textBody.some(({ partId }) => content.htmlBody.every((part) => part.partId !== partId));
   const from = content.from?.[0];
+  const tools = senderTools(accountId, summary, content);
   return [
     { label: t("Reply"), icon: Reply, run: () => reply(message) },
     { label: t("Reply all"), icon: ReplyAll, run: () => reply(message, "all") },
@@ -53,6 +55,7 @@ export function messageMenu({ view, accountId, summary, content, look, setLook }
     { label: t("Print"), icon: Printer, run: () => void printMessages(view, accountId, [summary]) },
     { label: t("Show source"), icon: Code, run: () => showSource(accountId, content) },
     { label: t("Download message"), icon: Download, run: () => saveMessage(accountId, content) },
-    ...(from ? ["separator" as const, ...addressMenu(from)] : []),
+    "separator",
+    ...(from ? addressMenu(from, tools) : tools),
   ];
 }

@@ -3,12 +3,12 @@
 import type { Email, EmailAddress, Picked } from "../core";
 
 /** What a collapsed message needs. The server has these without reading the message. */
-export const SUMMARY = ["mailboxIds", "keywords", "receivedAt", "from", "subject", "preview", "hasAttachment"] as const;
+export const SUMMARY = ["blobId", "size", "mailboxIds", "keywords", "receivedAt", "from", "subject", "preview", "hasAttachment"] as const;
 
 /** What an open message needs. These never change. */
 export const CONTENT = [
   "blobId", "size", "headers", "from", "sender", "replyTo", "to", "cc", "bcc", "subject", "sentAt",
-  "textBody", "htmlBody", "attachments", "bodyValues",
+  "bodyStructure", "textBody", "htmlBody", "attachments", "bodyValues",
 ] as const;
 
 /** A text is cut here until the user asks for all of it, because a longer one takes seconds to show. */
@@ -22,6 +22,7 @@ export function contentArguments(isWhole = false) {
   return {
     properties: CONTENT,
     bodyProperties: ["partId", "blobId", "size", "name", "type", "charset", "disposition", "cid", "headers"],
+    unwrap: true,
     fetchHTMLBodyValues: true,
     fetchTextBodyValues: true,
     maxBodyValueBytes: isWhole ? 0 : FIRST_TEXT_OCTETS,

@@ -1,7 +1,7 @@
 // Decides which parts of a message are its text and which are files.
 
-import type { EmailBodyPart } from "../core";
-import { rasterType, sanitizeMail, type SafeMail } from "../safe";
+import { hiddenParts, type EmailBodyPart } from "../core";
+import { contentIdOf, rasterType, sanitizeMail, withLocatedImages, type SafeMail } from "../safe";
 import type { Content } from "./message";
 import { valuesOf } from "./verdict";
 
@@ -18,6 +18,8 @@ export type Section =
 export interface Parts {
   sections: Section[];
   files: EmailBodyPart[];
+  /** The pictures that only the HTML shows. */
+  pictures: EmailBodyPart[];
   hasRemoteImages: boolean;
   isTruncated: boolean;
   hasEncodingProblem: boolean;
@@ -30,14 +32,14 @@ export interface Parts {
 export function partOfCid(content: Content, source: string): EmailBodyPart | undefined {
   const given = source.slice("cid:".length);
   const decoded = given.replace(/%([0-7][0-9a-f])/gi, (_, hex: string) => String.fromCharCode(parseInt(hex, 16)));
-  const matches = (part: EmailBodyPart) => (part.cid === given || part.cid === decoded) && rasterType(part.type, part.name) !== null;
+  const matches = (part: EmailBodyPart) => [given, decoded].includes(contentIdOf(part) ?? "") && rasterType(part.type, part.name) !== null;
   return content.attachments.find(matches) ?? content.htmlBody.find(matches);
 }
 
 function sectionOf(content: Content, part: EmailBodyPart): Section | undefined {
   const text = content.bodyValues[part.partId ?? ""]?.value;
   if (text === undefined) return rasterType(part.type) === null ? undefined : { kind: "image", part };
-  if (part.type === "text/html") return { kind: "html", mail: sanitizeMail(text) };
+  if (part.type === "text/html") return { kind: "html", mail: sanitizeMail(withLocatedImages(text, part, content.attachments)) };
   const type = valuesOf(part.headers ?? [], "content-type")[0] ?? "";
   const flowed = /format="?flowed/i.test(type) ? { deletesSpace: /delsp="?yes/i.test(type) } : undefined;
   return { kind: "text", text, flowed };
@@ -62,11 +64,14 @@ export function partsOf(content: Content, prefersPlain: boolean): Parts {
   const sections = read.flatMap(({ part, section }) => (!section || isEmpty(section) || embedded.has(part.partId) ? [] : section));
   if (sections.length === 0 && !prefersPlain) return partsOf(content, true);
   const others = read.filter(({ section }) => !section || section.kind === "image").map(({ part }) => part);
-  const files = new Map([...others, ...content.attachments].map((part) => [part.partId, part]));
+  const hidden = hiddenParts(content.bodyStructure);
+  const files = [...new Map([...others, ...content.attachments].map((part) => [part.partId, part])).values()].filter(({ partId }) => !hidden.has(partId));
+  const isPicture = (part: EmailBodyPart) => embedded.has(part.partId) && part.disposition !== "attachment";
   const values = body.flatMap(({ partId }) => content.bodyValues[partId ?? ""] ?? []);
   return {
     sections,
-    files: [...files.values()].filter((part) => !embedded.has(part.partId) || part.disposition === "attachment"),
+    files: files.filter((part) => !isPicture(part)),
+    pictures: files.filter(isPicture),
     hasRemoteImages: sources.length > cids.length,
     isTruncated: values.some((value) => value.isTruncated),
     isFlattened: sections.some((section) => section.kind === "html" && section.mail.isFlattened),

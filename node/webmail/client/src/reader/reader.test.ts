@@ -1,9 +1,8 @@
-// Tests what the reader concludes from header fields, and how it reads winmail.dat.
+// Tests what the reader concludes from header fields.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { waysToLeave } from "./listFields";
-import { readTnef } from "./tnef";
 import { readVerdict, type Field } from "./verdict";
 import { warningFor } from "./warning";
 
@@ -75,27 +74,4 @@ void test("request by mail goes to one address", () => {
   };
   assert.equal(mailto("mailto:u@a.example?subject=leave"), "mailto:u@a.example?subject=leave");
   for (const url of ["mailto:u@a.example,v@a.example", "mailto:u@a.example?bcc=v@a.example"]) assert.equal(mailto(url), undefined);
-});
-
-const number = (value: number) => [...new Uint8Array(Uint32Array.of(value).buffer)];
-const attribute = (id: number, value: number[]) => [2, ...number(id), ...number(value.length), ...value, 0, 0];
-
-void test("winmail.dat yields its files, however it is cut", () => {
-  const name = [...Buffer.from("报告.pdf", "utf16le")];
-  const octets = Uint8Array.from([
-    ...[...number(0x223e9f78), 0, 0],
-    ...attribute(0x9002, []),
-    ...attribute(0x8010, [...Buffer.from("REPORT~1.PDF\0")]),
-    ...attribute(0x800f, [1, 2, 3]),
-    ...attribute(0x9005, [...[2, 0x0e200003, 7, 0x3707001f, 1, name.length].flatMap(number), ...name]),
-  ]);
-  assert.deepEqual(readTnef(octets).files, [{ name: "报告.pdf", type: "", content: Uint8Array.of(1, 2, 3) }]);
-  for (let length = 0; length < octets.length; length += 1) assert.ok(readTnef(octets.slice(0, length)).files.length <= 1);
-});
-
-void test("winmail.dat is read only up to a limit", () => {
-  const late = [...attribute(0x9002, []), ...attribute(0x800f, [1])];
-  const withFiller = (count: number) => Uint8Array.from([...number(0x223e9f78), 0, 0, ...Array<number>(11 * count).fill(0), ...late]);
-  assert.equal(readTnef(withFiller(10)).files.length, 1);
-  assert.equal(readTnef(withFiller(100_000)).files.length, 0);
 });

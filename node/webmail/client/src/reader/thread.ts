@@ -3,6 +3,8 @@
 import { batch as together, signal } from "@preact/signals";
 import { Batch, call, getAll, isAbort } from "../core";
 import { isDiscarded } from "../mail/mailboxes";
+import { storeOf } from "../mail/store";
+import { recall, remember } from "./recent";
 import { contentArguments, isUnread, SUMMARY, type Content, type Summary } from "./message";
 
 /** A longer conversation shows its first message and so many of its last, and as many more on each request. */
@@ -11,6 +13,10 @@ const PAGE_MESSAGES = 100;
 const OPEN_MESSAGES = 15;
 /** The contents of so many messages are requested if nothing is known about the conversation. */
 const GUESSED_MESSAGES = 6;
+/** So many of the last messages load ahead, and a quote is compared with so many. */
+const NEAR_MESSAGES = 20;
+/** Those that load ahead are together no larger. The server reads each with all its files. */
+const AHEAD_OCTETS = 2 << 20;
 
 export interface Place {
   accountId: string;
@@ -41,16 +47,48 @@ export class ThreadView {
   private readonly place: Place;
   private readonly stop = new AbortController();
   private readonly options = { signal: this.stop.signal };
-  private readonly loading = new Set<string>();
+  private readonly loading = new Map<string, Promise<void>>();
+  private isLoaded = false;
   private count = PAGE_MESSAGES;
   private running: Promise<void> | undefined;
   private isStale = false;
 
   constructor(place: Place) {
     this.place = place;
+    this.showKnown();
+  }
+
+  /** Shows what the list and earlier visits have left, while the server is asked. */
+  private showKnown(): void {
+    const { accountId, emailId, single, known } = this.place;
+    const ids = single && emailId !== undefined ? [emailId] : (known?.emailIds ?? []);
+    const summaries = new Map<string, Summary>();
+    const contents = new Map<string, Content>();
+    for (const id of this.page(ids)) {
+      const listed = storeOf(accountId).message(id);
+      if (!listed || Object.keys(listed.mailboxIds).length === 0) return;
+      const { summary, content } = recall(accountId, id) ?? {};
+      const { from = null, subject = null, preview = "", hasAttachment = false, size = 0, receivedAt } = { ...summary, ...listed };
+      const state = { mailboxIds: setOf(listed.mailboxIds), keywords: setOf(listed.keywords) };
+      summaries.set(id, { id, blobId: content?.blobId ?? "", from, subject, preview, hasAttachment, size, receivedAt, ...state });
+      if (content) contents.set(id, content);
+    }
+    if (![...summaries.values()].some(({ subject }) => subject !== null)) return;
+    this.summaries.value = summaries;
+    this.contents.value = contents;
+    this.ids.value = ids;
+    this.open.value = new Set(this.opening());
+  }
+
+  /** Returns the loaded contents of the messages that are shown before this one, the latest first. */
+  contentsBefore(id: string): Content[] {
+    const sent = this.shown().filter(({ keywords }) => !keywords.$draft);
+    const before = sent.slice(0, Math.max(0, sent.findIndex((one) => one.id === id))).slice(-NEAR_MESSAGES);
+    return before.reverse().flatMap((one) => this.contents.value.get(one.id) ?? []);
   }
 
   close(): void {
+    for (const [id, content] of this.contents.value) remember(this.place.accountId, this.summaries.value.get(id), content);
     this.stop.abort();
   }
 
@@ -84,25 +122,33 @@ export class ThreadView {
   setOpen(ids: string[], isOpen: boolean): void {
     const others = [...this.open.value].filter((id) => !ids.includes(id));
     this.open.value = new Set(isOpen ? [...others, ...ids] : others);
-    if (isOpen) void this.loadContents(ids.filter((id) => !this.contents.value.has(id)));
+    if (!isOpen || ids.length === 0) return;
+    // A reply most likely quotes the message before it.
+    const wanted = withPrevious(ids, this.ids.value ?? []);
+    void this.loadContents(wanted.filter((id) => !this.contents.value.has(id)));
   }
 
   /** Loads the contents of messages. With `isWhole`, their texts are cut only at the server's limit. */
   async loadContents(wanted: string[], isWhole = false): Promise<void> {
     const missing = wanted.filter((id) => !this.loading.has(id));
-    for (const id of missing) this.loading.add(id);
     this.errors.value = new Map([...this.errors.value].filter(([id]) => !missing.includes(id)));
+    let last = Promise.resolve();
     while (missing.length > 0) {
       const ids = missing.splice(-OPEN_MESSAGES);
-      try {
-        const given = { accountId: this.place.accountId, ids, ...contentArguments(isWhole) };
-        this.addContents((await call("Email/get", given, this.options)).list);
-      } catch (error) {
-        if (isAbort(error)) return;
-        this.errors.value = new Map([...this.errors.value, ...ids.map((id) => [id, error] as const)]);
-      }
-      for (const id of ids) this.loading.delete(id);
+      last = last.then(() => this.fetchContents(ids, isWhole));
+      for (const id of ids) this.loading.set(id, last);
     }
+    await Promise.all(wanted.flatMap((id) => this.loading.get(id) ?? []));
+  }
+
+  private async fetchContents(ids: string[], isWhole: boolean): Promise<void> {
+    try {
+      const given = { accountId: this.place.accountId, ids, ...contentArguments(isWhole) };
+      this.addContents((await call("Email/get", given, this.options)).list);
+    } catch (error) {
+      if (!isAbort(error)) this.errors.value = new Map([...this.errors.value, ...ids.map((id) => [id, error] as const)]);
+    }
+    for (const id of ids) this.loading.delete(id);
   }
 
   /** The server leaves out the `headers` of a damaged message. */
@@ -139,8 +185,9 @@ export class ThreadView {
     const summaries = request.add("Email/get", { accountId, ids: wanted, properties: SUMMARY });
     const likely = [...expected.slice(-1), ...(known?.unreadIds.slice(-OPEN_MESSAGES) ?? []), emailId ?? []].flat();
     const positions = Array.from({ length: only || known ? 0 : GUESSED_MESSAGES }, (_, at) => String(at));
-    const guesses = [only ?? [...new Set(likely)], ...positions.map((at) => thread.ref(`/list/*/emailIds/${at}`))];
-    const contents = (this.ids.value ? [] : guesses).map((ids) =>
+    const unknown = (only ?? withPrevious(likely, expected)).filter((id) => !this.contents.value.has(id));
+    const guesses = [unknown, ...positions.map((at) => thread.ref(`/list/*/emailIds/${at}`))];
+    const contents = (this.isLoaded ? [] : guesses).map((ids) =>
       request.add("Email/get", { accountId, ids, ...contentArguments() }),
     );
     await request.send(this.options);
@@ -153,21 +200,50 @@ export class ThreadView {
     for (const one of rest?.list ?? []) found.set(one.id, one);
     this.state = (first ?? rest)?.state;
     together(() => {
+      const isFirst = !this.isLoaded;
       const before = new Set(this.ids.value);
+      this.isLoaded = true;
+      // After a restore, an id may name another message.
+      this.contents.value = new Map([...this.contents.value].filter(([id, { blobId }]) => (found.get(id)?.blobId ?? blobId) === blobId));
       // A position beyond the end of the conversation fails.
       this.addContents(contents.flatMap((one) => (one.error ? [] : one.result.list)));
       this.summaries.value = found;
       this.ids.value = only && found.size === 0 ? [] : ids;
-      this.openNew(before);
+      this.setOpen(this.opening().filter((id) => !before.has(id)), true);
+      // Expanding, and the browser's own command for printing, then need not wait.
+      for (const wanted of [[...this.open.value], isFirst ? this.ahead() : []]) {
+        void this.loadContents(wanted.filter((id) => found.has(id) && !this.contents.value.has(id)));
+      }
     });
   }
 
-  /** Opens those of the new messages that are unread, asked for, or last. */
-  private openNew(before: Set<string>): void {
+  /** Returns the collapsed messages that are worth loading before the user asks for them. */
+  private ahead(): string[] {
+    const near = this.shown().filter(({ keywords }) => !keywords.$draft).slice(-NEAR_MESSAGES);
+    const ids: string[] = [];
+    let left = AHEAD_OCTETS;
+    for (const { id, size } of near.reverse()) {
+      if (size > left || this.contents.value.has(id) || this.loading.has(id)) continue;
+      left -= size;
+      ids.unshift(id);
+    }
+    return ids;
+  }
+
+  /** Returns the messages that open by themselves: those that are unread, asked for, or last. */
+  private opening(): string[] {
     const messages = this.shown().filter(({ keywords }) => !keywords.$draft);
     const unread = messages.filter(isUnread).slice(-OPEN_MESSAGES);
     const asked = messages.filter(({ id }) => id === this.place.emailId);
-    const ids = new Set([...unread, ...asked, ...messages.slice(-1)].map(({ id }) => id));
-    this.setOpen([...ids].filter((id) => !before.has(id)), true);
+    return [...new Set([...unread, ...asked, ...messages.slice(-1)].map(({ id }) => id))];
   }
+}
+
+/** Returns these ids, and that of the message before each. */
+function withPrevious(ids: string[], all: string[]): string[] {
+  return [...new Set(ids.flatMap((id) => [all[all.indexOf(id) - 1] ?? id, id]))];
+}
+
+function setOf(flags: Readonly<Record<string, boolean>>): Record<string, true> {
+  return Object.fromEntries(Object.keys(flags).map((key) => [key, true]));
 }

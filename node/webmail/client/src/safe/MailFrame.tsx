@@ -1,33 +1,41 @@
 // Shows a sanitized message in a frame that can neither run scripts nor request anything.
 
 import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
-import { handleKey, isDark, t } from "../core";
+import { isDark, t } from "../core";
 import { adaptToDark } from "./colors";
+import { repairContrast } from "./contrast";
+import { watchCopies } from "./copy";
 import { fill, fitWidth, force, openFrame } from "./frame";
 import { findHistory } from "./history";
 import { HistoryButton } from "./HistoryButton";
 import { showImages, type ImageLoader } from "./images";
+import { listen } from "./input";
+import type { Earlier } from "./quoted";
 import type { SafeMail } from "./sanitize";
-import { linkTarget, openLink } from "./urls";
 import "./safe.css";
 
 interface Props {
   mail: SafeMail;
   /** A new function loads the images that are still missing. */
   loadImage: ImageLoader;
-  foldsHistory: boolean;
+  /** A quote of one of these messages at the end is hidden behind a button. */
+  earlier: Earlier | undefined;
   keepsColors: boolean;
   /** Reports whether the colours were changed for the dark scheme. */
   onAdapted: (isAdapted: boolean) => void;
   onMailto: (url: string) => void;
+  /** Opens an embedded picture. Its source is a `cid:` URL, or a `data:` URL of a raster image. */
+  onPicture?: ((source: string) => void) | undefined;
 }
 
 /** Browsers draw no higher frame reliably. A longer message scrolls within it. */
 const FRAME_PIXELS = 500_000;
 
-export function MailFrame({ mail, loadImage, foldsHistory, keepsColors, onAdapted, onMailto }: Props) {
+export function MailFrame({ mail, loadImage, earlier, keepsColors, onAdapted, onMailto, onPicture }: Props) {
   const frame = useRef<HTMLIFrameElement>(null);
   const [target, setTarget] = useState<Document>();
+  /** It is new whenever the content is. */
+  const [shown, setShown] = useState<{ body: HTMLElement; source: HTMLElement; repair: () => void }>();
   const [history, setHistory] = useState<HTMLElement[]>([]);
   const [isUnfolded, setUnfolded] = useState(false);
   const dark = isDark.value;
@@ -40,33 +48,54 @@ export function MailFrame({ mail, loadImage, foldsHistory, keepsColors, onAdapte
     if (!target || !frame.current) return;
     const element = frame.current;
     fill(target, mail);
-    const isAdapted = dark && !keepsColors && adaptToDark(target.body);
+    // Text on a background image has colours for that image, which loads later.
+    const isAdapted = dark && !keepsColors && mail.backgrounds.length === 0 && adaptToDark(target.body);
     // A frame is transparent only if it has the scheme of the page.
     force(target.documentElement, { "color-scheme": isAdapted ? "dark" : "light" });
     element.classList.toggle("is-paper", dark && !isAdapted);
     const isColoured = !/^rgba|255, 255, 255/.test(getComputedStyle(target.body).backgroundColor);
     if (isColoured || (dark && !isAdapted)) force(target.body, { padding: "8px" });
     onAdapted(isAdapted);
-    const found = foldsHistory ? findHistory(target.body) : [];
-    fold(found, true);
-    setHistory(found);
+    const { body } = target;
+    let undo: (() => void) | undefined;
+    const repair = () => {
+      undo?.();
+      undo = repairContrast(body, { isOnDark: isAdapted, hasLostColors: mail.hasLostColors });
+    };
+    repair();
+    setShown({ body, source: mail.body, repair });
     return followSize(element, target);
-  }, [target, mail, dark, keepsColors, foldsHistory, onAdapted]);
+  }, [target, mail, dark, keepsColors, onAdapted]);
+
+  useLayoutEffect(() => setHistory(shown && earlier ? findHistory(shown.body, shown.source, earlier) : []), [shown, earlier]);
 
   useLayoutEffect(() => {
     fold(history, !isUnfolded);
     if (target && history.length > 0) fitWidth(target);
+    return () => fold(history, false);
   }, [target, history, isUnfolded]);
 
-  // `history` is new whenever the content is.
-  useEffect(() => {
-    if (target) void showImages(target.body, mail, loadImage);
-  }, [target, mail, loadImage, history]);
+  useEffect(() => (target ? watchCopies(target, mail.css) : undefined), [target, mail]);
 
-  useEffect(() => (target ? listen(target, onMailto) : undefined), [target, onMailto]);
+  useEffect(() => {
+    if (!shown) return;
+    let pending = 0;
+    const backgrounds = new Set(mail.backgrounds);
+    void showImages(shown.body, mail, loadImage, (source) => {
+      if (!backgrounds.has(source)) return;
+      cancelAnimationFrame(pending);
+      pending = requestAnimationFrame(() => shown.body.isConnected && shown.repair());
+    });
+  }, [shown, loadImage]);
+
+  useLayoutEffect(() => {
+    if (!target || !frame.current) return;
+    const reveal = (element: Element) => element.closest("[data-folded]") && setUnfolded(true);
+    return listen(frame.current, target, { onMailto, onPicture, reveal });
+  }, [target, shown, onMailto, onPicture]);
 
   return (
-    <div class="mail-html" aria-busy={!target}>
+    <div class="mail-html" aria-busy={!target} tabIndex={-1}>
       <iframe ref={frame} class="mail-frame" title={t("Message content")} />
       {history.length > 0 && <HistoryButton isUnfolded={isUnfolded} onToggle={setUnfolded} />}
     </div>
@@ -109,24 +138,4 @@ function followSize(frame: HTMLIFrameElement, target: Document): () => void {
     ofContent.disconnect();
     ofFrame.disconnect();
   };
-}
-
-/** Takes over the frame's links, and passes its keys to the page. Returns how to stop. */
-function listen(target: Document, onMailto: (url: string) => void): () => void {
-  const stop = new AbortController();
-  const onClick = (event: MouseEvent) => {
-    const path = event.composedPath();
-    const link = Array.from(target.links).find((one) => path.includes(one));
-    if (!link) return;
-    const given = link.getAttribute("href") ?? "";
-    const url = linkTarget(given);
-    if (url?.startsWith("tel:")) return;
-    event.preventDefault();
-    if (url?.startsWith("mailto:")) onMailto(url);
-    else if (url !== null) openLink(url);
-    else target.getElementById(given.slice(1))?.scrollIntoView();
-  };
-  target.addEventListener("click", onClick, { signal: stop.signal });
-  target.addEventListener("keydown", handleKey, { signal: stop.signal });
-  return () => stop.abort();
 }

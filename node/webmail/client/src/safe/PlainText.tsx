@@ -4,34 +4,35 @@ import type { ComponentChildren } from "preact";
 import { useMemo, useState } from "preact/hooks";
 import { isPhone } from "../core";
 import { HistoryButton } from "./HistoryButton";
+import type { Earlier } from "./quoted";
 import { findLinks, parseBlocks, splitHistory, TEXT_LINKS, unwrap, type Block, type Flowed } from "./text";
 import "./safe.css";
 
 interface Props {
   text: string;
   flowed?: Flowed | undefined;
-  /** Whether quoted history at the end is hidden behind a button. */
-  foldsHistory?: boolean;
+  /** A quote of one of these messages at the end is hidden behind a button. */
+  earlier?: Earlier | undefined;
   /** Takes over clicks on mail addresses. */
   onMailto?: (url: string) => void;
 }
 
-export function PlainText({ text, flowed, foldsHistory = false, onMailto }: Props) {
+export function PlainText({ text, flowed, earlier, onMailto }: Props) {
   const [isUnfolded, setUnfolded] = useState(false);
   const deletesSpace = flowed?.deletesSpace;
   const unwraps = isPhone.value;
-  const { own, history } = useMemo(() => {
-    const parsed = parseBlocks(text.trimEnd(), deletesSpace === undefined ? undefined : { deletesSpace });
-    const blocks = unwraps ? parsed.map(unwrap) : parsed;
-    const parts = foldsHistory ? splitHistory(blocks) : { own: blocks, history: [] };
-    const show = (block: Block) => withLinks(block.lines.join("\n"), TEXT_LINKS / blocks.length, onMailto);
-    return { own: nest(parts.own, 0, show), history: nest(parts.history, 0, show) };
-  }, [text, deletesSpace, unwraps, foldsHistory, onMailto]);
+  const { own, history, footer } = useMemo(() => {
+    const blocks = parseBlocks(text.trimEnd(), deletesSpace === undefined ? undefined : { deletesSpace });
+    const parts = earlier ? splitHistory(blocks, earlier) : { own: blocks, history: [], footer: [] };
+    const show = (block: Block) => withLinks((unwraps ? unwrap(block) : block).lines.join("\n"), TEXT_LINKS / blocks.length, onMailto);
+    return { own: nest(parts.own, 0, show), history: nest(parts.history, 0, show), footer: nest(parts.footer, 0, show) };
+  }, [text, deletesSpace, unwraps, earlier, onMailto]);
   return (
     <div class="plain-text">
       {own}
       {history.length > 0 && <HistoryButton isUnfolded={isUnfolded} onToggle={setUnfolded} />}
       {isUnfolded && history}
+      {footer}
     </div>
   );
 }
@@ -41,7 +42,7 @@ function nest(blocks: Block[], level: number, show: (block: Block) => ComponentC
   const nodes: ComponentChildren[] = [];
   let deeper: Block[] = [];
   const closeQuote = () => {
-    if (deeper.length > 0) nodes.push(<blockquote>{nest(deeper, level + 1, show)}</blockquote>);
+    if (deeper.length > 0) nodes.push(<blockquote dir="auto">{nest(deeper, level + 1, show)}</blockquote>);
     deeper = [];
   };
   for (const block of blocks) {

@@ -2,6 +2,7 @@
 
 import { emptyMarkup } from "./purify";
 import type { SafeMail } from "./sanitize";
+import { fitTables } from "./tables";
 
 /** No scripts, forms or navigation of the page. */
 const SANDBOX = "allow-same-origin allow-popups allow-popups-to-escape-sandbox allow-modals";
@@ -9,7 +10,7 @@ const SANDBOX = "allow-same-origin allow-popups allow-popups-to-escape-sandbox a
 const POLICY = "default-src 'none'; img-src blob: data:; style-src 'unsafe-inline'; base-uri 'none'; form-action 'none'";
 
 /** A message that needs no smaller scale than this keeps its layout. */
-const LAYOUT_SCALE = 0.8;
+export const LAYOUT_SCALE = 0.8;
 /** What is still too wide at this scale scrolls sideways. */
 const SMALLEST_SCALE = 0.6;
 
@@ -21,7 +22,9 @@ export const BASE_CSS = `
 body{margin:0;color:#16201f;overflow-wrap:break-word;
   font:14px/1.45 system-ui,-apple-system,"Segoe UI",Roboto,"Noto Sans","PingFang SC","Microsoft YaHei",sans-serif}
 :where(body>:first-child){margin-top:0}
-a:where([href]){color:#0b62c4}
+a:where([href],[data-link]){color:#0b62c4}
+a:where([data-link]){text-decoration:underline dotted;cursor:pointer}
+img[data-opens]{cursor:zoom-in}
 img{max-width:100%}
 img:where(:not([src])){display:inline-block;overflow:hidden;font-size:12px;line-height:1.2}
 img:not([src],[alt]:not([alt=""])){content:url(${BLANK})}
@@ -38,9 +41,19 @@ body[data-reflow] table{table-layout:auto!important}
 body[data-reflow] :is(table,p,div)[style*="margin-left"]:not([style*="margin-left: auto"]){margin-left:0!important}
 body[data-reflow] :is(blockquote,dd){margin-inline:10px 0!important}
 body[data-reflow] [data-long]{overflow-wrap:anywhere!important}
+body[data-reflow] :is(td,th)[data-prose]{min-width:12em!important}
+body[data-reflow] [data-scrolls]{display:block!important;overflow-x:auto!important;contain:inline-size;clear:both}
+body[data-reflow] [data-scrolls] table{max-width:none!important}
+body[data-reflow] [data-scrolls] :is(td,th){padding-inline:6px!important}
 body[data-reflow=stack] :is(table,tbody,tr,td):is([data-stack],[data-stack]>*){display:block!important;
   width:auto!important;height:auto!important;float:none!important}
 @media (max-width:480px){table:is([align=left],[align=right]){float:none}}
+[data-switch],[data-switch]>summary{all:unset!important}
+[data-switch]{display:contents!important}
+[data-switch]::details-content{display:none!important}
+[data-switch]>summary::-webkit-details-marker{display:none!important}
+[data-switch]>summary:focus-visible{outline:auto!important}
+[data-switch=box]>summary::after{content:"";position:absolute;inset:0}
 [data-folded]{display:none!important}
 `;
 
@@ -68,7 +81,6 @@ export function mailElements(target: Document, mail: SafeMail): [HTMLStyleElemen
   const style = target.createElement("style");
   style.textContent = BASE_CSS + mail.css;
   const body = target.createElement("body");
-  body.dir = "auto";
   for (const { name, value } of mail.body.attributes) body.setAttribute(name, value);
   for (const child of mail.body.childNodes) body.append(target.importNode(child, true));
   force(body, { display: "flow-root", height: "auto", "min-height": "0", "max-height": "none", margin: "0" });
@@ -83,6 +95,7 @@ export function fill(target: Document, mail: SafeMail): void {
   target.body.replaceWith(body);
   const root = target.documentElement;
   root.removeAttribute("style");
+  root.lang = body.lang;
   force(root, { display: "block", height: "auto", "min-height": "0", margin: "0", overflow: "auto hidden" });
   force(root, { width: "auto", "min-width": "0", "-webkit-text-size-adjust": "100%" });
 }
@@ -92,7 +105,7 @@ export function force(element: HTMLElement, declarations: Record<string, string>
   for (const [name, value] of Object.entries(declarations)) element.style.setProperty(name, value, "important");
 }
 
-/** Makes a wide message fit: by a smaller scale, then by narrower tables, then by putting columns below each other. */
+/** Makes a wide message fit: by a smaller scale, then by narrower tables, which may scroll or stack their columns. */
 export function fitWidth({ body, documentElement: root }: Document): void {
   const scale = () => root.clientWidth / root.scrollWidth;
   body.style.zoom = "";
@@ -103,7 +116,7 @@ export function fitWidth({ body, documentElement: root }: Document): void {
     for (const table of wide) table.dataset.wide = "";
     markLongWords(body);
     body.dataset.reflow = "narrow";
-    if (markColumns(body, scale() < LAYOUT_SCALE)) body.dataset.reflow = "stack";
+    if (fitTables(body, () => scale() < LAYOUT_SCALE)) body.dataset.reflow = "stack";
   }
   let zoom = 1;
   // Margins in percent grow with the room that a smaller scale gives, so one step may not suffice.
@@ -114,25 +127,10 @@ export function fitWidth({ body, documentElement: root }: Document): void {
 }
 
 /** Lets words break that are wider than a phone. Other words must not, or narrow columns would shrink to a letter. */
-function markLongWords(body: HTMLElement): void {
+export function markLongWords(body: HTMLElement): void {
   const walker = body.ownerDocument.createTreeWalker(body, NodeFilter.SHOW_TEXT);
   while (walker.nextNode()) {
     const { nodeValue, parentElement } = walker.currentNode;
     if (parentElement && /[^ \t\n]{24}/.test(nodeValue ?? "")) parentElement.dataset.long = "";
   }
-}
-
-/** Marks the rows that set running text in columns too narrow to read. Returns whether there are any. */
-function markColumns(body: HTMLElement, isTooWide: boolean): boolean {
-  const hasProse = (cell: HTMLElement) => cell.textContent.replace(/\s+/g, " ").length > 160;
-  const isCramped = (cell: HTMLElement) => (isTooWide || cell.offsetWidth < 240) && hasProse(cell);
-  const rows = Array.from(body.querySelectorAll("tr")).filter(
-    ({ cells }) => cells.length > 1 && Array.from(cells).some(isCramped),
-  );
-  // A table with a head holds data, whose columns must stay beside each other.
-  const layout = rows.filter((row) => !row.closest("table")?.querySelector(":scope > * > tr > th"));
-  for (const row of layout) {
-    for (const element of [row, row.parentElement, row.closest("table")]) element?.setAttribute("data-stack", "");
-  }
-  return layout.length > 0;
 }

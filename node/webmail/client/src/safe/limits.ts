@@ -8,7 +8,7 @@ const ELEMENT_ATTRIBUTES = 100;
 const COPIED_ELEMENTS = 500_000;
 const COPIED_CHARACTERS = 1 << 20;
 /** The CSS in attributes is parsed with the HTML, and deeply nested functions crash the tab. */
-const ATTRIBUTE_BRACKETS = 200;
+export const ATTRIBUTE_BRACKETS = 200;
 const TABLE_COLUMNS = 2000;
 /** The rows times the columns of all tables. */
 const TABLE_SLOTS = 500_000;

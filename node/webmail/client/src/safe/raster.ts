@@ -10,7 +10,7 @@ const ALIASES = new Map([
   ["image/x-ms-bmp", "image/bmp"],
 ]);
 
-const ownUrls = new Set<string>();
+const ownUrls = new Map<string, Blob>();
 
 /** Returns whether this media type is that of a raster image that browsers show. */
 export function isRaster(type: string): boolean {
@@ -29,8 +29,25 @@ export function rasterType(type: string, name?: string | null): string | null {
 export function rasterUrl(blob: Blob): string | null {
   if (!isRaster(blob.type)) return null;
   const url = URL.createObjectURL(blob);
-  ownUrls.add(url);
+  ownUrls.set(url, blob);
   return url;
+}
+
+/** Returns the image behind a URL of `rasterUrl`. */
+export function rasterAt(url: string): Blob | undefined {
+  return ownUrls.get(url);
+}
+
+/** Returns the image in a `data:` URL, if that is a raster image. */
+export function decodeRaster(url: string): Blob | undefined {
+  const subtype = RASTER_DATA.exec(url)?.[1];
+  if (subtype === undefined) return undefined;
+  try {
+    const octets = Uint8Array.from(atob(url.slice(url.indexOf(",") + 1)), (octet) => octet.charCodeAt(0));
+    return new Blob([octets], { type: rasterType(`image/${subtype}`) ?? "" });
+  } catch {
+    return undefined;
+  }
 }
 
 /** Frees the memory behind a URL of `rasterUrl`. */

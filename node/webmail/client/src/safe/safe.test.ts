@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { lightened } from "./colors";
 import { isAllowed, isPlainSelector } from "./css";
 import { isLocalImage, rasterType, rasterUrl } from "./raster";
-import { findLinks, parseBlocks, splitHistory, unwrap } from "./text";
+import { findLinks, parseBlocks, unwrap } from "./text";
 import { imageSource, linkTarget } from "./urls";
 
 void test("links are absolute and of harmless schemes", () => {
@@ -65,14 +65,6 @@ void test("only lines within a sentence are joined", () => {
   const long = "This line is as long as those that a mail program breaks by";
   const lines = [long, "itself, too.", "short line", long, "- an item", long, "https://a.example"];
   assert.deepEqual(unwrap({ level: 0, lines }).lines, [`${long} itself, too.`, ...lines.slice(2)]);
-});
-
-void test("only history at the end is folded", () => {
-  const folded = (text: string) => splitHistory(parseBlocks(text)).history.flatMap(({ lines }) => lines);
-  assert.deepEqual(folded("Yes.\n\nAnn wrote:\n> Lunch?"), ["Ann wrote:", "Lunch?"]);
-  assert.deepEqual(folded("Yes.\n-----Original Message-----\nLunch?"), ["-----Original Message-----", "Lunch?"]);
-  assert.deepEqual(folded("Hello\n> Lunch?\nYes."), []);
-  assert.deepEqual(folded("Ann wrote:\n> Lunch?"), []);
 });
 
 void test("links leave out the punctuation around them", () => {

@@ -1,5 +1,6 @@
 // Reads plain text: quote levels, format=flowed (RFC 3676) and links.
 
+import { findQuoted, type Earlier, type Line } from "./quoted";
 import { linkTarget } from "./urls";
 
 /** Deeper quotes are shown at this level, so that their text keeps some width. */
@@ -26,20 +27,34 @@ export interface Piece {
   target?: string;
 }
 
+/** Returns how a part with this Content-Type is flowed, if it is. */
+export function flowedOf(contentType: string): Flowed | undefined {
+  return /;\s*format\s*=\s*"?flowed\b/i.test(contentType) ? { deletesSpace: /;\s*delsp\s*=\s*"?yes\b/i.test(contentType) } : undefined;
+}
+
+/** Returns flowed text as fixed text, with a line for each paragraph. */
+export function unflow(text: string, flowed: Flowed): string {
+  // A space keeps a line's own ">" from becoming a quote mark.
+  const write = (level: number, line: string) => (level > 0 ? `${">".repeat(level)}${line && " "}${line}` : line.replace(/^>/, " >"));
+  return parseBlocks(text, flowed, Infinity).flatMap(({ level, lines }) => lines.map((line) => write(level, line))).join("\n");
+}
+
 /** Splits text into blocks. If it is flowed, soft line breaks are removed. */
-export function parseBlocks(text: string, flowed?: Flowed): Block[] {
+export function parseBlocks(text: string, flowed?: Flowed, levels = QUOTE_LEVELS): Block[] {
   const blocks: Block[] = [];
-  let continues = false;
+  /** The quote depth of the line before, if that ends with a soft line break. */
+  let softDepth: number | undefined;
   for (const raw of text.split(/\r?\n/)) {
     const marks = blocks.length >= BLOCKS ? "" : (flowed ? /^>* ?/ : /^(?:>(?: (?=>))?){1,99} ?/).exec(raw)?.[0] ?? "";
-    const level = Math.min(marks.split(">").length - 1, QUOTE_LEVELS);
+    const depth = marks.split(">").length - 1;
+    const level = Math.min(depth, levels);
     let line = raw.slice(marks.length);
     const isSoft = flowed !== undefined && line.endsWith(" ") && line !== "-- ";
     if (isSoft && flowed.deletesSpace) line = line.slice(0, -1);
     const last = blocks.at(-1);
     if (last?.level !== level) blocks.push({ level, lines: [line] });
-    else last.lines.push(continues && line !== "-- " ? (last.lines.pop() ?? "") + line : line);
-    continues = isSoft;
+    else last.lines.push(softDepth === depth && raw.slice(marks.length) !== "-- " ? (last.lines.pop() ?? "") + line : line);
+    softDepth = isSoft ? depth : undefined;
   }
   return blocks;
 }
@@ -55,29 +70,28 @@ export function unwrap({ level, lines }: Block): Block {
   return { level, lines: joined };
 }
 
-/** Splits off the quoted history at the end, with the line that introduces it. Answers between quotes stay. */
-export function splitHistory(blocks: Block[]): { own: Block[]; history: Block[] } {
-  const hasText = (block: Block) => block.lines.some((line) => line.trim() !== "");
-  const at = blocks.findIndex((block) => block.level > 0 || block.lines.some(isOriginalMark));
-  const first = blocks[at];
-  if (!first) return { own: blocks, history: [] };
-  const whole = { own: blocks, history: [] };
-  if (first.level === 0) {
-    const line = first.lines.findIndex(isOriginalMark);
-    const own = [...blocks.slice(0, at), { level: 0, lines: first.lines.slice(0, line) }];
-    const history = [{ level: 0, lines: first.lines.slice(line) }, ...blocks.slice(at + 1)];
-    return own.some(hasText) ? { own, history } : whole;
-  }
-  const rest = blocks.slice(at);
-  const lines = (blocks[at - 1]?.lines ?? []).join("\n").trimEnd().split("\n");
-  const introduction = /[:：]$/.test(lines.at(-1) ?? "") ? lines.splice(-1) : [];
-  const own = { level: 0, lines };
-  if (!hasText(own) || rest.some((block) => block.level === 0 && hasText(block))) return whole;
-  return { own: [own], history: [{ level: 0, lines: introduction }, ...rest] };
+export function linesOfBlocks(blocks: Block[]): Line[] {
+  return blocks.flatMap(({ level, lines }) => lines.map((text) => ({ text, isQuoted: level > 0 })));
 }
 
-function isOriginalMark(line: string): boolean {
-  return /^-{3,20} ?(Original Message|原始邮件) ?-{3,20}\s*$/i.test(line);
+/** Splits off the quoted history, with the lines that introduce it, and the footer below it. */
+export function splitHistory(blocks: Block[], earlier: Earlier): { own: Block[]; history: Block[]; footer: Block[] } {
+  const lines = linesOfBlocks(blocks);
+  const found = findQuoted(lines, earlier);
+  const hasText = ({ text }: Line) => /[^\s_-]/.test(text);
+  const ownLines = lines.slice(0, found?.start).map(hasText).lastIndexOf(true) + 1;
+  if (!found || ownLines === 0) return { own: blocks, history: [], footer: [] };
+  return { own: slice(blocks, 0, ownLines), history: slice(blocks, found.start, found.end), footer: slice(blocks, found.end, Infinity) };
+}
+
+/** Returns the blocks with only the lines from `start` up to `end`. */
+function slice(blocks: Block[], start: number, end: number): Block[] {
+  let first = 0;
+  return blocks.flatMap(({ level, lines }) => {
+    const kept = lines.slice(Math.max(0, start - first), Math.max(0, end - first));
+    first += lines.length;
+    return kept.length > 0 ? { level, lines: kept } : [];
+  });
 }
 
 const ADDRESS = /\b(?:https?:\/\/|www\.|mailto:)[^\s<>"\u3000-\u303f\uff00-\uffef]{1,2000}|\b[\w.+-]{1,64}@[\w-]{1,63}(?:\.[\w-]{1,63}){1,8}/gi;

@@ -1,20 +1,10 @@
 // The settings of this device: notifications, installation, and mail links.
 
-import { signal } from "@preact/signals";
 import { Download, Link } from "lucide";
 import { areNotificationsOn, start, t } from "../core";
 import { Button, SettingsSection, Switch, toastError } from "../ui";
+import { installation } from "./installation";
 import { canNotify, hasWebPush, setNotifications } from "./worker";
-
-declare global {
-  interface WindowEventMap {
-    beforeinstallprompt: Event & { prompt: () => Promise<unknown> };
-  }
-}
-
-/** The browser's offer to install the app. It comes once, soon after the page has loaded. */
-const installation = signal<WindowEventMap["beforeinstallprompt"] | undefined>(undefined);
-addEventListener("beforeinstallprompt", (event) => (installation.value = event));
 
 function notificationHint(): string {
   if (!canNotify()) return t("This browser shows no notifications. On an iPhone or iPad, add the app to the Home Screen first.");

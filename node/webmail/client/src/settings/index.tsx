@@ -1,15 +1,19 @@
-// The settings that only the webmail has, and links to those of My account.
+// The settings that only the webmail has, the pages that it shares with My account, and links to the others there.
 
-import { CircleUser, Forward, ListFilter, Lock, Plane, Settings, Share2, ShieldBan, Smartphone, X } from "lucide";
+import { X } from "lucide";
+import { ReminderSettings } from "../calendar/ReminderSettings";
 import { WritingSettings } from "../compose";
-import { areShortcutsOn, choicePreference, language, listPreference, preference, scheme, setLanguage, setScheme, t } from "../core";
-import { Icon, IconButton, NavLink, Segmented, Select, SettingsSection, Switch, Workspace } from "../ui";
+import { areShortcutsOn, choicePreference, chosenLanguage, languageOptions, listPreference, preference, scheme, setLanguage, setScheme, t } from "../core";
+import { IconButton, Segmented, Select, SettingsSection, Switch, Workspace } from "../ui";
 import { AppSettings, NotificationSettings } from "./device";
+import { AccountLinks, MailLinks, MailSettings, SettingsSidebar, currentPage } from "./pages";
 import "./settings.css";
+import { FormatSettings } from "./formats";
 
 const conversations = preference("conversations", true);
 const afterAction = choicePreference("afterAction", ["next", "list"], "next");
 const remoteImages = choicePreference("remoteImages", ["ask", "contacts", "always"], "ask");
+const compactList = preference("compactList", false);
 const imageSenders = listPreference("imageSenders");
 
 function Appearance() {
@@ -18,17 +22,14 @@ function Appearance() {
     { value: "light", label: t("Light") },
     { value: "dark", label: t("Dark") },
   ] as const;
-  const languages = [
-    { value: "en", label: "English" },
-    { value: "zh", label: "中文" },
-  ] as const;
+  const languages = [{ value: "", label: t("Automatic") }, ...languageOptions()];
   return (
     <SettingsSection title={t("Appearance")} text={t("Applies to this browser.")}>
       <div class="field">
         <span class="field-label">{t("Colours")}</span>
         <Segmented label={t("Colours")} value={scheme.value} onValue={setScheme} options={schemes} />
       </div>
-      <Select label={t("Language")} value={language.value} onValue={setLanguage} options={languages} />
+      <Select label={t("Language")} hint={t("Also applies to your other browsers, and to invitations and notices that you get.")} value={chosenLanguage.value} onValue={setLanguage} options={languages} />
     </SettingsSection>
   );
 }
@@ -60,6 +61,7 @@ function Reading() {
         checked={conversations.value}
         onValue={(isOn) => (conversations.value = isOn)}
       />
+      <Switch label={t("Compact list")} hint={t("More rows fit, without the beginning of the text.")} checked={compactList.value} onValue={(isOn) => (compactList.value = isOn)} />
       <Switch
         label={t("Use keyboard shortcuts")}
         hint={t("Press ? to see them.")}
@@ -89,48 +91,22 @@ function Reading() {
   );
 }
 
-function accountPages() {
-  return [
-    { tab: "absence", icon: Plane, title: t("Out of office"), text: t("Reply automatically while you are away") },
-    { tab: "rules", icon: ListFilter, title: t("Rules"), text: t("Sort new mail into folders") },
-    { tab: "forwarding", icon: Forward, title: t("Forwarding"), text: t("Send new mail on to another address") },
-    { tab: "senders", icon: ShieldBan, title: t("Senders"), text: t("Block or allow senders") },
-    { tab: "sharing", icon: Share2, title: t("Sharing"), text: t("Let colleagues into your folders") },
-    { tab: "security", icon: Lock, title: t("Security"), text: t("Password, second factor and devices") },
-    { tab: "programs", icon: Smartphone, title: t("Mail programs"), text: t("Set up your phone or computer") },
-    { tab: "overview", icon: CircleUser, title: t("Overview"), text: t("Storage and all other settings") },
-  ].map((page) => ({ ...page, href: `/#/mine?tab=${page.tab}` }));
-}
-
 export function SettingsPage() {
-  const pages = accountPages();
-  const sidebar = (
-    <nav aria-label={t("Settings")}>
-      <NavLink href="#/settings" icon={Settings} current>{t("Settings")}</NavLink>
-      <div class="nav-heading">{t("My account")}</div>
-      {pages.map(({ href, icon, title }) => <NavLink href={href} icon={icon}>{title}</NavLink>)}
-    </nav>
-  );
+  const page = currentPage();
+  if (page) return <Workspace sidebar={<SettingsSidebar />}><MailSettings key={page.name} page={page} /></Workspace>;
   return (
-    <Workspace sidebar={sidebar}>
+    <Workspace sidebar={<SettingsSidebar />}>
       <div class="settings">
         <h1>{t("Settings")}</h1>
         <Appearance />
+        <FormatSettings />
         <NotificationSettings />
         <Reading />
         <WritingSettings />
+        <ReminderSettings />
         <AppSettings />
-        <SettingsSection title={t("My account")} text={t("Applies to all your devices and mail programs.")}>
-          <div class="settings-links">
-            {pages.map(({ href, icon, title, text }) => (
-              <a href={href}>
-                <Icon icon={icon} />
-                <span>{title}</span>
-                <span class="muted small">{text}</span>
-              </a>
-            ))}
-          </div>
-        </SettingsSection>
+        <MailLinks />
+        <AccountLinks />
         <a class="small muted" href="/mail/licenses.txt" target="_blank" rel="noopener">{t("Licences of the libraries")}</a>
       </div>
     </Workspace>

@@ -49,7 +49,7 @@ export async function setNotifications(isWanted: boolean): Promise<void> {
 }
 
 function configure(): void {
-  const texts = { newMail: t("New mail"), noSubject: t("(no subject)") };
+  const texts = { newMail: t("New mail"), noSubject: t("(no subject)"), areOn: t("Notifications are on") };
   tell(readNotificationsOn() ? { type: "enable", accountId: start.accountId, texts } : { type: "disable" });
 }
 
@@ -66,7 +66,8 @@ export function startWorker(): void {
   effect(() => {
     if (connection.value === "online") configure();
   });
-  onPush("EmailDelivery", ({ accountId }) => {
+  // `EmailDelivery` does not change when snoozed mail returns.
+  onPush("Email", ({ accountId }) => {
     if (accountId !== start.accountId || !areNotificationsOn.value || !isLeadingTab()) return;
     tell({ type: "check", isQuiet: document.hasFocus() && (route.value.path[0] ?? "mail") === "mail" });
   });

@@ -1,13 +1,13 @@
 // The menu behind the user's avatar.
 
 import { CircleUser, Keyboard, Languages, LogOut, Moon, Settings, ShieldCheck, Sun } from "lucide";
-import { isDark, isPhone, language, setLanguage, setScheme, start, t } from "../core";
+import { isDark, isPhone, language, languageOptions, setLanguage, setScheme, start, t } from "../core";
 import { Avatar, type MenuItem, openMenu } from "../ui";
 import { showHelp } from "./help";
 import { logOut } from "./logout";
 
 function items(): MenuItem[] {
-  const isChinese = language.value === "zh";
+  const otherLanguages = languageOptions().filter(({ value }) => value !== language.value);
   return [
     { label: t("Settings"), icon: Settings, href: "#/settings" },
     { label: t("My account"), icon: CircleUser, href: "/#/mine" },
@@ -16,7 +16,7 @@ function items(): MenuItem[] {
     isDark.value
       ? { label: t("Light colours"), icon: Sun, run: () => setScheme("light") }
       : { label: t("Dark colours"), icon: Moon, run: () => setScheme("dark") },
-    { label: isChinese ? "English" : "中文", icon: Languages, run: () => setLanguage(isChinese ? "en" : "zh") },
+    ...otherLanguages.map(({ value, label }) => ({ label, icon: Languages, run: () => setLanguage(value) })),
     !isPhone.value && { label: t("Keyboard shortcuts"), icon: Keyboard, hint: "?", run: showHelp },
     "separator",
     { label: t("Log out"), icon: LogOut, run: logOut },

@@ -6,6 +6,7 @@ import { useErrorBoundary, useLayoutEffect, useRef } from "preact/hooks";
 import { ComposeHost } from "../compose";
 import { checkConnection, connection, isPhone, navigate, route, t, useShortcuts } from "../core";
 import { inboxUnread } from "../mail";
+import { ZoneNotice } from "../settings/formats";
 import { Banner, Brand, Button, classes, DialogHost, Failure, Icon, IconButton, isFullScreen, openDrawer, toast } from "../ui";
 import { AccountMenu } from "./account_menu";
 import { showHelp } from "./help";
@@ -52,6 +53,7 @@ function ConnectionBar() {
   const logIn = <Button small variant="primary" href={loginUrl()} target="_blank">{t("Log in again")}</Button>;
   return (
     <div class="connection no-print" role="status">
+      <ZoneNotice />
       {state === "offline" && (
         <Banner tone="warn" icon={CloudOff} actions={<Button small onClick={() => void checkConnection()}>{t("Try now")}</Button>}>
           {t("No connection to the server. Reconnecting…")}

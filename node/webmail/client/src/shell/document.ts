@@ -1,8 +1,8 @@
 // Keeps the document's title, language and colours, and the installed app's badge, up to date.
 
 import { effect } from "@preact/signals";
-import { formatNumber, isDark, language, onLogout, setLanguage, setScheme, start, viewTitle } from "../core";
-import { LANGUAGE_KEY, languageOf, SCHEME_KEY, schemeOf } from "../core/appearance";
+import { direction, formatNumber, isDark, language, onLogout, setScheme, start, viewTitle } from "../core";
+import { SCHEME_KEY, schemeOf } from "../core/appearance";
 import { inboxUnread } from "../mail";
 import { currentSection } from "./sections";
 
@@ -13,6 +13,7 @@ export function followState(): void {
   document.head.append(themeColor);
   effect(() => {
     root.lang = language.value;
+    root.dir = direction.value;
     root.dataset.scheme = isDark.value ? "dark" : "light";
     themeColor.content = getComputedStyle(root).getPropertyValue("--page");
   });
@@ -29,7 +30,6 @@ export function followState(): void {
   }
   // Another tab, or the console, has changed a choice.
   addEventListener("storage", ({ key, newValue }) => {
-    if (key === LANGUAGE_KEY && newValue) setLanguage(languageOf(newValue));
     if (key === SCHEME_KEY) setScheme(schemeOf(newValue));
   });
 }

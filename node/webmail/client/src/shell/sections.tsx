@@ -9,8 +9,7 @@ import { ScheduledView } from "../compose";
 import { ContactsPage, ContactsSearch } from "../contacts";
 import { CAPABILITY, hasCapability, route, t } from "../core";
 import { MailPage, MailSearch, MailSidebar } from "../mail";
-import { SettingsPage } from "../settings";
-import { SearchField, Workspace } from "../ui";
+import { extraPage, SearchField, Workspace } from "../ui";
 
 export interface Section {
   /** The first segment of its routes. */
@@ -56,7 +55,7 @@ const ALL: Section[] = [
     tab: { icon: Users, keys: "g p" },
     capability: CAPABILITY.contacts,
   },
-  { name: "settings", title: () => t("Settings"), Page: SettingsPage, Search: MailSearch },
+  { name: "settings", title: () => t("Settings"), Page: extraPage((loaded) => loaded.SettingsPage), Search: MailSearch },
 ];
 
 export const sections = computed(() => ALL.filter(({ capability }) => !capability || hasCapability(capability)));

@@ -12,6 +12,8 @@ interface Labelled {
   hint?: ComponentChildren;
   error?: string;
   hideLabel?: boolean;
+  /** For a field that is rendered outside the application's tree, where `useId` repeats. */
+  id?: string;
   class?: string;
 }
 
@@ -25,8 +27,9 @@ interface Option<T> {
 }
 
 /** Splits a field's props into the attributes of its control and the elements around it. */
-function useField<Props extends Labelled>({ label, hint, error, hideLabel, class: name, ...rest }: Props) {
-  const id = useId();
+export function useField<Props extends Labelled>({ label, hint, error, hideLabel, class: name, ...rest }: Props) {
+  const ownId = useId();
+  const id = rest.id ?? ownId;
   const note = error || hint;
   return {
     name,

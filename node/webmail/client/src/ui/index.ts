@@ -5,6 +5,7 @@ import "./controls.css";
 import "./display.css";
 import "./layers.css";
 import "./layout.css";
+import "./time.css";
 
 export * from "./button";
 export * from "./dialog";
@@ -14,6 +15,10 @@ export * from "./icon";
 export * from "./layout";
 export * from "./menu";
 export { placeToastHost } from "./modal";
+export * from "./month";
+export * from "./on_demand";
 export * from "./popover";
 export * from "./questions";
+export * from "./time_fields";
 export * from "./toast";
+export * from "./waiting";

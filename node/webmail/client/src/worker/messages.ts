@@ -4,6 +4,8 @@
 export interface Texts {
   newMail: string;
   noSubject: string;
+  /** Missing in what an earlier release has stored. */
+  areOn?: string;
 }
 
 export type ToWorker =

@@ -1,4 +1,4 @@
-// Finds the unread mail that has arrived in the inbox. A push message only says that something has changed.
+// Finds the unread mail that has arrived in the inbox, or has returned there. A push message only says that something has changed.
 
 import type { Email } from "../core/jmap/mail";
 import type { Send } from "./server";
@@ -6,6 +6,8 @@ import type { Watch } from "./store";
 
 /** More notifications at once would only bury each other. */
 const MAX_NOTIFICATIONS = 5;
+/** Unread messages that have returned from a snooze, among which those are found that have just done so. */
+const MAX_RETURNED = 100;
 const MAX_CHANGES = 1000;
 
 export type NewMail = Pick<Email, "id" | "threadId" | "from" | "subject">;
@@ -18,21 +20,28 @@ export async function beginWatch(send: Send, accountId: string): Promise<Pick<Wa
   return { inboxId: inbox.id, emailState: emails.state };
 }
 
-/** Returns the new mail, oldest first, and the state for the next call. */
-export async function newMail(send: Send, watch: Watch): Promise<{ emails: NewMail[]; emailState: string }> {
+/** Returns the new mail, oldest first, the newest unread message, and the state for the next call. */
+export async function newMail(send: Send, watch: Watch): Promise<{ emails: NewMail[]; newest: NewMail | undefined; emailState: string }> {
   const { accountId, inboxId, emailState } = watch;
   const filter = { inMailbox: inboxId, notKeyword: "$seen" };
-  const [changes, query, unread] = await send(
+  const sort = [{ property: "receivedAt", isAscending: false }];
+  const found = (resultOf: string) => ({ accountId, "#ids": { resultOf, name: "Email/query", path: "/ids" }, properties: ["threadId", "from", "subject"] });
+  const [changes, query, unread, , returned] = await send(
     ["Email/changes", { accountId, sinceState: emailState, maxChanges: MAX_CHANGES }],
-    ["Email/query", { accountId, filter, sort: [{ property: "receivedAt", isAscending: false }], limit: MAX_NOTIFICATIONS }],
-    ["Email/get", { accountId, "#ids": { resultOf: "1", name: "Email/query", path: "/ids" }, properties: ["threadId", "from", "subject"] }],
+    ["Email/query", { accountId, filter, sort, limit: MAX_NOTIFICATIONS }],
+    ["Email/get", found("1")],
+    ["Email/query", { accountId, filter: { ...filter, hasKeyword: "$new" }, sort, limit: MAX_RETURNED }],
+    ["Email/get", found("3")],
   );
   if (!query || !unread) throw new Error("cannot read the inbox");
   const isComplete = changes && !changes.hasMoreChanges;
   // After too many changes, the newest unread message is most likely the one that has arrived.
   const ids = isComplete ? query.ids.filter((id) => changes.created.includes(id)) : query.ids.slice(0, 1);
+  const withId = (id: string | undefined) => unread.list.find((email) => email.id === id);
+  const woken = isComplete ? (returned?.list ?? []).filter(({ id }) => !ids.includes(id) && [changes.updated, changes.created].some((all) => all.includes(id))) : [];
   return {
-    emails: ids.reverse().flatMap((id) => unread.list.find((email) => email.id === id) ?? []),
+    emails: [...woken, ...ids.reverse().flatMap((id) => withId(id) ?? [])].slice(-MAX_NOTIFICATIONS),
+    newest: withId(query.ids[0]),
     emailState: isComplete ? changes.newState : unread.state,
   };
 }

@@ -2,7 +2,7 @@
 
 import { parseJson, specified } from "../core/json";
 import type { Texts, ToPage, ToWorker } from "./messages";
-import { beginWatch, newMail } from "./new_mail";
+import { beginWatch, type NewMail, newMail } from "./new_mail";
 import { connect, type Send } from "./server";
 import { readWatch, removeWatch, type Watch, writeWatch } from "./store";
 import { subscribe, unsubscribe, verify } from "./subscription";
@@ -71,30 +71,43 @@ async function disable(): Promise<void> {
   await withSubscription(() => unsubscribe(send, self.registration.pushManager));
 }
 
-/** Notifies of the mail that has arrived since the last check. */
-function check(isQuiet: boolean): Promise<void> {
+/** Returns whether each push must show a notification. WebKit ends a subscription at the third that shows none. */
+function needsNotification(): boolean {
+  return /AppleWebKit/.test(navigator.userAgent) && !/Chrom(e|ium)\//.test(navigator.userAgent);
+}
+
+function notify({ texts }: Watch, { id, threadId, from, subject }: NewMail): Promise<void> {
+  const title = from?.[0]?.name || from?.[0]?.email || texts.newMail;
+  return self.registration.showNotification(title, { ...IMAGES, body: subject || texts.noSubject, tag: id, data: `#/mail/inbox/${threadId}?email=${id}` });
+}
+
+/** Notifies of the mail that has arrived since the last check. With `always`, notifies of something in any case. */
+function check(how: "quietly" | "usually" | "always"): Promise<void> {
   return withWatch(async () => {
     const watch = await readWatch();
     if (!watch) return;
-    const { emails, emailState } = await newMail(await connect(watch.accountId), watch);
-    for (const { id, threadId, from, subject } of isQuiet ? [] : emails) {
-      const title = from?.[0]?.name || from?.[0]?.email || watch.texts.newMail;
-      const data = `#/mail/inbox/${threadId}?email=${id}`;
-      await self.registration.showNotification(title, { ...IMAGES, body: subject || watch.texts.noSubject, tag: id, data });
-    }
+    const { emails, newest, emailState } = await newMail(await connect(watch.accountId), watch);
+    for (const email of how === "quietly" ? [] : emails) await notify(watch, email);
+    // An open page may have been faster. The same tag then replaces its notification.
+    if (how === "always" && emails.length === 0) await (newest ? notify(watch, newest) : notifyBlindly(watch));
     await writeWatch({ ...watch, emailState });
   });
 }
 
+function notifyBlindly({ texts }: Watch): Promise<void> {
+  return self.registration.showNotification(texts.newMail, { ...IMAGES, tag: "mail" });
+}
+
 async function receive(message: PushMessage | undefined, watch: Watch): Promise<void> {
   if (message?.["@type"] === "PushVerification") {
+    if (needsNotification()) await self.registration.showNotification(watch.texts.areOn ?? watch.texts.newMail, { ...IMAGES, tag: "on" });
     const send = await connect(watch.accountId);
     // The code can arrive before the response to the subscription's creation.
     const isVerified = await withSubscription(() => verify(send, message.pushSubscriptionId, message.verificationCode));
     if (isVerified) await tellPages({ type: "subscription", isVerified });
-  } else if (!(await pages()).some((page) => page.focused)) {
+  } else if (needsNotification() || !(await pages()).some((page) => page.focused)) {
     // The page that has the focus asks for a check itself.
-    await check(false).catch(() => self.registration.showNotification(watch.texts.newMail, { ...IMAGES, tag: "mail" }));
+    await check(needsNotification() ? "always" : "usually").catch(() => notifyBlindly(watch));
     await connect(watch.accountId).then(renew, () => undefined);
   }
 }
@@ -103,9 +116,9 @@ async function onPush(text: string | undefined): Promise<void> {
   const watch = await withWatch(readWatch);
   if (!watch) return unsubscribe(undefined, self.registration.pushManager);
   await receive(specified<PushMessage | undefined>(parseJson(text)), watch);
-  // Browsers end a subscription whose messages show nothing, as happens when new mail is junk.
+  // Other browsers add a notification of their own if none is shown, as happens when the mail is read already.
   const isShown = (await self.registration.getNotifications()).length || (await pages()).some((page) => page.focused);
-  if (isShown) return;
+  if (isShown || needsNotification()) return;
   await self.registration.showNotification(watch.texts.newMail, { ...IMAGES, tag: "nothing", silent: true });
   for (const notification of await self.registration.getNotifications({ tag: "nothing" })) notification.close();
 }
@@ -127,7 +140,7 @@ self.addEventListener("pushsubscriptionchange", (event) => {
 self.addEventListener("message", (event) => {
   const message = specified<ToWorker>(event.data);
   if (message.type === "enable") event.waitUntil(enable(message.accountId, message.texts));
-  else event.waitUntil(message.type === "disable" ? disable() : check(message.isQuiet));
+  else event.waitUntil(message.type === "disable" ? disable() : check(message.isQuiet ? "quietly" : "usually"));
 });
 
 self.addEventListener("notificationclick", (event) => {

@@ -9,7 +9,7 @@ use sterna_storage_types::{AccountId, DomainId, Error, MailboxId, MailboxKey, Re
 use crate::mailstore::records::mailbox::{
     MAIL_ACCOUNTS, MAILBOX_NAMES, MAILBOXES, WHOLE_ACCOUNT, all_mailboxes, find, find_id, read_account,
 };
-use crate::mailstore::sharing::acl::{Acl, AclChange, Domains, Grantee, User};
+use crate::mailstore::sharing::acl::{Acl, AclChange, AclEntry, Domains, Grantee, RightsChange, User};
 use crate::mailstore::sharing::acl_edit::{effective_acl, own_acl, write_acl};
 use crate::mailstore::sharing::collection_id::CollectionId;
 use crate::mailstore::sharing::grantees::group_grants_to;
@@ -102,6 +102,12 @@ impl MailStore {
         }
     }
 
+    /// Returns the list that a mailbox, or with `None` the account, has of its own.
+    pub async fn acl_of(&self, account: AccountId, mailbox: Option<MailboxId>) -> Result<Option<Acl>> {
+        let list = MailboxKey { account, mailbox: mailbox.unwrap_or(WHOLE_ACCOUNT) };
+        own_acl(&mut self.inner.db.begin(), list).await
+    }
+
     /// Changes one entry of a mailbox's access control list. A mailbox without a list of its own first gets a
     /// copy of the list that it inherits. May fail with `NotFound` or `TooLarge`, or with `Denied` if the
     /// change would grant rights to an account of another domain.
@@ -142,6 +148,35 @@ impl MailStore {
         }
         self.notify_grantees(tx, changed_by, mailbox, [&before, &acl]).await?;
         write_acl(tx, domain, mailbox, Some(&acl)).await
+    }
+
+    /// Gives a mailbox, or with `None` the account, a list with exactly these entries. Does nothing if it has a list
+    /// of its own. The grants count as an administrator's. May fail like [`Self::change_acl`].
+    pub async fn add_acl(
+        &self,
+        account: AccountId,
+        name: Option<&MailboxName>,
+        entries: &[AclEntry],
+    ) -> Result<()> {
+        let add = async |tx: &mut Transaction| -> Result<()> {
+            let domain = read_account(tx, account).await?.domain;
+            let mailbox = match name {
+                Some(name) => find_id(tx, account, name).await?.ok_or_else(not_found)?,
+                None => WHOLE_ACCOUNT,
+            };
+            let list = MailboxKey { account, mailbox };
+            if own_acl(tx, list).await?.is_some() {
+                return Ok(());
+            }
+            let mut acl = Acl::default();
+            for &AclEntry { grantee, is_negative, rights } in entries {
+                let change = AclChange { grantee, is_negative, rights: RightsChange::Add(rights) };
+                self.change_entry(tx, domain, &mut acl, change).await?;
+                acl.change_origin(grantee, |origin| origin.is_approved = true);
+            }
+            write_acl(tx, domain, list, Some(&acl)).await
+        };
+        self.inner.db.run_idempotent(add).await
     }
 
     /// Changes an entry in the list of the whole account and in the lists of all its mailboxes. May fail like
@@ -316,7 +351,7 @@ impl MailStore {
     }
 
     /// Like [`Self::acl_mailboxes`], with the collections.
-    pub(super) async fn list_ids(&self, account: AccountId) -> Result<Vec<MailboxId>> {
+    pub(in crate::mailstore) async fn list_ids(&self, account: AccountId) -> Result<Vec<MailboxId>> {
         let mut tx = self.inner.db.begin();
         let mut lists = tx.range(ACLS.of(account).range(), RangeOptions::SNAPSHOT);
         let mut mailboxes = Vec::new();

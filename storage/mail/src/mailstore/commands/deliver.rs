@@ -262,7 +262,7 @@ impl MailStore {
         message: &NewMessage,
         now: Timestamp,
     ) -> Result<Uid> {
-        self.inner.messages_stored.fetch_add(1, Ordering::Relaxed);
+        self.inner.messages_handled.fetch_add(1, Ordering::Relaxed);
         let flags = edit.encode_flags(tx, &message.flags).await?;
         let owner = Owner::Message { mailbox: edit.mailbox, uid: edit.next_uid()? };
         self.reference_body(tx, &message.body, owner).await?;

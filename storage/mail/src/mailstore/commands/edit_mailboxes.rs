@@ -9,8 +9,10 @@ use super::mailboxes::{Mailbox, Rename, create_in};
 use super::notifications::names_changed;
 use super::placement;
 use super::shared_mailboxes::subscribe_to_shared;
+use super::snooze::check_special_use;
 use super::subscriptions::subscribe;
 use crate::mailstore::records::mailbox::{MAILBOXES, MailboxRecord, all_mailboxes};
+use crate::mailstore::records::snooze::schedule_review;
 use crate::mailstore::{AclChange, MailStore, MailboxName, SpecialUse};
 
 /// New properties of a mailbox. What is `None` stays as it is.
@@ -58,6 +60,26 @@ impl MailStore {
         let _hierarchy = self.lock_hierarchy(account).await;
         let change = async |tx: &mut Transaction| self.change_in(tx, user, account, changes).await;
         self.run_exactly_once(change).await
+    }
+
+    /// Gives a mailbox the special use and the sort order of one from elsewhere, as far as it has none. Fails with
+    /// `Invalid` if it cannot have that special use.
+    pub async fn add_properties(
+        &self,
+        account: AccountId,
+        mailbox: &Mailbox,
+        special_use: Option<SpecialUse>,
+        sort_order: u32,
+    ) -> Result<()> {
+        if sort_order != 0 && mailbox.sort_order == 0 {
+            let change = MailboxChange { sort_order: Some(sort_order), ..MailboxChange::default() };
+            self.change_mailboxes(account, account, &[(mailbox.id, change)]).await?;
+        }
+        if special_use.is_some() && mailbox.special_use.is_none() {
+            let change = MailboxChange { special_use: Some(special_use), ..MailboxChange::default() };
+            self.change_mailboxes(account, account, &[(mailbox.id, change)]).await?;
+        }
+        Ok(())
     }
 
     /// Deletes a mailbox like [`Self::delete_mailbox`], unless another has taken its name. With
@@ -118,6 +140,10 @@ impl MailStore {
         let account = key.account;
         let mut record = read(tx, key).await?;
         if let Some(Some(wanted)) = change.special_use {
+            check_special_use(tx, Some(wanted))?;
+            if wanted == SpecialUse::Snoozed {
+                schedule_review(tx, key);
+            }
             let all = all_mailboxes(tx, account).await?;
             if all.iter().any(|(id, other)| *id != key.mailbox && other.special_use == Some(wanted)) {
                 return Err(Error::Invalid("another mailbox has this special use".into()));

@@ -202,7 +202,7 @@ impl MailStore {
     }
 
     /// Locks mailboxes in ascending order, so that callers cannot deadlock.
-    async fn lock_all(
+    pub(super) async fn lock_all(
         &self,
         account: AccountId,
         mailboxes: BTreeSet<MailboxId>,
@@ -239,7 +239,7 @@ impl MailStore {
         self.commit_exactly_once(&scope, edit).await
     }
 
-    async fn edit_in(
+    pub(super) async fn edit_in(
         &self,
         tx: &mut Transaction,
         editor: Editor,

@@ -8,6 +8,7 @@ use std::ops::RangeInclusive;
 
 use bytes::Bytes;
 use futures::{Stream, TryStreamExt, stream};
+use sterna_storage_kv::test_limits::lowered;
 use sterna_storage_kv::{KeyRange, RangeOptions, Read, Transaction};
 use sterna_storage_types::{AccountId, Error, Flags, MailboxId, MailboxKey, Result, Uid, boxed};
 
@@ -261,7 +262,8 @@ pub(in crate::mailstore) async fn read_step(
 ) -> Result<ListPage<Bytes>> {
     tx.read_ahead(|| [Read::range(range.clone())]);
     let uid_next = read_counters(tx, mailbox).await?.uid_next;
-    let limit = Some(LISTING_STEP_RECORDS);
+    let step_records = lowered("listing_records", LISTING_STEP_RECORDS as u64).max(1) as usize;
+    let limit = Some(step_records);
     let mut pairs = tx.range(range, RangeOptions { limit, reverse: false, snapshot: true });
     let mut items = Vec::new();
     let mut octets = 0;
@@ -275,7 +277,7 @@ pub(in crate::mailstore) async fn read_step(
         octets += value.len();
         items.push((uid, value));
     }
-    let full = items.len() == LISTING_STEP_RECORDS || octets >= LISTING_STEP_OCTETS;
+    let full = items.len() == step_records || octets >= LISTING_STEP_OCTETS;
     let next = items.last().filter(|_| full).map(|(uid, _)| uid.get().saturating_add(1));
     Ok((items, next))
 }

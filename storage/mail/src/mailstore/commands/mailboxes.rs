@@ -11,7 +11,8 @@ use sterna_storage_types::{AccountId, Error, MailboxId, MailboxKey, ModSeq, Resu
 
 use super::metadata::copy_metadata;
 use super::notifications::names_changed;
-use super::placement::place;
+use super::placement::{place, place_created};
+use super::snooze::check_special_use;
 use super::subscriptions::read_subscriptions;
 use crate::mailstore::locks::MailboxLockGuard;
 use crate::mailstore::quota::add_usage;
@@ -369,19 +370,23 @@ impl MailboxRecord {
 }
 
 /// Creates a mailbox and its missing superiors, unless the name is taken or the account has too many.
-pub(super) async fn create_in(
+pub(in crate::mailstore) async fn create_in(
     tx: &mut Transaction,
     account: AccountId,
     name: &MailboxName,
     special_use: Option<SpecialUse>,
 ) -> Result<Mailbox> {
     check_is_own(name)?;
+    check_special_use(tx, special_use)?;
     let mut record = read_account(tx, account).await?;
     if find_id(tx, account, name).await?.is_some() {
         return Err(exists());
     }
     create_superiors(tx, account, &mut record, name).await?;
     let mut mailbox = insert_mailbox(tx, account, &mut record, name.clone(), special_use);
+    if special_use.is_some() {
+        place_created(tx, MailboxKey { account, mailbox: mailbox.id }).await?;
+    }
     // A name can be subscribed before the mailbox exists.
     mailbox.subscribed = tx.get_snapshot(&SUBSCRIPTIONS.key(account, name)).await?.is_some();
     check_count(tx, account).await?;
@@ -404,7 +409,15 @@ pub(in crate::mailstore) fn insert_mailbox(
     record.last_uid_validity = uid_validity;
     MAILBOX_NAMES.at(account, &name).set(tx, &key.mailbox.0);
     let placed = Some(Timestamp::now());
-    let mailbox = MailboxRecord { name, special_use, uid_validity, deleted: None, sort_order: 0, placed };
+    let mailbox = MailboxRecord {
+        name,
+        special_use,
+        uid_validity,
+        deleted: None,
+        sort_order: 0,
+        placed,
+        placed_by_store: None,
+    };
     MAILBOXES.at(key).set(tx, &mailbox);
     names_changed(tx, account);
     let counters = CountersRecord { counters: Counters::new(uid_validity), reservation: None };

@@ -27,6 +27,9 @@ pub const METADATA_OCTETS: usize = 1 << 20;
 /// Test: `overlong_annotation_is_rejected`.
 pub const METADATA_VALUE_OCTETS: usize = 16 << 10;
 
+/// The webmail's annotation with the ids of the folders that are folded. No other account has these ids.
+pub const FOLDED_FOLDERS: &str = "/vendor/sterna/webmail/foldedfolders";
+
 /// An annotation of a mailbox, or of an account.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct MetadataEntry {
@@ -64,6 +67,36 @@ impl MailStore {
         let mut entries = read(&mut tx, mailbox, None).await?;
         entries.extend(read(&mut tx, mailbox, Some(user)).await?);
         Ok(entries)
+    }
+
+    /// Returns the value of one of the annotations that an account has given itself.
+    pub async fn own_annotation(&self, account: AccountId, name: &str) -> Result<Option<Vec<u8>>> {
+        let mut tx = self.inner.db.begin();
+        let row = metadata::entries(annotated(account, None), Some(account)).and(name).row();
+        Ok(row.get(&mut tx).await?.map(|record| record.value))
+    }
+
+    /// Adds the annotations that are missing. The private ones become those of `user`. Fails like
+    /// [`Self::change_metadata`].
+    pub async fn add_metadata(
+        &self,
+        account: AccountId,
+        mailbox: Option<MailboxId>,
+        user: AccountId,
+        entries: Vec<MetadataEntry>,
+    ) -> Result<()> {
+        if entries.is_empty() {
+            return Ok(());
+        }
+        let present = self.metadata(account, mailbox, user).await?;
+        let mut changes = Vec::new();
+        for MetadataEntry { user: former, name, value } in entries {
+            let user = former.map(|_| user);
+            if !present.iter().any(|other| other.user == user && other.name == name) {
+                changes.push(MetadataChange { user, name, value: Some(value) });
+            }
+        }
+        if changes.is_empty() { Ok(()) } else { self.change_metadata(account, mailbox, &changes).await }
     }
 
     /// Changes annotations atomically: after an error, none is changed. May fail with `NotFound` (mailbox) or

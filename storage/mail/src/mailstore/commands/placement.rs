@@ -4,32 +4,38 @@
 use sterna_storage_kv::Transaction;
 use sterna_storage_types::{AccountId, MailboxId, MailboxKey, Result, Timestamp, boxed};
 
+use super::expunge::ExpiryTime;
 use crate::mailstore::MailStore;
 use crate::mailstore::records::mailbox::{MAILBOXES, MailboxRecord};
 
 #[boxed]
 impl MailStore {
-    /// Returns the time since which `mailbox` has been below `superior`, and `superior` has had its special use, by
-    /// the wall clock. Returns `None` if it is not below it. Where an earlier release has not recorded that
-    /// time, it begins now.
-    pub async fn inferior_since(
+    /// Returns whether `mailbox` has been below `superior`, and `superior` has had its special use, since before
+    /// `time` by both clocks. Where an earlier release has recorded no time, it begins now.
+    pub async fn is_inferior_since(
         &self,
         account: AccountId,
         mailbox: MailboxId,
         superior: MailboxId,
-    ) -> Result<Option<Timestamp>> {
+        time: ExpiryTime,
+    ) -> Result<bool> {
         let since = self.inner.db.run_idempotent(async |tx| {
             let own = placed(tx, MailboxKey { account, mailbox }).await?;
             let above = placed(tx, MailboxKey { account, mailbox: superior }).await?;
             Ok(match (own, above) {
                 (Some(own), Some(above)) if own.name.is_inferior_to(&above.name) => {
-                    own.placed.max(above.placed)
+                    is_placed_before(&own, time) && is_placed_before(&above, time)
                 }
-                _ => None,
+                _ => false,
             })
         });
         since.await
     }
+}
+
+fn is_placed_before(record: &MailboxRecord, time: ExpiryTime) -> bool {
+    record.placed.is_some_and(|placed| placed < time.wall)
+        && record.placed_by_store.is_none_or(|placed| placed < time.store)
 }
 
 /// Returns the record of a mailbox that is not deleted, and sets its `placed` if that is missing.
@@ -43,9 +49,21 @@ async fn placed(tx: &mut Transaction, key: MailboxKey) -> Result<Option<MailboxR
     Ok(Some(record))
 }
 
-/// Notes in a record that the mailbox gets its name or its special use now. The store clock keeps a wall clock that
-/// is far behind from making that seem long ago.
+/// Notes in a record that the mailbox gets its name or its special use now. Earlier releases read only `placed`, so the
+/// store clock is a lower bound for that too.
 pub(super) async fn place(tx: &mut Transaction, record: &mut MailboxRecord) -> Result<()> {
-    record.placed = Some(tx.now().await?.max(Timestamp::now()));
+    let now = tx.now().await?;
+    record.placed = Some(now.max(Timestamp::now()));
+    record.placed_by_store = Some(now);
+    Ok(())
+}
+
+/// Like [`place`], for a mailbox that `tx` has created. A deleted mailbox of that name may have left it inferiors with
+/// old messages.
+pub(super) async fn place_created(tx: &mut Transaction, key: MailboxKey) -> Result<()> {
+    if let Some(mut record) = MAILBOXES.at(key).get(tx).await? {
+        place(tx, &mut record).await?;
+        MAILBOXES.at(key).set(tx, &record);
+    }
     Ok(())
 }

@@ -5,21 +5,22 @@ use std::time::Duration;
 use futures::FutureExt as _;
 use sterna_storage_bodies::Owner;
 use sterna_storage_kv::Transaction;
-use sterna_storage_types::{DomainId, Error, MailboxKey, QueueId, Result, Uid, UidSet, boxed};
+use sterna_storage_types::{AccountId, DomainId, Error, MailboxKey, QueueId, Result, Uid, UidSet, boxed};
 
-use crate::mailstore::MailStore;
 use crate::mailstore::records::mailbox::read_account;
 use crate::mailstore::records::message::{
     EXPUNGED_MESSAGES, ExpungedMessage, SUMMARIES, WithheldMark, decode_summary,
 };
 use crate::mailstore::snapshots::commit_delta::CommitDeltas;
-use crate::mailstore::withheld::arrival::DeliveredBody;
+use crate::mailstore::withheld::arrival::{DeliveredBody, record_new_body};
 use crate::mailstore::withheld::copies::{CopyBatch, CopyCounts};
 use crate::mailstore::withheld::filter::CopyFilter;
+use crate::mailstore::withheld::hidden::Hidden;
 use crate::mailstore::withheld::listing::{WithheldKind, WithheldMessage};
 use crate::mailstore::write::expunged::schedule_purge;
 use crate::mailstore::write::mailbox_edit::MailboxEdit;
 use crate::mailstore::write::message_cursor::MessageCursor;
+use crate::mailstore::{MailStore, NewMessage};
 
 /// Maximum passes over the copies of a body. A copy that a user moves during one pass is found by the next.
 const RECALL_PASSES: usize = 5;
@@ -85,6 +86,48 @@ impl MailStore {
             .boxed()
         };
         self.change_copies(body, Owner::MESSAGE, filter, &count).await
+    }
+
+    /// Returns whether an account has a recalled copy of a body, or of one that was copied from it.
+    pub async fn has_recalled_copy(&self, body: DeliveredBody, account: AccountId) -> Result<bool> {
+        let mut bodies = vec![body];
+        self.add_copied_bodies(&mut bodies).await?;
+        for body in bodies {
+            if self.withheld_accounts(body, WithheldKind::Recalled).await?.contains(&account) {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    /// Stores a copy of `original` that no mailbox shows, until the recall of `original` is undone.
+    pub async fn add_recalled(
+        &self,
+        mailbox: MailboxKey,
+        message: &NewMessage,
+        original: DeliveredBody,
+    ) -> Result<()> {
+        message.check()?;
+        let _turn = self.inner.locks.lock(mailbox).await;
+        let add = async |tx: &mut Transaction| self.add_recalled_in(tx, mailbox, message, original).await;
+        self.commit_exactly_once(&[mailbox], add).await
+    }
+
+    async fn add_recalled_in(
+        &self,
+        tx: &mut Transaction,
+        mailbox: MailboxKey,
+        message: &NewMessage,
+        original: DeliveredBody,
+    ) -> Result<((), CommitDeltas)> {
+        let account = read_account(tx, mailbox.account).await?;
+        let mut edit = MailboxEdit::begin(tx, mailbox).await?;
+        let hidden = Hidden { at: tx.now().await?, mark: Some(WithheldMark::Recalled) };
+        self.insert_hidden(tx, &mut edit, message, hidden).await?;
+        if message.body.id() != original.body {
+            record_new_body(tx, original.body, original.domain, message.body.id());
+        }
+        Ok(((), edit.finish_in(tx, &account).into_iter().collect()))
     }
 
     async fn recall_batch(&self, batch: CopyBatch, is_archived: fn(&[u8]) -> bool) -> Result<u64> {

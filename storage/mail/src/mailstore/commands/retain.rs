@@ -48,7 +48,7 @@ impl MailStore {
         let early = self.inner.config.restore_window.checked_sub(UPLOAD_RETENTION).unwrap_or(Duration::ZERO);
         let now = Timestamp::now();
         let _turn = self.inner.locks.lock(mailbox).await;
-        self.run_exactly_once(async |tx: &mut Transaction| {
+        self.commit_exactly_once(&[mailbox], async |tx: &mut Transaction| {
             let domain = self.domain(tx, account).await?;
             let mut edit = MailboxEdit::begin(tx, mailbox).await?;
             count_upload(tx, account, message.size_octets()).await?;
@@ -64,8 +64,7 @@ impl MailStore {
                 encode_summary(&message.local_header, &message.summary),
             );
             schedule_purge(tx, mailbox, at);
-            edit.finish(tx, domain);
-            Ok(uid)
+            Ok((uid, edit.finish(tx, domain).into_iter().collect()))
         })
         .await
     }

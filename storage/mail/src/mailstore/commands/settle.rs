@@ -13,6 +13,7 @@ use crate::mailstore::MailStore;
 use crate::mailstore::quota::move_domain_usage;
 use crate::mailstore::records::mailbox::{MAIL_ACCOUNTS, read_account};
 use crate::mailstore::sharing::acl_edit::{own_acl, write_acl};
+use crate::mailstore::sharing::last_acls::{forget_last_acls, remember_acl};
 use crate::mailstore::sharing::tables::{ACCOUNT_GRANTS, ACL_REVISIONS, DOMAIN_GRANTS, GROUP_GRANTS};
 
 /// Shares of each kind that one transaction ends. The list of each can have a thousand entries.
@@ -117,6 +118,9 @@ async fn settle(tx: &mut Transaction, directory: &Directory, account: AccountId)
             tx.add(ACL_REVISIONS.key(list.account), 1);
         }
     }
+    if record.is_closed && domain.is_some() {
+        forget_last_acls(tx, account);
+    }
     record.is_closed = domain.is_none();
     record.domain = domain.unwrap_or(record.domain);
     MAIL_ACCOUNTS.at(account).set(tx, &record);
@@ -142,6 +146,7 @@ async fn end_some_shares(
             && !acl.granted_to(account).is_empty()
             && let Some(owner) = MAIL_ACCOUNTS.at(mailbox.account).get(tx).await?
         {
+            remember_acl(tx, account, mailbox, mailbox.mailbox).await?;
             acl.end_grant(account);
             write_acl(tx, owner.domain, mailbox, Some(&acl)).await?;
         }

@@ -189,5 +189,13 @@ fn recovered_name(number: u64) -> MailboxName {
 fn new_record(name: MailboxName, uid_validity: u32) -> MailboxRecord {
     let standard = SpecialUse::STANDARD.into_iter().find(|(standard, _)| *standard == name.as_str());
     let special_use = standard.map(|(_, special_use)| special_use);
-    MailboxRecord { name, special_use, uid_validity, deleted: None, sort_order: 0, placed: None }
+    MailboxRecord {
+        name,
+        special_use,
+        uid_validity,
+        deleted: None,
+        sort_order: 0,
+        placed: None,
+        placed_by_store: None,
+    }
 }

@@ -8,13 +8,35 @@ use super::worker::DEFERRED_ITEMS;
 use crate::mailstore::MailStore;
 use crate::mailstore::records::mailbox::MAIL_ACCOUNTS;
 use crate::mailstore::sharing::acl_edit::{own_acl, write_acl};
+use crate::mailstore::sharing::last_acls::{inherited_lists, remember_acl};
 use crate::mailstore::sharing::tables::{ACCOUNT_GRANTS, ACLS};
 
 impl MailStore {
     pub(super) async fn erase_grants(&self, account: AccountId) -> Result<()> {
+        self.remember_own_acls(account).await?;
         while !self.erase_own_acls(account).await? {}
         while !self.withdraw_grants(account).await? {}
         self.inner.db.clear_range_in_batches(ACLS.prefix().sharing(account)).await
+    }
+
+    /// Remembers the rights on all that the account has. No list is erased before that is complete, and the first
+    /// record of each stays, so this can be repeated.
+    async fn remember_own_acls(&self, account: AccountId) -> Result<()> {
+        let mut lists: Vec<_> = self.list_ids(account).await?.into_iter().map(|id| (id, id)).collect();
+        if lists.is_empty() {
+            return Ok(());
+        }
+        lists.extend(inherited_lists(&mut self.inner.db.begin(), account).await?);
+        for batch in lists.chunks(ACLS_PER_STEP) {
+            let remember = async |tx: &mut Transaction| -> Result<()> {
+                for &(mailbox, source) in batch {
+                    remember_acl(tx, account, MailboxKey { account, mailbox }, source).await?;
+                }
+                Ok(())
+            };
+            self.inner.db.run_idempotent(remember).await?;
+        }
+        Ok(())
     }
 
     /// Removes a few access control lists of the account. Returns true once no list is left.
@@ -41,6 +63,7 @@ impl MailStore {
                 if let Some(mut acl) = own_acl(tx, mailbox).await?
                     && let Some(owner) = MAIL_ACCOUNTS.at(mailbox.account).get(tx).await?
                 {
+                    remember_acl(tx, account, mailbox, mailbox.mailbox).await?;
                     acl.forget(account);
                     write_acl(tx, owner.domain, mailbox, Some(&acl)).await?;
                 }

@@ -8,8 +8,9 @@
 //!
 //! In reading order: the module `email_records`; `log`; `survey` (what is missing), `current` (whether anything
 //! is), `edit` (changes of Emails), `derive` (their effect on lists, Threads and counts), `step` (one transaction),
-//! `worker`; `view` (what a user sees), `reader`.
+//! `worker`; `view` (what a user sees), `reader`, `attention` (muted conversations and notifications).
 
+pub(in crate::mailstore) mod attention;
 mod current;
 mod derive;
 mod edit;

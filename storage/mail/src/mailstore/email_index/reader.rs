@@ -23,7 +23,7 @@ use crate::mailstore::email_records::records::{
 use crate::mailstore::email_records::remembered::{Current, IndexState, Stamp};
 use crate::mailstore::email_records::schedule::schedule;
 use crate::mailstore::email_records::tables::{
-    EMAIL_COPIES, EMAIL_IDS, EMAIL_LOG, EMAILS, FURTHER_MEMBERS, INDEX_HEADS, THREADS, listed,
+    EMAIL_COPIES, EMAIL_IDS, EMAIL_LOG, EMAILS, FURTHER_MEMBERS, INDEX_HEADS, THREAD_HASHES, THREADS, listed,
 };
 use crate::mailstore::records::own_seen::{
     BLOCK_UIDS, OWN_SEEN_BLOCKS, OWN_SEEN_STATES, OwnSeenState, SeenBlock,
@@ -276,6 +276,18 @@ impl EmailIndex {
     /// Returns the mailbox in which unread Threads are counted apart.
     pub fn trash(&self) -> Option<MailboxId> {
         self.state.head.trash
+    }
+
+    /// Returns the UIDNEXT of a mailbox, and the number of Emails that were added to the account there.
+    pub(super) fn arrivals_in(&self, mailbox: MailboxId) -> (u32, u64) {
+        self.state.cursors.get(&mailbox).map_or((1, 0), |cursor| (cursor.uid_next, cursor.arrivals))
+    }
+
+    /// Returns the Thread that a new Email with these thread hashes would join.
+    pub(super) async fn thread_of(&mut self, hashes: &[u64]) -> Result<Option<u64>> {
+        let stored: Vec<_> = hashes.iter().map(|hash| THREAD_HASHES.key(self.id, *hash)).collect();
+        let values = self.get_many(&stored).await?;
+        values.iter().flatten().next().map(u64::from_value).transpose()
     }
 
     /// Returns the keys of the Emails with these ids. The user may be unable to read these Emails.

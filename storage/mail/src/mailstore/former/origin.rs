@@ -3,6 +3,7 @@
 use std::ops::RangeInclusive;
 
 use sterna_storage_bodies::{BodyStore, Owner};
+use sterna_storage_kv::Transaction;
 use sterna_storage_types::{AccountId, BodyId, MailboxId, MailboxKey, Result, Timestamp, Uid, boxed};
 
 use crate::mailstore::records::message::{EXPUNGED_MESSAGES, ExpungedMessage};
@@ -34,16 +35,16 @@ pub struct Separation {
 }
 
 /// A copy that refers to a body.
-struct OwnedCopy {
-    mailbox: MailboxKey,
-    uid: Uid,
-    expunged: Option<ExpungedMessage>,
+pub(super) struct OwnedCopy {
+    pub(super) mailbox: MailboxKey,
+    pub(super) uid: Uid,
+    pub(super) expunged: Option<ExpungedMessage>,
 }
 
 impl OwnedCopy {
     /// Returns whether this is a deleted or withheld message that `later` shows as restored or released. That keeps
     /// the time of the record, while a move has its own.
-    fn is_revived_in(&self, later: &Self) -> bool {
+    pub(super) fn is_revived_in(&self, later: &Self) -> bool {
         let (Some(own), Some(other)) = (&self.expunged, &later.expunged) else { return false };
         let is_same = (self.mailbox, self.uid, own.at) == (later.mailbox, later.uid, other.at);
         is_same && (!own.moved || own.withheld.is_some()) && other.moved && other.withheld.is_none()
@@ -64,8 +65,8 @@ impl MailStore {
         record: &MessageMetadata,
         account: AccountId,
     ) -> Result<CopyOrigin> {
-        let here = self.copies_of(account, record.body).await?;
-        let there = former.copies_of(record.account, record.body).await?;
+        let here = self.copies_of(&mut self.inner.db.begin(), account, record.body).await?;
+        let there = former.copies_of(&mut former.inner.db.begin(), record.account, record.body).await?;
         let revived: Vec<_> =
             here.iter().filter(|own| there.iter().any(|other| own.is_revived_in(other))).collect();
         if let Some(copy) = revived.iter().find(|copy| copy.is_deleted()) {
@@ -91,20 +92,20 @@ impl MailStore {
         Ok(if is_disputed { CopyOrigin::Disputed } else { CopyOrigin::New })
     }
 
-    /// Returns the account's copies of a body, expunged ones too. Uploads are not copies.
-    async fn copies_of(&self, account: AccountId, body: BodyId) -> Result<Vec<OwnedCopy>> {
-        let mut tx = self.inner.db.begin();
+    /// Returns the account's copies of a body, expunged ones too. Uploads are not copies. `tx` may be of either region.
+    pub(super) async fn copies_of(
+        &self,
+        tx: &mut Transaction,
+        account: AccountId,
+        body: BodyId,
+    ) -> Result<Vec<OwnedCopy>> {
         let mut copies = Vec::new();
-        for (mailbox, uid) in
-            self.inner.bodies.messages_with(&mut tx, body, account, MERGED_BODY_OWNERS).await?
-        {
+        for (mailbox, uid) in self.inner.bodies.messages_with(tx, body, account, MERGED_BODY_OWNERS).await? {
             copies.push(OwnedCopy { mailbox, uid, expunged: None });
         }
         // No mailbox has the id 0, so this owner precedes all those of the account.
         let start = Owner::Expunged { mailbox: MailboxKey { account, mailbox: MailboxId(0) }, uid: Uid::MIN };
-        for owner in
-            BodyStore::owners(&mut tx, body, Owner::EXPUNGED, Some(start), MERGED_BODY_OWNERS).await?
-        {
+        for owner in BodyStore::owners(tx, body, Owner::EXPUNGED, Some(start), MERGED_BODY_OWNERS).await? {
             let Owner::Expunged { mailbox, uid } = owner else { continue };
             if mailbox.account != account {
                 break;

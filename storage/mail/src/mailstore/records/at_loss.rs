@@ -25,7 +25,8 @@ tables! {
         database: Mail, stripe: Subspace, owner: Installation,
         ..presets::INTERNAL
     }
-    /// A [`MailboxAtLoss`]. For [`WHOLE_ACCOUNT`], the revision of the account's identities, if it has one.
+    /// A [`MailboxAtLoss`]. For [`WHOLE_ACCOUNT`], the revision of the account's identities, if it has one. A merge
+    /// that copies them raises it.
     pub(in crate::mailstore) STATES_AT_LOSS: Bytes {
         key: [b"lu", loss: u64, mailbox: MailboxKey],
         database: Mail, stripe: Subspace, owner: Account,
@@ -55,7 +56,7 @@ pub(in crate::mailstore) struct MailboxAtLoss {
     pub(in crate::mailstore) uid_next: u32,
     /// HIGHESTMODSEQ.
     pub(in crate::mailstore) modseq: u64,
-    /// The [`digest`] of the mailbox's record.
+    /// The [`digest`] of the mailbox's record. Only the merge of an earlier release compares it.
     pub(in crate::mailstore) digest: u64,
 }
 

@@ -13,7 +13,7 @@ tables! {
         key: [b"A", account: AccountId, b"\x04"],
         database: Mail, stripe: Part("account"), owner: Account,
         restore: Dropped("a hold that has ended must not return"), merge: Applied(facts), deletion: Cleared,
-        export: Dropped("no file format has holds"),
+        export: Reported("no file format has holds"),
         ..presets::INTERNAL
     }
 }

@@ -18,6 +18,11 @@ pub(crate) const KEYWORDS_PER_MAILBOX: usize = 1_000;
 /// Test: `keyword_table_round_trips_and_rejects_excess`.
 const KEYWORDS_OCTETS: usize = 80_000;
 
+/// Marks the messages of a muted conversation (RFC 9979).
+pub(crate) const MUTED_KEYWORD: &str = "$muted";
+/// Marks a message that has returned from a snooze (RFC 9979).
+pub(crate) const NEW_KEYWORD: &str = "$new";
+
 /// Flags as stored: keywords are numbers in the mailbox's [`KeywordTable`], ascending.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Default)]
 pub(crate) struct StoredFlags {

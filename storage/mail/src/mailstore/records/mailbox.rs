@@ -24,12 +24,11 @@ tables! {
         database: Mail, stripe: Part("account"), owner: Account,
         ..beside("MAILBOXES")
     }
-    /// A mailbox. A merge creates it only for new messages, and reports its other changes. A restore leaves out its
-    /// sort order.
+    /// A mailbox.
     pub(in crate::mailstore) MAILBOXES: MailboxRecord {
         key: [b"F", mailbox: MailboxKey],
         database: Mail, stripe: Offset(8), owner: Account,
-        restore: By("ensure_mailbox"), merge: By("MailStore::changes_left_in"), deletion: Cleared, export: Mail,
+        restore: By("ensure_mailbox"), merge: By("FolderMerger::apply"), deletion: Cleared, export: Mail,
         ..presets::INTERNAL
     }
     /// The id of each mailbox that is not deleted.
@@ -38,11 +37,11 @@ tables! {
         database: Mail, stripe: Part("account"), owner: Account,
         ..beside("MAILBOXES")
     }
-    /// A subscribed name. A restore or a merge subscribes only the mailboxes that it creates.
+    /// A subscribed name.
     pub(in crate::mailstore) SUBSCRIPTIONS: () {
         key: [b"f", account: AccountId, b"\x01", name: MailboxName],
         database: Mail, stripe: Part("account"), owner: Account,
-        restore: By("ensure_folder"), merge: Dropped("the user subscribes again"), deletion: Cleared,
+        restore: By("SettingsRestore::restore_folders"), merge: By("SettingsMerger::copy_setting"), deletion: Cleared,
         export: Mail,
         ..presets::INTERNAL
     }
@@ -105,6 +104,9 @@ pub(in crate::mailstore) struct MailboxRecord {
     // When it last got a name or a special use, by the wall clock. `None` if an earlier release wrote the record.
     #[serde(default)]
     pub(in crate::mailstore) placed: Option<Timestamp>,
+    // The same moment by the store clock. `None` also for most mailboxes that are as they were created.
+    #[serde(default)]
+    pub(in crate::mailstore) placed_by_store: Option<Timestamp>,
 }
 
 impl Record for MailboxRecord {

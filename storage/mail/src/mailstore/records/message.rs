@@ -12,8 +12,8 @@ use crate::mailstore::varint::{self, Reader};
 use crate::mailstore::{MessageMetadata, NewMessage};
 
 tables! {
-    /// A message. A newer range in `FLAG_RANGES` replaces its flags. A merge adds new messages, and reports the
-    /// changes of older ones.
+    /// A message. A newer range in `FLAG_RANGES` replaces its flags. A merge adds new messages, and
+    /// `OlderMail` changes older ones.
     pub(in crate::mailstore) MESSAGES: StoredMessage {
         key: [b"M", mailbox: MailboxKey, uid: u32],
         database: Mail, stripe: Offset(8), owner: Account,

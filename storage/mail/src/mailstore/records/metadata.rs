@@ -13,9 +13,9 @@ tables! {
     pub(in crate::mailstore) ANNOTATIONS: MetadataRecord {
         key: [b"G", mailbox: MailboxKey, b"\x04", user: AccountId, name: Text],
         database: Mail, stripe: Offset(8), owner: Account,
-        restore: By("restore_preferences"),
-        merge: Dropped("the client sets them again"), deletion: Cleared,
-        export: Dropped("a Maildir has no annotations"),
+        restore: By("SettingsRestore::add_annotations"),
+        merge: By("SettingsMerger::copy_setting"), deletion: Cleared,
+        export: Mail,
         ..presets::INTERNAL
     }
 }

@@ -15,3 +15,4 @@ pub(in crate::mailstore) mod mailbox;
 pub(in crate::mailstore) mod message;
 pub(in crate::mailstore) mod metadata;
 pub(in crate::mailstore) mod own_seen;
+pub(in crate::mailstore) mod snooze;

@@ -19,16 +19,16 @@ tables! {
     pub(in crate::mailstore) OWN_SEEN_STATES: OwnSeenState {
         key: [b"G", mailbox: MailboxKey, b"\x03", user: AccountId],
         database: Mail, stripe: Offset(8), owner: Account,
-        restore: Dropped("the user starts from the common flags"),
-        merge: Dropped("the user reads the messages again"), deletion: Cleared,
-        export: Dropped("an export has the flags of the owner"),
+        restore: Reported("restored messages have other UIDs"),
+        merge: By("merge_own_seen"), deletion: Cleared,
+        export: Reported("an export has the flags of the owner"),
         ..presets::INTERNAL
     }
     /// A block of a user's flags.
     pub(in crate::mailstore) OWN_SEEN_BLOCKS: SeenBlock {
         key: [b"G", mailbox: MailboxKey, b"\x03", user: AccountId, block: u32],
         database: Mail, stripe: Offset(8), owner: Account,
-        export: Dropped("an export has the flags of the owner"),
+        export: Reported("an export has the flags of the owner"),
         ..beside("OWN_SEEN_STATES")
     }
 }

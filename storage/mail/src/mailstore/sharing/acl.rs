@@ -5,7 +5,7 @@ use std::collections::{BTreeSet, HashMap};
 
 use serde::{Deserialize, Serialize};
 use sterna_storage_kv::record::Record;
-use sterna_storage_types::{AccountId, DomainId, Error, Result};
+use sterna_storage_types::{AccountId, DomainId, Error, MailboxId, Result, Timestamp};
 
 use super::rights::Rights;
 
@@ -110,11 +110,19 @@ impl Acl {
 
     /// Returns the rights of the account's own positive entry.
     pub(in crate::mailstore) fn granted_to(&self, account: AccountId) -> Rights {
-        let own = self
-            .entries
-            .iter()
-            .find(|entry| entry.grantee == Grantee::Account(account) && !entry.is_negative);
+        self.listed(Grantee::Account(account), false)
+    }
+
+    /// Returns the rights in the grantee's positive or negative entry.
+    pub(in crate::mailstore) fn listed(&self, grantee: Grantee, is_negative: bool) -> Rights {
+        let own =
+            self.entries.iter().find(|entry| (entry.grantee, entry.is_negative) == (grantee, is_negative));
         own.map_or(Rights::NONE, |entry| entry.rights)
+    }
+
+    /// Returns [`Origin::is_approved`] of the grantee's positive entry.
+    pub(in crate::mailstore) fn is_approved(&self, grantee: Grantee) -> bool {
+        self.origins.get(&grantee).is_some_and(|origin| origin.is_approved)
     }
 
     /// Changes the origin of the grantee's positive entry, if it has one.
@@ -219,6 +227,34 @@ pub(in crate::mailstore) struct AclRecord {
 
 impl Record for AclRecord {
     const VERSION: u8 = 1;
+}
+
+/// The list that applied to a mailbox or a collection when an account lost it by its deletion.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(in crate::mailstore) struct LastAcl {
+    /// That time, by the store clock.
+    pub(in crate::mailstore) at: Timestamp,
+    /// The domain of the list's owner.
+    pub(in crate::mailstore) domain: DomainId,
+    /// The mailbox that had the list. If that is another one, `entries` is empty, and its record has them.
+    pub(in crate::mailstore) source: MailboxId,
+    entries: Vec<(Grantee, bool, u16)>,
+    origins: Vec<(Grantee, Origin)>,
+}
+
+impl Record for LastAcl {
+    const VERSION: u8 = 1;
+}
+
+impl LastAcl {
+    pub(in crate::mailstore) fn new(at: Timestamp, domain: DomainId, source: MailboxId, acl: &Acl) -> Self {
+        let AclRecord { entries, origins } = acl.into();
+        Self { at, domain, source, entries, origins }
+    }
+
+    pub(in crate::mailstore) fn into_acl(self) -> Acl {
+        AclRecord { entries: self.entries, origins: self.origins }.into()
+    }
 }
 
 impl From<&Acl> for AclRecord {

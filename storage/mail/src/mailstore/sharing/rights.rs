@@ -60,6 +60,12 @@ impl Rights {
         Self(self.0 & !other.0)
     }
 
+    /// Returns the rights that are in both sets.
+    #[must_use]
+    pub const fn common(self, other: Self) -> Self {
+        Self(self.0 & other.0)
+    }
+
     /// Whether all rights of `other` are in the set.
     pub const fn contains(self, other: Self) -> bool {
         self.0 & other.0 == other.0

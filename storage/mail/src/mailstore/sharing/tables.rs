@@ -6,7 +6,7 @@ use sterna_storage_kv::table::{Counter, presets};
 use sterna_storage_kv::tables;
 use sterna_storage_types::{AccountId, DomainId, MailboxId, MailboxKey, Result};
 
-use super::acl::{Acl, AclEntry, AclRecord, Grantee};
+use super::acl::{Acl, AclEntry, AclRecord, Grantee, LastAcl};
 use super::notifications::ShareNotification;
 use crate::mailstore::fates::beside;
 
@@ -16,9 +16,8 @@ tables! {
     pub(in crate::mailstore) ACLS: AclRecord {
         key: [b"L", account: AccountId, b"\0", mailbox: MailboxId],
         database: Mail, stripe: Part("account"), owner: Account,
-        restore: Dropped("a right that was withdrawn must not return"), merge: Applied(facts),
-        deletion: By("erase_grants"), rename: By("end_domain_shares"),
-        export: Dropped("no file format has shares"),
+        restore: By("ShareRestore::give"), merge: Applied(facts),
+        deletion: By("erase_grants"), rename: By("end_domain_shares"), export: Mail,
         ..presets::INTERNAL
     }
     /// A number that changes with the lists of an account.
@@ -38,7 +37,7 @@ tables! {
     pub(in crate::mailstore) SHARE_NOTIFICATION_LOG: ShareNotification {
         key: [b"L", account: AccountId, b"\x03", number: u64],
         database: Mail, stripe: Part("account"), owner: Account,
-        restore: Dropped("the shares do not return"), merge: Dropped("a merge adds no share"),
+        restore: Dropped("they only announce the changes of lists"), merge: Dropped("they only announce the changes of lists"),
         deletion: By("erase_grants"),
         ..presets::INTERNAL
     }
@@ -59,8 +58,8 @@ tables! {
     pub(in crate::mailstore) UNSUBSCRIBED: () {
         key: [b"h\x02", user: AccountId, mailbox: MailboxKey],
         database: Mail, stripe: Subspace, owner: Account,
-        restore: Dropped("the shares do not return"), merge: Dropped("the user unsubscribes again"),
-        deletion: Cleared, export: Dropped("no file format has shares"),
+        restore: Copied, merge: By("SettingsMerger::copy_setting"),
+        deletion: Cleared, export: Reported("the mailboxes belong to other accounts"),
         ..presets::INTERNAL
     }
     /// The lists that name a group of a domain.
@@ -74,6 +73,23 @@ tables! {
         key: [b"h\x04", domain: DomainId],
         database: Mail, stripe: Subspace, owner: Domain,
         ..beside("ACLS")
+    }
+    /// What a deleted account had last: its own lists from its purge on, and those of others that named it.
+    pub(in crate::mailstore) LAST_ACLS: LastAcl {
+        key: [b"h\x05", account: AccountId, list: MailboxKey],
+        database: Mail, stripe: Subspace, owner: Account,
+        restore: Dropped("only a deleted account has them"), merge: Dropped("without them, no share returns"),
+        deletion: Kept("they restrict a restore from any backup, and have only ids"), undelete: By("forget_last_acls"),
+        ..presets::INTERNAL
+    }
+    /// When a merge last found a list of the account changed, in milliseconds of the store clock. What [`LAST_ACLS`]
+    /// has from before may have been withdrawn in the gap.
+    pub(in crate::mailstore) MERGED_ACLS: u64 {
+        key: [b"h\x06", account: AccountId],
+        database: Mail, stripe: Subspace, owner: Account,
+        restore: Dropped("it describes the account with the old id"),
+        deletion: Kept("it restricts a restore from any backup, and has only a time"),
+        ..presets::INTERNAL
     }
 }
 

@@ -12,7 +12,8 @@ use crate::mailstore::records::keywords::KeywordTable;
 #[derive(Debug, Clone)]
 pub(in crate::mailstore) struct CommitDelta {
     pub(in crate::mailstore) mailbox: MailboxKey,
-    // `from` is the HIGHESTMODSEQ before the commit. `to` is the HIGHESTMODSEQ after it.
+    // `from` is the HIGHESTMODSEQ before the commit. `to` is the HIGHESTMODSEQ after it. They are equal
+    // if the commit changed only UIDNEXT.
     pub(in crate::mailstore) from: ModSeq,
     pub(in crate::mailstore) to: ModSeq,
     pub(in crate::mailstore) uid_validity: u32,

@@ -130,9 +130,10 @@ async fn purged_domain_leaves_no_counters() {
     fixture.store.delete_account(ACCOUNT).await.expect("deletes");
     fixture.store.run_due_tasks(Fixture::in_two_days()).await.expect("works");
     fixture.store.purge_domain(DomainId(DOMAIN.0 + 1)).await.expect("purges");
-    assert_eq!((fixture.keys_in(b'v').await, fixture.keys_in(b'h').await), (1, 1));
+    let remembered = 1 + SpecialUse::STANDARD.len();
+    assert_eq!((fixture.keys_in(b'v').await, fixture.keys_in(b'h').await), (1, 1 + remembered));
     fixture.store.purge_domain(DOMAIN).await.expect("purges");
-    assert_eq!((fixture.keys_in(b'v').await, fixture.keys_in(b'h').await), (0, 0));
+    assert_eq!((fixture.keys_in(b'v').await, fixture.keys_in(b'h').await), (0, remembered));
 }
 
 #[tokio::test]

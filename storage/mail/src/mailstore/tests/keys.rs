@@ -13,7 +13,7 @@ use crate::mailstore::email_records::keys::IndexId;
 use crate::mailstore::email_records::tables as emails;
 use crate::mailstore::records::deferred_task::{DeferredTask, OUTBOX};
 use crate::mailstore::records::{
-    at_loss, change_log, flag_ranges, hold, import, mailbox, message, metadata, own_seen,
+    at_loss, change_log, flag_ranges, hold, import, mailbox, message, metadata, own_seen, snooze,
 };
 use crate::mailstore::repacking::records::{PassKind, REPACK_CURSORS, REPACK_REQUEST, REPACK_SWEEPS};
 use crate::mailstore::search_index::records::{self as search, Urgency};
@@ -63,6 +63,8 @@ fn of_accounts() -> Samples {
         (shares::UNSUBSCRIBED.key(BOB, INBOX), b"h\x02account2account1mailbox1"),
         (shares::GROUP_GRANTS.key(HOME, INBOX, LONG), b"h\x03domain_1account1mailbox1number64"),
         (shares::GRANTS_REVISIONS.key(HOME), b"h\x04domain_1"),
+        (shares::LAST_ACLS.key(BOB, INBOX), b"h\x05account2account1mailbox1"),
+        (shares::MERGED_ACLS.key(BOB), b"h\x06account2"),
     ]
 }
 
@@ -139,6 +141,7 @@ fn of_tasks_and_recalls() -> Samples {
         (DeferredTask::Trim { mailbox: INBOX }.key(), b"Z\x05account1mailbox1"),
         (DeferredTask::Checkpoint { mailbox: INBOX }.key(), b"Z\x06account1mailbox1"),
         (DeferredTask::Renumber { mailbox: INBOX }.key(), b"Z\x07account1mailbox1"),
+        (snooze::SNOOZE_TIMERS.key(since, INBOX), b"Z\0number64account1mailbox1"),
         (OUTBOX.key(b"any"), b"Xany"),
         (arrival::ARRIVALS.key(QUEUED, HOME, BODY), b"qbqueue_id__domain_1body____________"),
         (arrival::NEW_BODIES.key(BODY, HOME, other), b"qcbody____________domain_1other___________"),

@@ -152,3 +152,33 @@ proptest! {
         });
     }
 }
+
+#[tokio::test]
+async fn copy_keeps_read_status_of_hundred_users() {
+    let fixture = Fixture::new().await;
+    let store = &fixture.store;
+    let uids: UidSet = fixture.append(fixture.inbox, 1, &Flags::default()).await.into_iter().collect();
+    let inbox = mailbox_key(fixture.inbox);
+    let change = FlagChange::Add(Flags::system(&[SystemFlag::Seen]));
+    let users: Vec<AccountId> = (1_000..=1_100).map(AccountId).collect();
+    let accounts: Vec<_> = users.iter().map(|user| (*user, DOMAIN)).collect();
+    store.add_accounts(&accounts).await.expect("creates");
+    let rights: Rights = "lrs".parse().expect("valid");
+    let share =
+        AclChange { grantee: Grantee::Domain, is_negative: false, rights: RightsChange::Replace(rights) };
+    store.change_all_acls(ACCOUNT, share).await.expect("shares");
+    for user in &users {
+        store.open_shared(inbox, *user, rights).await.expect("opens");
+        let flags = StoreFlags { uids: &uids, change: &change, unchanged_since: None, own_seen: Some(*user) };
+        store.store_flags_of(inbox, flags).await.expect("stores");
+    }
+    store.copy(inbox, fixture.archive, &uids, Quota::default()).await.expect("copies");
+    let mut unread = Vec::new();
+    for user in users {
+        let view = store.open_shared(mailbox_key(fixture.archive), user, rights).await.expect("opens");
+        if view.refresh().await.expect("reads").unseen() > 0 {
+            unread.push(user);
+        }
+    }
+    assert_eq!(unread, [AccountId(1_100)]);
+}

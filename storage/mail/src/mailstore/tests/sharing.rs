@@ -49,13 +49,10 @@ impl Fixture {
     async fn keys_of_sharing(&self) -> usize {
         let mut tx = self.db.begin();
         let mut found = 0;
-        for space in [b'L', b'h'] {
-            found += tx
-                .range(KeyRange::prefix(&[space]), Default::default())
-                .collect()
-                .await
-                .expect("reads")
-                .len();
+        // What restricts a restore stays.
+        let index = KeyRange::new(bytes::Bytes::from_static(b"h"), bytes::Bytes::from_static(b"h\x05"));
+        for range in [KeyRange::prefix(b"L"), index] {
+            found += tx.range(range, Default::default()).collect().await.expect("reads").len();
         }
         found
     }

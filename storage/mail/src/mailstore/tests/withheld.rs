@@ -226,3 +226,42 @@ async fn conversion_lists_earlier_quarantine() {
     assert!(!fixture.is_withheld_after(46, body, WithheldKind::Quarantined).await);
     assert_eq!(fixture.keys_in(subspace::WITHHELD).await, 0);
 }
+
+#[tokio::test]
+async fn views_follow_uids_of_hidden_records() {
+    for single_node in [false, true] {
+        let own = MailStoreConfig { single_node, ..config() };
+        let fixture = Fixture::over(Database::new(MemoryEngine::new()), own).await;
+        let other = fixture.other_node();
+        let inbox = fixture.inbox;
+        let mut views = Vec::new();
+        for store in [&fixture.store, &other] {
+            views.push(store.open(ACCOUNT, inbox).await.expect("opens"));
+        }
+        let before = fixture.store.status(ACCOUNT, inbox).await.expect("read");
+        let check = async |skipped: u32| {
+            for view in &views {
+                let snapshot = view.refresh().await.expect("read");
+                assert_eq!(snapshot.uid_next, before.uid_next + skipped, "single node: {single_node}");
+                assert_eq!((snapshot.len(), snapshot.highest_modseq), (0, before.highest_modseq));
+            }
+        };
+
+        let quarantine = Some(Quarantine { reason: "test".into(), retention: DAY });
+        let id = QueueId::new(Timestamp::now());
+        let arrival = Some(Arrival { id, is_queued: true, quarantine, source: None, invitation: None });
+        let message = fixture.message("Subject: x\r\n\r\n", Flags::default()).await;
+        fixture.store.deliver(Delivery { arrival, ..delivery(message) }).await.expect("delivered");
+        check(1).await;
+
+        let file = fixture.message("a file", Flags::default()).await;
+        fixture.store.retain(ACCOUNT, inbox, file).await.expect("stored");
+        check(2).await;
+
+        fixture.append(inbox, 1, &Flags::default()).await;
+        for view in &views {
+            let snapshot = view.refresh().await.expect("read");
+            assert_eq!((snapshot.len(), snapshot.uid_next), (1, before.uid_next + 3));
+        }
+    }
+}

@@ -150,6 +150,9 @@ impl View {
         let mut pending = self.pending.lock();
         let mut snapshot = self.current.load_full();
         if push.to <= snapshot.highest_modseq {
+            if push.uid_validity == snapshot.uid_validity {
+                self.raise_uid_next(&snapshot, push.to, push.uid_next);
+            }
             return true;
         }
         if self.has_snapshot() && push.uid_validity != snapshot.uid_validity {
@@ -161,7 +164,10 @@ impl View {
             if pending.len() >= VIEW_PENDING_PUSHES {
                 pending.clear();
             }
-            pending.insert(push.from.0, push);
+            // A delta without a MODSEQ of its own would have the key of the next one.
+            if push.from != push.to {
+                pending.insert(push.from.0, push);
+            }
             self.stale.store(true, Ordering::Release);
             return false;
         }
@@ -202,6 +208,8 @@ impl View {
             let newest = counters.highest_modseq;
             self.check_is_same(counters.uid_validity)?;
             if known >= newest {
+                let _pending = self.pending.lock();
+                self.raise_uid_next(&self.snapshot(), newest, counters.uid_next);
                 return Ok(());
             }
             tx.read_ahead(|| [KEYWORD_TABLES.key(mailbox)]);
@@ -212,7 +220,7 @@ impl View {
                 let follow = |current: &Snapshot| {
                     Arc::new(replay(current, &changes, Arc::clone(&keywords), uid_next, newest))
                 };
-                self.replace_snapshot(follow, newest);
+                self.replace_snapshot(follow, newest, uid_next);
                 return Ok(());
             }
         }
@@ -220,7 +228,7 @@ impl View {
         if known > ModSeq(0) {
             self.check_is_same(loaded.uid_validity)?;
         }
-        self.replace_snapshot(|_| Arc::clone(&loaded), loaded.highest_modseq);
+        self.replace_snapshot(|_| Arc::clone(&loaded), loaded.highest_modseq, loaded.uid_next);
         Ok(())
     }
 
@@ -233,12 +241,23 @@ impl View {
         }
     }
 
+    // Takes over the UIDNEXT that the mailbox had at `modseq`. Hidden records, such as quarantined mail and
+    // uploads, take a UID but no MODSEQ. The caller holds the lock of `pending`.
+    fn raise_uid_next(&self, current: &Snapshot, modseq: ModSeq, uid_next: u32) {
+        if current.highest_modseq == modseq && current.uid_next < uid_next {
+            let mut raised = current.clone();
+            raised.uid_next = uid_next;
+            self.current.store(Arc::new(raised));
+        }
+    }
+
     // Replaces the snapshot with a snapshot as of `modseq`, unless the current snapshot is at least as new.
     // Then applies the pending deltas.
-    fn replace_snapshot(&self, make: impl Fn(&Snapshot) -> Arc<Snapshot>, modseq: ModSeq) {
+    fn replace_snapshot(&self, make: impl Fn(&Snapshot) -> Arc<Snapshot>, modseq: ModSeq, uid_next: u32) {
         let mut pending = self.pending.lock();
         let current = self.current.load_full();
         if current.highest_modseq >= modseq {
+            self.raise_uid_next(&current, modseq, uid_next);
             return;
         }
         let mut snapshot = make(&current);

@@ -21,7 +21,7 @@ use crate::mailstore::records::message::{
 /// The fates of what refers to copies in quarantine.
 pub(super) const OF_QUARANTINE: Fates = fates! {
     restore: Dropped("a restored account has nothing in quarantine that can be released"),
-    merge: Dropped("a merge writes its own for the copies that it adds, and users can ask again"),
+    merge: Dropped("a merge writes its own for the copies that it adds, and repeats the requests"),
     deletion: Expires("the message can no longer be released"),
     ..presets::INTERNAL
 };

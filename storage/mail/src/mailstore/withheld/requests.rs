@@ -48,6 +48,34 @@ impl MailStore {
         self.inner.db.run_idempotent(ask).await
     }
 
+    /// Returns the ids of an account's messages in quarantine that it has asked for, each with the state of the request.
+    pub async fn requests_of(&self, account: AccountId) -> Result<Vec<(QueueId, RequestState)>> {
+        let mut pager =
+            Pager::new(ACCOUNT_QUARANTINES.of(account).range(), PageOptions::pairs(REQUESTS_BATCH));
+        let mut found = Vec::new();
+        while let Some(pairs) = pager.next(&self.inner.db).await? {
+            for ((_, id), copy) in ACCOUNT_QUARANTINES.entries(&pairs)? {
+                found.extend((copy.request != RequestState::NotAsked).then_some((id, copy.request)));
+            }
+        }
+        Ok(found)
+    }
+
+    /// Repeats a request of a former primary region, or its refusal, if the account's copy can still be released. A
+    /// request never returns to an earlier state, so this is safe to repeat.
+    pub async fn merge_request(&self, account: AccountId, id: QueueId, former: RequestState) -> Result<()> {
+        let Some(own) = self.quarantined_message(account, id).await? else { return Ok(()) };
+        match (own.copy.request, former) {
+            (RequestState::NotAsked, RequestState::Asked) => {
+                self.request_release(account, id).await.map(drop)
+            }
+            (RequestState::NotAsked | RequestState::Asked, RequestState::Declined) => {
+                self.decline_requests(&[own]).await
+            }
+            _ => Ok(()),
+        }
+    }
+
     /// Declines requests. Their copies stay in quarantine, and their users cannot ask again.
     pub async fn decline_requests(&self, requests: &[QuarantinedMessage]) -> Result<()> {
         for batch in requests.chunks(REQUESTS_BATCH) {

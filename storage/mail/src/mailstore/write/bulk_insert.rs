@@ -236,6 +236,8 @@ impl MailStore {
                 // Always schedule the indexing of attached documents for this mailbox. The indexer checks
                 // whether the new messages really contain any documents.
                 schedule_documents(tx, mailbox);
+                // Some keywords cause work, which `finish` schedules only if it has their names.
+                edit.keywords.load(tx, mailbox).await?;
             }
             tx.clear(insert.work().key());
             let keywords = load::read_keywords(tx, mailbox).await?;

@@ -1,6 +1,7 @@
 //! Changes one mailbox within a transaction. All operations that add, change or remove messages go through
 //! this module, so that UIDs, MODSEQs, counters, usage and change log always agree.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -16,11 +17,12 @@ use crate::mailstore::quota::{add_domain_usage, add_usage};
 use crate::mailstore::records::change_log::{self, CHANGE_LOG, RangeChange};
 use crate::mailstore::records::deferred_task::DeferredTask;
 use crate::mailstore::records::flag_ranges::KEYWORD_TABLES;
-use crate::mailstore::records::keywords::{KeywordTable, StoredFlags};
+use crate::mailstore::records::keywords::{KeywordTable, MUTED_KEYWORD, StoredFlags};
 use crate::mailstore::records::mailbox::{
     CountersRecord, MAIL_ACCOUNTS, MAILBOX_COUNTERS, MailAccountRecord, UidReservation,
 };
 use crate::mailstore::records::message::{ExpungedMessage, MESSAGES, SUMMARIES, StoredMessage};
+use crate::mailstore::records::snooze::{is_time_keyword, schedule_review};
 use crate::mailstore::search_index::schedule::schedule_after_commit;
 use crate::mailstore::snapshots::commit_delta::CommitDelta;
 
@@ -264,9 +266,18 @@ impl MailboxEdit {
                 let record = CountersRecord { counters: self.counters, reservation: self.reservation };
                 MAILBOX_COUNTERS.at(self.mailbox).set(tx, &record);
             }
-            return None;
+            return (self.counters.uid_next != self.before.uid_next).then(|| CommitDelta {
+                mailbox: self.mailbox,
+                from: self.before.highest_modseq,
+                to: self.before.highest_modseq,
+                uid_validity: self.counters.uid_validity,
+                uid_next: self.counters.uid_next,
+                changes: Vec::new(),
+                keywords: None,
+            });
         }
         self.schedule_tasks(tx);
+        self.schedule_for_keywords(tx);
         account_changed(tx, self.mailbox.account);
         let keywords = self.keywords.save(tx, self.mailbox);
         self.counters.highest_modseq = self.modseq;
@@ -322,6 +333,21 @@ impl MailboxEdit {
             tx.max(DeferredTask::Renumber { mailbox }.key(), 0);
         }
         schedule_after_commit(tx, mailbox, self.before.uid_next, self.counters.uid_next);
+    }
+
+    // Schedules the work for snoozed and muted messages, by whatever operation they have got their keywords.
+    fn schedule_for_keywords(&self, tx: &mut Transaction) {
+        let Some(table) = &self.keywords.table else { return };
+        let changed = self.changes.iter().filter_map(|(_, flags)| flags.as_ref());
+        let numbers: BTreeSet<u16> = changed.flat_map(|flags| flags.keywords.iter().copied()).collect();
+        let keywords = || numbers.iter().filter_map(|number| table.keywords().get(usize::from(*number)));
+        if keywords().any(is_time_keyword) {
+            schedule_review(tx, self.mailbox);
+        }
+        // A delivery asks the index whether the account has muted mail, without waiting for it.
+        if keywords().any(|keyword| keyword.as_str().eq_ignore_ascii_case(MUTED_KEYWORD)) {
+            schedule(tx, self.mailbox.account);
+        }
     }
 }
 

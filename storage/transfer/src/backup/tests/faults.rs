@@ -292,3 +292,24 @@ async fn piece_with_read_errors_counts_as_missing() {
     make_unreadable(&home.directory_piece().await[1]);
     assert!(!crate::backup::survey::has_metadata(&home.target, &manifest, true, &[]).await.expect("answers"));
 }
+
+#[tokio::test]
+async fn only_owner_of_backups_repairs_their_marker() {
+    let home = Installation::new().await;
+    home.account("ann@a.example").await;
+    home.back_up().await;
+    let other = Installation { target: home.target.clone(), ..Installation::new().await };
+    other.account("bob@a.example").await;
+    let marker = home.folder.path().join("backup/backup");
+    let sound = std::fs::read(&marker).expect("reads");
+    for is_missing in [false, true] {
+        let damaged =
+            if is_missing { std::fs::remove_file(&marker) } else { std::fs::write(&marker, "noise") };
+        damaged.expect("damaged");
+        assert!(matches!(other.run_with(KEEP_ALL, &|_| {}).await, Err(Error::Invalid(_))));
+        home.back_up().await;
+        assert_eq!(std::fs::read(&marker).expect("reads"), sound);
+    }
+    std::fs::write(&marker, "sterna backup, version 3, of a later release").expect("written");
+    assert!(matches!(home.run_with(KEEP_ALL, &|_| {}).await, Err(Error::Invalid(_))));
+}

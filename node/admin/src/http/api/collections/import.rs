@@ -11,7 +11,6 @@ use sterna_node_import::source::Unreadable;
 use sterna_storage_types::Address;
 
 use super::view;
-use crate::http::api::mail::mail_import::exhausted;
 use crate::http::error::{ApiError, ApiResult};
 use crate::http::extract::{ApiPath, ApiQuery};
 use crate::http::metering;
@@ -101,7 +100,7 @@ fn split(
         match object {
             Ok(object) => {
                 octets += object.text.capacity() + 4 * size_of::<SourceObject>() + object.title.capacity();
-                memory.try_grow_to(octets).map_err(exhausted)?;
+                memory.try_grow_to(octets).map_err(|error| ApiError::unavailable(error.to_string()))?;
                 found.push(SourceObject { unknown_zones: Vec::new(), ..object });
             }
             Err(Unreadable { name, reason }) => fail(result, &name, &reason),

@@ -105,7 +105,7 @@ pub(super) fn without_shares(collection: &Collection) -> CollectionView {
     }
 }
 
-pub(super) async fn with_shares(
+pub(in crate::http) async fn with_shares(
     state: &ApiState,
     owner: AccountId,
     collection: &Collection,

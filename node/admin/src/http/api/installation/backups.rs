@@ -169,7 +169,7 @@ fn verification(report: BackupVerification) -> BackupVerificationView {
 }
 
 fn restored(outcome: RestoreOutcome) -> RestoredView {
-    let RestoreOutcome { at, is_point, later_point, has_used_spare, totals } = outcome;
+    let RestoreOutcome { at, is_point, later_point, has_used_spare, is_exact, totals } = outcome;
     let mailboxes = totals.folders.into_iter().map(|folder| RestoredMailboxView {
         name: folder.name.to_string(),
         restored: folder.restored,
@@ -183,10 +183,12 @@ fn restored(outcome: RestoreOutcome) -> RestoredView {
         restore_point: is_point,
         later_point: later_point.map(Timestamp::as_millis),
         used_spare: has_used_spare,
+        inexact: !is_exact,
         account_created: totals.is_account_new,
         account_suspended: totals.is_suspended,
         password_removed: totals.is_password_removed,
         script_inactive: totals.is_script_inactive,
+        left_out: totals.left_out,
         check_failure: totals.check_failure,
         objects_restored: totals.groupware.restored,
         objects_failed: totals.groupware.failed,

@@ -19,8 +19,10 @@ use crate::http::error::{ApiError, ApiResult};
 use crate::http::extract::{ApiJson, ApiPath, ApiQuery};
 use crate::http::state::RegionState;
 
-fn backup(state: &RegionState) -> ApiResult<&BackupMx> {
-    state.backup.as_ref().ok_or_else(|| ApiError::invalid("this node is not in a backup region"))
+/// Returns the owner of this node's held mail.
+fn backup(state: &RegionState) -> ApiResult<BackupMx> {
+    let mx = state.backup.clone().or_else(|| state.formerly_held.borrow().clone());
+    mx.ok_or_else(|| ApiError::invalid("this node is not in a backup region"))
 }
 
 pub(in crate::http) async fn status(State(state): State<RegionState>) -> ApiResult<Json<RegionView>> {

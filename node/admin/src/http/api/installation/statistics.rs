@@ -95,7 +95,7 @@ pub(in crate::http::api) async fn last_backup(backups: &BackupService) -> Result
         _ if stored.failure.is_some() => LastBackupState::Failed,
         None => LastBackupState::Missing,
         Some(_) if is_damaged => LastBackupState::Damaged,
-        Some(last) if last.missing_objects > 0 => LastBackupState::Incomplete,
+        Some(last) if last.missing_objects > 0 || !last.is_exact => LastBackupState::Incomplete,
         Some(_) if is_late => LastBackupState::Late,
         Some(_) => LastBackupState::Good,
     };

@@ -10,7 +10,7 @@ use axum::http::header;
 use axum::response::IntoResponse as _;
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 use sterna_gateway_net::budget::{self, Reservation};
-use sterna_node_api::{ArchiveQuery, MailboxView, flag_names};
+use sterna_node_api::{AccountSettingsView, ArchiveQuery, MailboxView, flag_names};
 use sterna_node_import::mbox::ExportArchive;
 use sterna_node_mailbox::body_stream;
 use sterna_node_mailbox::export::ExportReader;
@@ -21,6 +21,7 @@ use sterna_storage_types::{AccountId, Address, MailboxId, Timestamp, Uid};
 
 use super::mail_import::IMPORT_MEMORY_TIMEOUT;
 use crate::http::api::account::load_or_404;
+use crate::http::api::account_settings::export::collect;
 use crate::http::author::Author;
 use crate::http::caller::SignedIn;
 use crate::http::error::{ApiError, ApiResult};
@@ -50,6 +51,8 @@ struct Export {
     /// The name of the present mailbox, and its further messages.
     name: String,
     messages: ExportReader,
+    /// Whether the archive ends with the account's settings.
+    has_settings: bool,
     /// A line for each message that cannot be read.
     unreadable: String,
     held: Reservation,
@@ -96,6 +99,7 @@ pub(in crate::http) async fn export(
         mailboxes,
         name: String::new(),
         messages: ExportReader::new(&state.mail, &state.budget, account.id, stream::empty().boxed()),
+        has_settings: query.0.folder.is_none(),
         unreadable: String::new(),
         held: state.budget.empty_reservation(),
         base_octets,
@@ -128,6 +132,9 @@ async fn next_piece(export: Option<Export>) -> io::Result<Option<(Vec<u8>, Optio
         // Ends the poll after some messages, so that the payer's other work gets a turn.
         tokio::task::consume_budget().await;
     }
+    if export.has_settings {
+        export.add_settings().await?;
+    }
     if !export.unreadable.is_empty() {
         export.archive.add_note("NOT EXPORTED.txt", &export.unreadable)?;
     }
@@ -153,6 +160,15 @@ impl Export {
         let records = mail.records(self.account, MailboxId(mailbox.id), uids).map_ok(|(_, record)| record);
         self.messages = ExportReader::new(mail, &self.state.budget, self.account, records.boxed());
         Ok(true)
+    }
+
+    async fn add_settings(&mut self) -> io::Result<()> {
+        self.check_session().await?;
+        let account = self.state.directory.account(self.account).await.map_err(io::Error::other)?;
+        let account = account.ok_or(io::ErrorKind::NotFound)?;
+        let settings = collect(&self.state, &account).await;
+        let settings = settings.map_err(|error| io::Error::other(error.into_view().message))?;
+        self.archive.add_note(AccountSettingsView::FILE_NAME, &serde_json::to_string_pretty(&settings)?)
     }
 
     async fn check_session(&mut self) -> io::Result<()> {

@@ -11,11 +11,14 @@ use sterna_node_jmap::console_script::{
     ActionKind, CONSOLE_SCRIPT, Comparison, ConsoleScript, FilterRule, Forwarding, Note, RuleAction,
     RuleCondition, RuleField,
 };
+use sterna_node_provision::administration::{AdminError, Cause};
 use sterna_storage_directory::{Account, Resolution, ScriptSet};
 use sterna_storage_mail::mailstore::MailboxName;
 use sterna_storage_types::{Address, Error, Timestamp};
 
 use crate::http::api::account::load_or_404;
+use crate::http::caller::Caller;
+use crate::http::confirmation::Confirmation;
 use crate::http::entity_tag::{IfMatch, Tagged};
 use crate::http::error::{ApiError, ApiResult, InField as _};
 use crate::http::extract::{ApiJson, ApiPath};
@@ -75,6 +78,10 @@ pub(in crate::http) struct FilterChange {
     rules: Option<Vec<FilterRule>>,
     /// Name of another script of the account that runs after the rules; empty for none.
     include: Option<String>,
+    /// The account's password. Only the webmail needs it, for a change that forwards further mail.
+    password: Option<String>,
+    /// Code of the second factor, with `password`.
+    code: Option<String>,
 }
 
 pub(in crate::http) async fn show(
@@ -106,18 +113,28 @@ async fn view(state: &ApiState, account: &Account, set: &ScriptSet) -> ApiResult
 
 pub(in crate::http) async fn update(
     state: Context,
+    caller: Caller,
     address: ApiPath<Address>,
     if_match: IfMatch,
     change: ApiJson<FilterChange>,
 ) -> ApiResult<Tagged<Json<WithPropagation<FilterView>>>> {
+    let mut change = change.0;
+    let is_from_webmail = caller.signed_in().is_some_and(|signed_in| signed_in.is_from_webmail);
+    // The other script may forward mail.
+    if is_from_webmail && change.include.is_some() {
+        return Err(ApiError::forbidden("this needs more rights than your account has").in_field("include"));
+    }
+    let password = change.password.take();
+    let code = change.code.take();
     let account = load_or_404(&state, &address.0).await?;
     let before = state.directory.script_set(account.id).await?;
     // `replace_scripts` fails if the scripts change after this check.
     if_match.0.check("the set of scripts", &before)?;
     let mut script = ConsoleScript::current(&before);
     let known: Vec<String> = targets(&mut script).into_iter().map(|(_, target)| target.clone()).collect();
-    let has_rules = change.0.rules.is_some();
-    apply(&mut script, change.0, &before)?;
+    let earlier = is_from_webmail.then(|| script.clone());
+    let has_rules = change.rules.is_some();
+    apply(&mut script, change, &before)?;
     let too_long =
         || ApiError::from(Error::TooLarge("the reply and the rules do not fit into a script".into()));
     // This limits the number of addresses that are looked up.
@@ -135,12 +152,36 @@ pub(in crate::http) async fn update(
     let text = script.write_within_limit().ok_or_else(too_long)?;
     let parsed = parse_within_budget(&text, || Script::parse(&text).map(drop)).await?;
     parsed.map_err(|error| ApiError::invalid(error.reason))?;
+    // This is the last check, because it uses up a code.
+    if earlier.is_some_and(|earlier| script.forwards_more_than(&earlier)) {
+        Box::pin(check_user(&state, &caller, password, code)).await?;
+    }
     let mut after = before.clone();
     script.activate(&mut after);
     state.directory.replace_scripts(account.id, &before, &after).await?;
     tracing::info!(account = %account.address, "mail filter scripts changed");
     let changed = view(&state, &account, &after).await?;
     Ok(Tagged::new(&after, state.changed(changed).await))
+}
+
+/// Fails unless the request has the user's password and code. A confirmed session is not enough, since a script in the
+/// webmail's page could wait for one. The error names no field after a login at an identity provider.
+async fn check_user(
+    state: &ApiState,
+    caller: &Caller,
+    password: Option<String>,
+    code: Option<String>,
+) -> ApiResult<()> {
+    let signed_in = caller.signed_in().ok_or_else(ApiError::unauthorized)?;
+    let source = signed_in.source.ok_or_else(ApiError::unauthorized)?;
+    let unconfirmed = || ApiError::from(AdminError::from(Cause::Unconfirmed));
+    if caller.session().is_some_and(|session| session.single_sign_on.is_some()) {
+        return Err(unconfirmed());
+    }
+    if password.is_none() {
+        return Err(unconfirmed().in_field("password"));
+    }
+    Confirmation { password, code, source, is_setup: false }.verify(state, caller, &signed_in.account).await
 }
 
 fn apply(script: &mut ConsoleScript, change: FilterChange, set: &ScriptSet) -> ApiResult<()> {

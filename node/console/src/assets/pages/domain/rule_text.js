@@ -39,7 +39,7 @@ export function textOf({ action, test, header, values }) {
 
 /**
  * @param {string} text
- * @returns {import('../../rule_list.js').Words}
+ * @returns {import('../../shared/rule_list.js').Words}
  */
 export function inWords(text) {
   const parts = partsOf(text);

@@ -1,11 +1,11 @@
 // @ts-check
 // The rules of a domain for incoming mail, and the dialog that edits one. Rules that are not edited keep their text.
 
+import { RuleList } from '../../account/filters.js';
 import { ApiError, call } from '../../client.js';
 import { fill, h } from '../../dom.js';
 import { dialog, fieldError } from '../../forms.js';
 import { t } from '../../i18n.js';
-import { RuleList } from '../../rule_list.js';
 import { saved } from '../../saved.js';
 import { card, cardTitle, choice, field } from '../../ui.js';
 import { actionNames, inWords, partsOf, textOf } from './rule_text.js';

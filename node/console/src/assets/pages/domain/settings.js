@@ -1,7 +1,7 @@
 // @ts-check
 // The general settings of a domain, and those for keeping and deleting its mail.
 
-import { t } from '../../i18n.js';
+import { languageOptions, t } from '../../i18n.js';
 import { settingsForm } from './settings_form.js';
 
 /**
@@ -24,6 +24,7 @@ export function generalSettings(domain, session) {
       { name: 'quota_octets', kind: 'size', ofServer: true, label: t('Quota'), hint: t('For all accounts together. Empty: no limit') },
       { name: 'company', ofServer: true, needsMailAccess: 'always', label: t('Company'), input: { maxlength: 63 },
         hint: t('Domains with the same name here share their address book, rooms and busy times') },
+      { name: 'language', label: t('Language of digests, invitations and notices'), options: [['', t('none')], ...languageOptions()] },
       { name: 'personal_aliases', kind: 'number', label: t('Aliases that each user may create'), input: { min: 0, max: 200, required: true } },
       { name: 'external_forwarding', kind: 'check', needsMailAccess: 'if strict',
         label: t('Users may forward their mail to other domains') },

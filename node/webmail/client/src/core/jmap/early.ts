@@ -4,7 +4,7 @@ interface EarlyResponses {
   /** Each resolves to the parsed body, or to `undefined` after a failure. */
   session?: Promise<unknown>;
   mailboxes?: Promise<unknown>;
-  chinese?: Promise<unknown>;
+  texts?: Promise<unknown>;
 }
 
 declare global {

@@ -126,6 +126,8 @@ export interface BodyArgs {
   fetchHTMLBodyValues?: boolean;
   fetchAllBodyValues?: boolean;
   maxBodyValueBytes?: number;
+  /** Sterna's own: replaces opaque signatures and winmail.dat with what they hold. */
+  unwrap?: boolean;
 }
 
 export interface EmailCondition {
@@ -141,6 +143,8 @@ export interface EmailCondition {
   hasKeyword?: string;
   notKeyword?: string;
   hasAttachment?: boolean;
+  /** Sterna's own. */
+  fileName?: string;
   text?: string;
   from?: string;
   to?: string;

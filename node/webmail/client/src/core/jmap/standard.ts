@@ -55,6 +55,8 @@ export interface SetResult<T> {
   notCreated?: Record<Id, SetError> | null;
   notUpdated?: Record<Id, SetError> | null;
   notDestroyed?: Record<Id, SetError> | null;
+  /** Sterna's own, for events and cards, if `withEtags` asks for it. */
+  oldEtags?: Record<Id, string>;
 }
 
 export interface QueryArgs<Condition> {

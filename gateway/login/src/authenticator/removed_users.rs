@@ -1,0 +1,173 @@
+//! Ends the sessions of users that were removed or disabled in LDAP or SQL. Neither announces such a change, so
+//! each node asks about the accounts that have logged in on it, or have used a browser's session there.
+
+use std::time::Duration;
+
+use futures::future::join_all;
+use sterna_storage_directory::Account;
+use sterna_storage_types::{AccountId, Result, boxed};
+
+use super::Authenticator;
+use crate::external::{EXTERNAL_USER_TTL, WatchedUser};
+use crate::metrics;
+
+/// Time between two checks whether LDAP or SQL still has the users that have logged in on a node.
+///
+/// Past the limit: all sessions of a removed or disabled user end.
+/// Test: `user_removed_from_ldap_loses_sessions`.
+const EXTERNAL_USER_CHECK_INTERVAL: Duration = Duration::from_secs(5 * 60);
+
+/// Users that one check may find missing in an LDAP directory or SQL database, even if it finds fewer others there.
+///
+/// Past the limit: the lookup counts as broken, an alert fires, and no session of its users ends.
+/// Test: `loss_of_most_users_is_implausible`.
+const MISSING_USERS: usize = 10;
+
+/// How long a browser's request waits for the first lookup of its user. A slow directory must not stop open sessions.
+const FIRST_LOOKUP_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// Returns whether a moved subtree, an emptied table or a lost right is more likely than that these users have left.
+fn is_implausible(missing: usize, found: usize) -> bool {
+    missing > MISSING_USERS.max(found)
+}
+
+#[boxed]
+impl Authenticator {
+    /// Checks each LDAP directory and SQL database for ever. Each has its own loop, so a slow one delays no other.
+    pub async fn follow_external_users(self) {
+        if self.shared.look_up_external_users {
+            join_all(self.shared.external.sources().map(|source| self.follow_source(source))).await;
+        }
+    }
+
+    /// Runs one round of [`Self::follow_external_users`] now.
+    pub async fn end_sessions_of_removed_users(&self) {
+        join_all(self.shared.external.sources().map(|source| self.check_source(source))).await;
+    }
+
+    /// Watches the user of a stored session that its own password has opened, and returns whether the session may be
+    /// used. Such a session can outlast the node that has checked the login, so a node looks up a user that it does
+    /// not watch yet. It looks up a refused one again after `EXTERNAL_USER_TTL`, for one request. Only the regular
+    /// check ends sessions.
+    pub async fn admit_stored_session(&self, account: &Account) -> bool {
+        let Some(source) = self.watched_source(account) else { return true };
+        let was_refused = match self.shared.watched_users.lock().get_mut(&account.id) {
+            None => false,
+            Some(watched) => match watched.refused {
+                None => return true,
+                Some(last) if last.elapsed() < EXTERNAL_USER_TTL => return false,
+                Some(_) => {
+                    *watched = WatchedUser::new(source, true);
+                    true
+                }
+            },
+        };
+        let look_up = Box::pin(self.shared.external.has_user(&self.shared.directory, account));
+        let answer = tokio::time::timeout(FIRST_LOOKUP_TIMEOUT, look_up).await;
+        let mut all = self.shared.watched_users.lock();
+        let watched = all.entry(account.id).or_insert_with(|| WatchedUser::new(source, was_refused));
+        // An outage changes nothing.
+        if let Ok(Some(is_found)) = answer {
+            *watched = WatchedUser::new(source, !is_found);
+        }
+        watched.refused.is_none()
+    }
+
+    /// Notes a login that depends on the account's user in LDAP or SQL, if it has its password there.
+    pub(super) fn note_external_login(&self, account: &Account) {
+        if let Some(source) = self.watched_source(account) {
+            self.shared.watched_users.lock().insert(account.id, WatchedUser::new(source, false));
+        }
+    }
+
+    /// Returns the index of the source that the account's sessions depend on, if there is one.
+    fn watched_source(&self, account: &Account) -> Option<usize> {
+        let is_watched = self.shared.look_up_external_users && account.password_hash.is_none();
+        is_watched.then(|| self.shared.external.source_of(account.address.domain())).flatten()
+    }
+
+    async fn follow_source(&self, source: usize) {
+        loop {
+            tokio::time::sleep(EXTERNAL_USER_CHECK_INTERVAL).await;
+            self.check_source(source).await;
+        }
+    }
+
+    /// Asks a source about each of its watched users, and ends all sessions, on all nodes, of those that are gone.
+    /// Sessions continue while no server answers. They also do if most users are missing.
+    async fn check_source(&self, source: usize) {
+        let mut missing = Vec::new();
+        let mut found = 0;
+        for id in self.watched_accounts(source) {
+            match self.is_user_found(id, source).await {
+                Ok(Some(true)) => found += 1,
+                Ok(Some(false)) => missing.push(id),
+                Ok(None) => {}
+                Err(error) => tracing::debug!(%error, account = %id, "cannot check a user in LDAP or SQL"),
+            }
+        }
+        let spares = is_implausible(missing.len(), found);
+        self.count_spared_users(source, if spares { missing.len() } else { 0 });
+        if spares {
+            // Meaning: one directory no longer finds most of its users on this node. `account` is one of them.
+            // Remedy: check the search and the rights of its login. If the users have left, disable their accounts.
+            tracing::warn!(
+                missing = missing.len(),
+                account = %missing[0],
+                "most users are missing in LDAP or SQL, no session ends"
+            );
+            return;
+        }
+        for id in missing {
+            // A login from now on adds the account again.
+            self.shared.watched_users.lock().remove(&id);
+            if self.shared.directory.end_sessions(id, None).await.is_ok() {
+                // Meaning: the lookup found no enabled user for an account that has logged in.
+                tracing::info!(account = %id, "sessions ended, user is missing or disabled in LDAP or SQL");
+            } else {
+                self.shared.watched_users.lock().insert(id, WatchedUser::new(source, true));
+            }
+        }
+    }
+
+    fn count_spared_users(&self, source: usize, count: usize) {
+        let mut all = self.shared.spared_users.lock();
+        all.insert(source, count);
+        metrics::set_spared_users(all.values().sum());
+    }
+
+    fn watched_accounts(&self, source: usize) -> Vec<AccountId> {
+        let all = self.shared.watched_users.lock();
+        all.iter().filter(|(_, watched)| watched.source == source).map(|(id, _)| *id).collect()
+    }
+
+    /// Returns `None` if no server answers, or if the account no longer depends on this source. It is then forgotten,
+    /// or left to the source of its new domain.
+    async fn is_user_found(&self, id: AccountId, source: usize) -> Result<Option<bool>> {
+        let directory = &self.shared.directory;
+        let account = directory.account(id).await?.filter(|account| account.may_log_in());
+        let current = account.as_ref().and_then(|account| self.watched_source(account));
+        let Some((account, current)) = account.zip(current) else {
+            self.shared.watched_users.lock().remove(&id);
+            return Ok(None);
+        };
+        if current != source {
+            self.shared.watched_users.lock().entry(id).and_modify(|watched| watched.source = current);
+            return Ok(None);
+        }
+        self.shared.external.forget_user(&account);
+        Ok(Box::pin(self.shared.external.has_user(directory, &account)).await)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn loss_of_most_users_is_implausible() {
+        assert!(!is_implausible(MISSING_USERS, 0));
+        assert!(is_implausible(MISSING_USERS + 1, MISSING_USERS));
+        assert!(!is_implausible(100, 100));
+    }
+}

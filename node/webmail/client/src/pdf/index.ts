@@ -1,0 +1,5 @@
+// The view of a PDF. docs/develop/decisions/0071 explains where the file is read.
+
+import { extraView } from "../ui";
+
+export const PdfView = extraView((loaded) => loaded.PdfView);
