@@ -38,7 +38,6 @@ LAST_RELEASE = list(RELEASES)[-1]
 # The tests that need one certain release, besides the upgrades under load.
 OF_RELEASE = {
     ("0.1", "raft"): ["first_release_keeps_objects_for_upgraded_node"],
-    ("0.1", "single"): ["mail_imported_by_first_release_is_followed"],
     ("0.2", "raft"): ["groups_grant_no_role_beside_older_nodes", "rolling_upgrade_holds_mail_and_copies_it"],
     ("0.3", "raft"): ["documents_stay_searchable_during_rolling_upgrade"],
     ("0.3", "single"): ["command_imports_alike_into_older_server"],
@@ -46,6 +45,7 @@ OF_RELEASE = {
     (LAST_RELEASE, "foundationdb"): ["last_release_refuses_foundationdb_that_serves_early"],
     (LAST_RELEASE, "single"): [
         "entries_of_other_release_stay_findable",
+        "mail_imported_by_last_release_is_followed",
         "mail_scheduled_before_upgrade_follows_no_ended_forward",
         "upgrade_indexes_existing_departments",
         "owner_deleted_by_other_release_leaves_no_rights",
@@ -86,6 +86,9 @@ MOVE_TESTS = [
     "cluster_moves_to_raft_while_it_serves",
     "foundationdb::interrupted_move::",
 ]
+# The tests that run in each browser.
+BROWSER_TESTS = ["office_content_survives_each_way", "hostile_mail_runs_and_requests_nothing"]
+BROWSERS = {"firefox": "Firefox", "webkit": "WebKitGTK"}
 
 
 def cells(form: str, *rows: str) -> tuple[tuple[str, str], ...]:
@@ -199,7 +202,9 @@ def foundationdb(steps: Steps) -> list[Part]:
     ]
     faults = Part("foundationdb-faults", "three nodes under load, with faults of nodes and of the database",
                   steps.tests(DATABASE_FAULTS), 4, cells(form, FAULTS), fault_seconds(180, 1800))
-    return [*(on_database(steps, part) for part in parts), on_database(steps, faults, is_disturbed=True)]
+    partitions = Part("foundationdb-partitions", "three nodes under load, with partitions of the database's network",
+                      steps.with_partitions(steps.tests(DATABASE_FAULTS)), 6, cells(form, PARTITIONS), fault_seconds(300, 1800))
+    return [*(on_database(steps, part) for part in (*parts, partitions)), on_database(steps, faults, is_disturbed=True)]
 
 
 def contents(steps: Steps) -> list[Part]:
@@ -220,8 +225,16 @@ def tours(steps: Steps) -> list[Part]:
     return [single, raft, on_database(steps, database), replace(chart, resource="kubernetes")]
 
 
+def browsers(steps: Steps) -> list[Part]:
+    tests = steps.tests(*BROWSER_TESTS)
+    return [
+        Part(f"browser-{engine}", f"office content and hostile mail in {name}", steps.in_browser(engine, tests), 4)
+        for engine, name in BROWSERS.items()
+    ]
+
+
 def thorough(steps: Steps) -> list[Part]:
-    return [Part("thorough", "all tests, with the repeats that CI leaves out", steps.all_tests, 50)]
+    return [Part("thorough", "all tests, with those that CI leaves out", steps.all_tests, 65)]
 
 
 def with_builds(steps: Steps) -> list[Part]:
@@ -257,5 +270,5 @@ def with_checks(steps: Steps) -> list[Part]:
 
 def all_parts(steps: Steps) -> list[Part]:
     """Returns the parts in the order in which they run."""
-    groups = (contents, tours, upgrades, helm, foundationdb, soak, simulations, thorough, with_builds, with_checks)
+    groups = (contents, tours, browsers, upgrades, helm, foundationdb, soak, simulations, thorough, with_builds, with_checks)
     return [part for group in groups for part in group(steps)]

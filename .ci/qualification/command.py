@@ -67,11 +67,12 @@ def parse_arguments() -> argparse.Namespace:
     add("--cluster-file", type=existing_file, metavar="FILE", help="of a database for tests; the parts leave their keys in it")
     add("--client-library", type=existing_file, metavar="FILE", help="libfdb_c.so (default: the system's)")
     add("--database-fault", type=existing_file, metavar="PROGRAM", help="disturbs the database, and returns when it works again")
+    add("--database-partition", type=existing_file, metavar="PROGRAM", help="the same for partitions; gets the process id of a node")
     arguments = parser.parse_intermixed_args()
     if arguments.trial and (arguments.write or arguments.keep):
         parser.error("--trial saves nothing, so it excludes --write and --keep")
-    if (arguments.client_library or arguments.database_fault) and not arguments.cluster_file:
-        parser.error("--client-library and --database-fault need --cluster-file")
+    if (arguments.client_library or arguments.database_fault or arguments.database_partition) and not arguments.cluster_file:
+        parser.error("--client-library, --database-fault and --database-partition need --cluster-file")
     if not 0 < arguments.seed < 2**32:
         parser.error("--seed must be at least 1, and less than 2^32")
     return arguments
@@ -115,7 +116,8 @@ def qualify(arguments: argparse.Namespace) -> int:
     workspace.folder.mkdir(parents=True, exist_ok=True)
     if arguments.trial and not arguments.list:
         workspace.folder = Path(tempfile.mkdtemp(prefix="trial-", dir=workspace.folder))
-    database = arguments.cluster_file and Database(arguments.cluster_file, arguments.client_library, arguments.database_fault)
+    programs = (arguments.database_fault, arguments.database_partition)
+    database = arguments.cluster_file and Database(arguments.cluster_file, arguments.client_library, *programs)
     steps = Steps(workspace, database)
     parts = all_parts(steps)
     chosen = choose(parts, arguments.parts, arguments.skip)

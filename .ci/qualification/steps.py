@@ -10,7 +10,7 @@ from pathlib import Path
 
 from .model import ROOT, Attempt, Failed, NotRun
 from .processes import POOL
-from .workspace import RELEASES, WITHOUT_WRAPPER, Workspace
+from .workspace import RELEASES, WITHOUT_WRAPPER, Workspace, in_shell
 
 Step = Callable[[Attempt], None]
 
@@ -61,6 +61,8 @@ class Database:
     library: Path | None
     # A program that disturbs the database, and returns when it works again.
     fault: Path | None
+    # A program that partitions its network, and returns when the database works again.
+    partition: Path | None
 
 
 @dataclass(frozen=True)
@@ -134,6 +136,16 @@ class Steps:
 
         return run
 
+    def in_browser(self, engine: str, step: Step) -> Step:
+        """Gives the tests of a step another browser than Chromium, and installs it."""
+
+        def run(attempt: Attempt) -> None:
+            self.workspace.build("browsers", [".ci/install", "browsers"])
+            attempt.variables["STERNA_BROWSER"] = engine
+            step(attempt)
+
+        return run
+
     def on_database(self, step: Step, is_disturbed: bool = False) -> Step:
         """Gives a step the real FoundationDB."""
 
@@ -154,6 +166,18 @@ class Steps:
             if is_disturbed and self.database.fault:
                 attempt.variables["STERNA_FDB_FAULT"] = str(self.database.fault)
                 attempt.result.database += " with faults of the database"
+            step(attempt)
+
+        return run
+
+    def with_partitions(self, step: Step) -> Step:
+        """Replaces the faults of a step on the real FoundationDB with partitions."""
+
+        def run(attempt: Attempt) -> None:
+            if not self.database or not self.database.partition:
+                raise NotRun("it needs --database-partition")
+            attempt.variables["STERNA_FDB_PARTITION"] = str(self.database.partition)
+            attempt.result.database += " with partitions"
             step(attempt)
 
         return run
@@ -183,7 +207,10 @@ class Steps:
     def chart(self, names: Sequence[str], previous: str | None = None) -> Step:
         def run(attempt: Attempt) -> None:
             arguments = ["--sterna", str(self.workspace.program(attempt)), "--only", ",".join(names)]
-            arguments += ["--previous", self.workspace.old_release(previous)] if previous else []
+            if previous:
+                # A new installation of today's chart has settings that the last release refuses.
+                commit = self.workspace.output_of(in_shell('echo "$last_release"'), {})
+                arguments += ["--previous", self.workspace.old_release(previous), "--previous-chart", commit]
             self.check_kubernetes()
             self.workspace.run(attempt, [KUBERNETES / "chart-test", *arguments], REMOVE_KUBERNETES)
 
