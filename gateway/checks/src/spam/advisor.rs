@@ -326,6 +326,21 @@ mod tests {
         assert!(store.take_outdated().is_empty());
     }
 
+    #[tokio::test]
+    async fn changed_lists_apply_to_next_message() {
+        let database = Database::new(MemoryEngine::new());
+        let store = SpamStore::new(database.clone(), database, ClusterKey::random());
+        let advisor = Advisor::new(store.clone(), true);
+        let ann = Learner { account: AccountId(2), domain: DomainId(1) };
+        let sender = Sender::claimed(b"From: a@far.example\r\n\r\n");
+        let blocking = async || advisor.blocking(&sender, vec![ann.account]).await.unwrap();
+        assert_eq!(blocking().await, []);
+        store.change_sender_lists(ann, &[("far.example".into(), Some(false))]).await.unwrap();
+        assert_eq!(blocking().await, [ann.account]);
+        store.change_sender_lists(ann, &[("far.example".into(), None)]).await.unwrap();
+        assert_eq!(blocking().await, []);
+    }
+
     #[tokio::test(start_paused = true)]
     async fn damaged_model_or_missing_key_gives_no_advice() {
         let database = Database::new(MemoryEngine::new());
