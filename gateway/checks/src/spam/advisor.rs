@@ -71,7 +71,8 @@ pub struct Advisor {
     store: SpamStore,
     /// If not set, only the users' lists count.
     is_learning: bool,
-    cache: Cache<Owner, Arc<Loaded>>,
+    /// By owner and [`SpamStore::lists_version`].
+    cache: Cache<(Owner, u64), Arc<Loaded>>,
 }
 
 /// Whose knowledge an explanation uses.
@@ -167,7 +168,8 @@ impl Advisor {
             }
             Ok::<_, Error>(Arc::new(loaded))
         };
-        match self.cache.try_load(owner, Box::pin(read)).await {
+        let key = (owner, self.store.lists_version(owner));
+        match self.cache.try_load(key, Box::pin(read)).await {
             Ok(loaded) => Ok(Some(loaded)),
             Err(error) if error.is_temporary() => Err(Arc::unwrap_or_clone(error)),
             Err(error) => {

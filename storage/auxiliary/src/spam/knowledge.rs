@@ -190,7 +190,9 @@ impl SpamStore {
             sealing.set(tx, key.clone(), &lists);
             Ok(lists)
         };
-        self.config.run_idempotent(change).await
+        let lists = self.config.run_idempotent(change).await?;
+        self.raise_lists_version(learner.account);
+        Ok(lists)
     }
 
     /// Deletes what an owner has learned. An account keeps its lists of senders.

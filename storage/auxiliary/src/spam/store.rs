@@ -2,16 +2,19 @@
 
 use std::collections::HashSet;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use parking_lot::Mutex;
 use sterna_storage_kv::{DataFormat, Database};
-use sterna_storage_types::{ClusterKey, Result, Timestamp, boxed};
+use sterna_storage_types::{AccountId, ClusterKey, Result, Timestamp, boxed};
 
 use super::records::Owner;
 use super::sealing::Sealer;
 
 /// Maximum owners that a process remembers as outdated. Others are noted again with their next message.
 const OUTDATED_OWNERS: usize = 100;
+/// Number of counters for changes of sender lists. Accounts share them, so that their memory is fixed.
+const LIST_VERSIONS: usize = 1024;
 
 /// Stores examples, models, reputation and lists of senders. Cheap to clone.
 #[derive(Clone)]
@@ -21,6 +24,7 @@ pub struct SpamStore {
     pub(super) sealer: Arc<Sealer>,
     /// The owners with models of an earlier release that this process has lately used.
     outdated: Arc<Mutex<HashSet<Owner>>>,
+    list_versions: Arc<[AtomicU64; LIST_VERSIONS]>,
 }
 
 #[boxed]
@@ -33,6 +37,7 @@ impl SpamStore {
             sealer: Arc::new(Sealer::new(config.clone(), cluster_key)),
             config,
             outdated: Arc::default(),
+            list_versions: Arc::new([const { AtomicU64::new(0) }; LIST_VERSIONS]),
         }
     }
 
@@ -57,6 +62,23 @@ impl SpamStore {
     /// Returns the noted owners, and forgets them.
     pub fn take_outdated(&self) -> HashSet<Owner> {
         std::mem::take(&mut *self.outdated.lock())
+    }
+
+    /// Returns a number that rises at least whenever [`Self::change_sender_lists`] of this handle or its clones has
+    /// succeeded for the owner. A cache must take it before it reads the lists.
+    pub fn lists_version(&self, owner: Owner) -> u64 {
+        match owner {
+            Owner::Account(account) => self.list_version_of(account).load(Ordering::Acquire),
+            Owner::Domain(_) => 0,
+        }
+    }
+
+    pub(super) fn raise_lists_version(&self, account: AccountId) {
+        self.list_version_of(account).fetch_add(1, Ordering::Release);
+    }
+
+    fn list_version_of(&self, account: AccountId) -> &AtomicU64 {
+        &self.list_versions[account.0 as usize % LIST_VERSIONS]
     }
 
     /// Returns the time of the store clock.
