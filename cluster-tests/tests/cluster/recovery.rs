@@ -123,6 +123,36 @@ fn old_copy_gets_no_vote_without_quorum() {
     assert_has(&cluster.nodes[2], "ann", &["before".into()]);
 }
 
+#[test]
+fn copy_made_during_rejoin_becomes_voter_again() {
+    let mut cluster = TestCluster::start(&["ann"]);
+    cluster.nodes[2].kill();
+    let first = DataCopy::of(&cluster.nodes[2]);
+    cluster.nodes[2].run();
+    // Without a quorum, the new folders stay empty.
+    cluster.nodes[1..].iter_mut().for_each(TestServer::kill);
+    first.put_back(&cluster.nodes[2]);
+    cluster.nodes[2].launch();
+    wait_for("the other node to show the old copy", || {
+        (cluster.status(0)["nodes"][2]["state"] == "old copy").then_some(())
+    });
+    cluster.nodes[2].kill();
+    let during_rejoin = DataCopy::of(&cluster.nodes[2]);
+    cluster.nodes[1..].iter_mut().for_each(TestServer::launch);
+    cluster.nodes.iter_mut().for_each(TestServer::await_ready);
+    deliver(&cluster.nodes[2], "ann", "before");
+
+    cluster.nodes[2].kill();
+    during_rejoin.put_back(&cluster.nodes[2]);
+    let replaced = |node: &TestServer| node.log().matches("data found and moved aside").count();
+    let earlier = replaced(&cluster.nodes[2]);
+    cluster.nodes[2].run();
+    assert_eq!(replaced(&cluster.nodes[2]), earlier + 2, "both folders are old copies");
+    cluster.nodes[1].kill();
+    deliver(&cluster.nodes[0], "ann", "two of three");
+    assert_has(&cluster.nodes[2], "ann", &["before".into(), "two of three".into()]);
+}
+
 /// All nodes get old copies of their data, as when snapshots of all machines are restored.
 #[test]
 fn cluster_of_old_copies_waits_for_recovery() {

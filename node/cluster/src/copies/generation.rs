@@ -297,7 +297,7 @@ mod tests {
     use crate::lifecycle::offline::NoTransport;
 
     struct Data {
-        _folder: tempfile::TempDir,
+        folder: tempfile::TempDir,
         bucket: Bucket,
         groups: [GroupConfig; 2],
     }
@@ -314,7 +314,7 @@ mod tests {
                 let opened = Group::open(group.clone(), std::sync::Arc::new(NoTransport)).await;
                 opened.expect("opens").close().await;
             }
-            Self { _folder: folder, bucket, groups }
+            Self { folder, bucket, groups }
         }
 
         fn folders(&self) -> [ReplicaFolder; 2] {
@@ -334,6 +334,29 @@ mod tests {
         async fn witnessed(&self) -> Option<u64> {
             self.start().witnessed().await.expect("reads")
         }
+
+        async fn mail_incarnation(&self) -> u64 {
+            let group = Group::open(self.groups[1].clone(), Arc::new(NoTransport)).await.expect("opens");
+            group.close().await;
+            group.incarnation()
+        }
+
+        /// Makes reads of the bucket's generation fail, until it is written again.
+        fn break_bucket(&self) {
+            let files = std::fs::read_dir(self.folder.path().join("bodies")).expect("lists");
+            let mut paths = files.flatten().map(|file| file.path());
+            let path = paths.find(|path| path.to_string_lossy().ends_with("-3")).expect("a generation");
+            std::fs::write(path, "x").expect("writes");
+        }
+    }
+
+    /// Lets another node report that it remembers this generation of the node's data.
+    fn remind(generation: &Generation, remembered: u64) {
+        let earlier = StatedData::default();
+        earlier.set_generation(remembered);
+        let other = StatedData::default();
+        other.heard(NodeId(3), earlier.statement_to(NodeId(1)));
+        generation.stated.heard(NodeId(1), other.statement_to(NodeId(3)));
     }
 
     /// Raising the generation writes two folders and then the bucket. It may be interrupted after any of
@@ -397,10 +420,6 @@ mod tests {
     #[tokio::test]
     async fn count_in_new_bucket_makes_no_old_copy() {
         let data = Data::new().await;
-        let earlier = StatedData::default();
-        earlier.set_generation(500);
-        let other = StatedData::default();
-        other.heard(NodeId(3), earlier.statement_to(NodeId(1)));
         // After a promotion, the node runs without reaching the other node, and crashes.
         data.folders()
             .iter()
@@ -408,7 +427,7 @@ mod tests {
         data.start().raise().await.expect("raises");
 
         let generation = data.start();
-        let introduction = async { generation.stated.heard(NodeId(1), other.statement_to(NodeId(3))) };
+        let introduction = async { remind(&generation, 500) };
         generation.begin(introduction).await.expect("begins");
         assert_eq!(data.old_copies(), [false, false]);
         generation.raise().await.expect("raises");
@@ -419,14 +438,9 @@ mod tests {
     #[tokio::test]
     async fn copy_put_back_again_succeeds_last_folder() {
         let data = Data::new().await;
-        let incarnation = async || {
-            let group = Group::open(data.groups[1].clone(), Arc::new(NoTransport)).await.expect("opens");
-            group.close().await;
-            group.incarnation()
-        };
         let [_, folder] = data.folders();
         data.start().raise().await.expect("raises");
-        let mut last = incarnation().await;
+        let mut last = data.mail_incarnation().await;
         data.start().raise().await.expect("raises");
         folder.set_generation(1).expect("writes");
         for round in 0..12 {
@@ -436,11 +450,55 @@ mod tests {
                     .expect("replaces");
             }
             data.start().begin(ready(())).await.expect("begins");
-            let next = incarnation().await;
+            let next = data.mail_incarnation().await;
             assert!((1..=1 << 48).contains(&next.wrapping_sub(last)), "round {round}: {next} after {last}");
             last = next;
             folder.restore_old_copy().expect("puts back");
         }
+    }
+
+    #[tokio::test]
+    async fn copy_found_without_bucket_succeeds_last_folder() {
+        let data = Data::new().await;
+        let [_, folder] = data.folders();
+        for _ in 0..5 {
+            data.start().raise().await.expect("raises");
+        }
+        folder.set_generation(1).expect("writes");
+        data.start().begin(ready(())).await.expect("begins");
+        let last = data.mail_incarnation().await;
+        let witnessed = data.witnessed().await.expect("written");
+
+        folder.restore_old_copy().expect("puts back");
+        folder.set_generation(1).expect("writes");
+        data.break_bucket();
+        let generation = data.start();
+        // The other node has missed the rebuild. The bucket returns after the first request has failed.
+        let introduction = async {
+            remind(&generation, 2);
+            generation.witness(witnessed).await.expect("writes");
+        };
+        generation.begin(introduction).await.expect("begins");
+        assert_eq!(data.old_copies(), [false, true]);
+        let next = data.mail_incarnation().await;
+        assert!((1..=1 << 48).contains(&next.wrapping_sub(last)), "{next} after {last}");
+    }
+
+    #[tokio::test]
+    async fn replaced_folders_keep_count_in_new_bucket() {
+        let data = Data::new().await;
+        for folder in data.folders() {
+            folder.set_generation(500).expect("writes");
+            folder.replace().expect("replaces");
+        }
+        data.start().raise().await.expect("raises");
+        assert_eq!(data.witnessed().await, Some(501));
+        data.folders().iter().for_each(|folder| folder.delete_old_copy().expect("deletes"));
+
+        data.break_bucket();
+        let generation = data.start();
+        generation.begin(async { remind(&generation, 500) }).await.expect("begins");
+        assert_eq!(data.old_copies(), [false, false]);
     }
 
     #[tokio::test]

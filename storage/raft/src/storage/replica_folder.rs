@@ -222,4 +222,25 @@ mod tests {
         assert_eq!(folder.generation().expect("reads"), Some(4));
         assert!(config.path.join("log").exists() && !folder.old_copy().exists());
     }
+
+    #[test]
+    fn old_copy_stays_until_its_successor_votes() {
+        // The successor is no member yet, a learner, or a voter.
+        for (voters, kept) in [(None, "first"), (Some(0), "first"), (Some(3), "second")] {
+            let data = tempfile::tempdir().expect("a folder");
+            let config = GroupConfig::new("mail", data.path().join("mail"), NodeId(3));
+            let folder = ReplicaFolder::of(&config);
+            fs::create_dir(&config.path).expect("makes");
+            identity::open(&config.path, "mail", NodeId(3)).expect("makes");
+            fs::write(config.path.join("log"), "first").expect("writes");
+            folder.replace().expect("replaces");
+            fs::write(config.path.join("log"), "second").expect("writes");
+            if let Some(voters) = voters {
+                folder.set_voters(voters).expect("writes");
+            }
+            folder.replace_at(7).expect("replaces");
+            assert_eq!(fs::read_to_string(folder.old_copy().join("log")).expect("reads"), kept);
+            assert!(folder.exists() && !config.path.join("log").exists());
+        }
+    }
 }
