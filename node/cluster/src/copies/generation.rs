@@ -276,7 +276,7 @@ fn replace_or_raise(folders: &[ReplicaFolder], witnessed: u64) -> Result<u64> {
             "old copy of this node's data found and moved aside: the other nodes have to copy their state to this one. \
              If all nodes have old copies and no other region was promoted, run `sterna cluster recover` on one of them"
         );
-        folder.replace_at(witnessed)?;
+        folder.replace_at(next)?;
     }
     Ok(next)
 }
@@ -420,7 +420,7 @@ mod tests {
     #[tokio::test]
     async fn count_in_new_bucket_makes_no_old_copy() {
         let data = Data::new().await;
-        // After a promotion, the node runs without reaching the other node, and crashes.
+        // The folders have no number. The node runs without reaching the other node, and crashes.
         data.folders()
             .iter()
             .for_each(|folder| folder.set_generation(ReplicaFolder::CURRENT).expect("writes"));

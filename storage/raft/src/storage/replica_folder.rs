@@ -11,7 +11,7 @@
 //! | `mail` | the replica |
 //! | `mail.old-copy` | an old copy; exists until the node is a member again |
 //! | `mail.unfinished` | an empty replica that is about to take the place of an old copy |
-//! | `mail.deleted` | an old copy that is being deleted |
+//! | `mail.deleted` | an old copy or a replica that is being deleted |
 
 use std::fs;
 use std::io::{self, ErrorKind};
@@ -34,8 +34,8 @@ pub struct ReplicaFolder(PathBuf);
 
 impl ReplicaFolder {
     /// A special generation value. A folder with this value counts as up to date until the next generation is
-    /// written to it. The value marks an empty replica, or a replica that an operator has chosen to keep
-    /// using.
+    /// written to it. The value marks a replica that an operator has chosen to keep using, or an empty replica
+    /// that an earlier release has created.
     pub const CURRENT: u64 = u64::MAX;
 
     /// Returns the folder of this group.
@@ -113,33 +113,46 @@ impl ReplicaFolder {
         wal::accept_lost_end(&self.0.join("log"))
     }
 
-    /// Moves the replica aside and puts an empty replica in its place. The new replica has the generation
-    /// [`Self::CURRENT`]. After a crash at any point, either the old copy is still in place, or
-    /// [`ReplicaFolder::resume`] completes the replacement.
+    /// Moves the replica aside and puts an empty replica in its place. The new replica takes over the generation,
+    /// so that the count goes on, and a copy of it is found to be old like any other. After a crash at any point,
+    /// either the old copy is still in place, or [`ReplicaFolder::resume`] completes the replacement.
+    ///
+    /// The old copy of an unfinished replacement stays, unless the replica has become a voter since. It has the
+    /// node's role, and possibly its only data.
     pub fn replace(&self) -> Result<()> {
-        self.replace_with(&ReplicaIdentity::successor)
+        self.replace_with(&ReplicaIdentity::successor, self.generation().ok().flatten())
     }
 
-    /// As [`Self::replace`], for an old copy of a node that has reached `generation`. The new replica also
-    /// succeeds the replicas that the node has had since the copy was made.
+    /// As [`Self::replace`], for an old copy of a node that has reached `generation`. The new replica gets that
+    /// generation, and also succeeds the replicas that the node has had since the copy was made.
     pub fn replace_at(&self, generation: u64) -> Result<()> {
-        self.replace_with(&|identity| identity.successor_at(generation))
+        self.replace_with(&|identity| identity.successor_at(generation), Some(generation))
     }
 
-    fn replace_with(&self, successor: &dyn Fn(ReplicaIdentity) -> ReplicaIdentity) -> Result<()> {
+    fn replace_with(
+        &self,
+        successor: &dyn Fn(ReplicaIdentity) -> ReplicaIdentity,
+        generation: Option<u64>,
+    ) -> Result<()> {
         let Some(identity) = ReplicaIdentity::load(&self.0)? else {
             return Err(Error::Corrupt(format!("{} has no file \"identity\"", self.0.display()).into()));
         };
         let unfinished = Self(self.beside("unfinished"));
         remove(&unfinished.0)?;
         durable_fs::create_folder(&unfinished.0)?;
-        unfinished.set_generation(Self::CURRENT)?;
+        if let Some(generation) = generation {
+            unfinished.set_generation(generation)?;
+        }
         successor(identity).save(&unfinished.0)?;
-        // An old copy from an earlier replacement is no longer needed, because the folder that replaced it
-        // had already begun to receive the group's state.
-        self.delete_old_copy()?;
-        self.rename(&self.0, &self.old_copy())?;
-        self.rename(&unfinished.0, &self.0)
+        if self.was_voter() == Some(true) {
+            self.delete_old_copy()?;
+        }
+        let deleted = self.beside("deleted");
+        remove(&deleted)?;
+        let aside = if self.old_copy().exists() { deleted.clone() } else { self.old_copy() };
+        self.rename(&self.0, &aside)?;
+        self.rename(&unfinished.0, &self.0)?;
+        Ok(remove(&deleted)?)
     }
 
     /// Returns the folder of an old copy.
@@ -209,14 +222,14 @@ mod tests {
         fs::write(config.path.join("log"), "entries").expect("writes");
         folder.set_generation(4).expect("writes");
         folder.replace().expect("replaces");
-        assert_eq!(folder.generation().expect("reads"), Some(ReplicaFolder::CURRENT));
+        assert_eq!(folder.generation().expect("reads"), Some(4));
         assert!(!config.path.join("log").exists() && folder.old_copy().join("log").exists());
         let second = identity::open(&config.path, "mail", NodeId(3)).expect("reads").incarnation;
         assert!(identity::has_replaced(first, second));
         // Simulate a crash between the two renames.
         fs::rename(&config.path, folder.beside("unfinished")).expect("moves");
         folder.resume().expect("continues");
-        assert_eq!(folder.generation().expect("reads"), Some(ReplicaFolder::CURRENT));
+        assert_eq!(folder.generation().expect("reads"), Some(4));
         fs::create_dir(folder.beside("deleted")).expect("makes");
         folder.restore_old_copy().expect("restores");
         assert_eq!(folder.generation().expect("reads"), Some(4));
