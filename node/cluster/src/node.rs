@@ -116,7 +116,7 @@ impl ClusterNode {
         let answers = Arc::new(GroupRegistry::default());
 
         let placement = Placement::open(config, &folder, identity.cluster)?;
-        let generation = begin_generation(&placement, identity, &peers, &caller).await?;
+        let generation = begin_generation(&placement, identity, &peers, &caller, &readiness).await?;
         // The answers name the nodes that the groups must neither call nor accept. A node with a generation has
         // just asked.
         if generation.is_none() && !placement.is_frozen() {
@@ -593,12 +593,13 @@ async fn begin_generation(
     identity: Identity,
     peers: &NodeTable,
     caller: &RpcClient,
+    readiness: &Readiness,
 ) -> anyhow::Result<Option<Arc<Generation>>> {
     let config = &placement.config;
     if placement.is_frozen() || config.cluster.frontend || !config.metadata.involves(MetadataEngine::Raft) {
         return Ok(None);
     }
-    let generation = Generation::open(config, identity, peers.stated().clone()).await?;
+    let generation = Generation::open(config, identity, peers.stated().clone(), readiness.clone()).await?;
     let compared = generation.begin(caller.introduce(identity.node)).await;
     compared.context("comparing the data folder with the bucket")?;
     Ok(Some(Arc::new(generation)))

@@ -53,6 +53,8 @@ struct Inner {
     commits: OnceLock<Arc<CommitActivity>>,
     is_mx_open: watch::Sender<bool>,
     is_primary: AtomicBool,
+    /// Whether the start has had to wait before it could open the Raft groups.
+    is_blocked: watch::Sender<bool>,
     /// How long this node of a backup region has had no second place for new mail.
     isolation: Mutex<Duration>,
 }
@@ -68,6 +70,7 @@ impl Default for Inner {
             commits,
             is_mx_open: watch::Sender::new(true),
             is_primary: AtomicBool::new(false),
+            is_blocked: watch::Sender::new(false),
             isolation: Mutex::default(),
         }
     }
@@ -112,6 +115,18 @@ impl Readiness {
         if let Phase::Starting(current) = &mut *phase {
             *current = text.into();
         }
+    }
+
+    /// Like [`Self::set_startup_phase`], for a wait without a timeout before the Raft groups are open.
+    pub(crate) fn set_blocked(&self, text: &'static str) {
+        self.set_startup_phase(text);
+        self.inner.is_blocked.send_replace(true);
+    }
+
+    /// Resolves once the start has had to wait before it could open the Raft groups.
+    pub async fn wait_blocked(&self) {
+        // This cannot fail, because `self` owns the sender.
+        let _ = self.inner.is_blocked.subscribe().wait_for(|is_blocked| *is_blocked).await;
     }
 
     /// Records that all ports are bound and the stores are open.

@@ -128,7 +128,18 @@ impl Node {
                         return Ok(None);
                     }
                 }
-                Some(ClusterNode::start(config, readiness.clone()).await?)
+                // Any other start finishes opening the groups, and closes them in order.
+                let given_up = async {
+                    readiness.wait_blocked().await;
+                    signals.end.recv().await;
+                };
+                tokio::select! {
+                    started = ClusterNode::start(config, readiness.clone()) => Some(started?),
+                    () = given_up => {
+                        tracing::info!("shutdown requested while this node waited for the bucket");
+                        return Ok(None);
+                    }
+                }
             }
         };
         let budget = Budget::new(config.limits.session_octets)

@@ -10,9 +10,10 @@
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use anyhow::Context;
+use sterna_gateway_net::log_rate_limit::LogRateLimit;
 use sterna_node_config::{Config, body_storage};
 use sterna_storage_bodies::Bucket;
 use sterna_storage_kv::damage;
@@ -21,8 +22,10 @@ use sterna_storage_raft::ReplicaFolder;
 use sterna_storage_types::{Error, Result};
 use tokio::sync::watch;
 
+use crate::copies::old_copies::WAITING_LOG_INTERVAL;
 use crate::groups::{CONFIG_GROUP, MAIL_GROUP, group_config};
 use crate::pki::identity::Identity;
+use crate::readiness::Readiness;
 use crate::stated_data::StatedData;
 
 /// How often a node raises the generation of its data. The generation is a counter that is stored both in the
@@ -38,6 +41,8 @@ const LAST_GENERATION_TIMEOUT: Duration = Duration::from_secs(3);
 /// By how much `sterna cluster recover` raises the generation of lost nodes. Interrupted starts can raise the
 /// generation in a node's folder above the one in the bucket, but never by this much.
 const SKIPPED_GENERATIONS: u64 = 1 << 32;
+/// The generation of an old copy that waits for its replacement. The count begins above it.
+const KNOWN_OLD: u64 = 0;
 
 /// The generation of this node's data.
 pub(crate) struct Generation {
@@ -50,6 +55,7 @@ pub(crate) struct Generation {
     /// of that earlier folder, and does not let the node vote with the new one.
     created: Vec<PathBuf>,
     stated: StatedData,
+    readiness: Readiness,
     /// The generation that this process last wrote to the folders; 0 before that.
     written: AtomicU64,
     /// Whether the folders' generations have been compared with the bucket's generation since the node
@@ -67,6 +73,7 @@ impl Generation {
         config: &Config,
         identity: Identity,
         stated: StatedData,
+        readiness: Readiness,
     ) -> anyhow::Result<Self> {
         let bucket = body_storage::open(config, false).await.context("opening the bodies")?;
         let folders = [CONFIG_GROUP, MAIL_GROUP]
@@ -74,10 +81,16 @@ impl Generation {
         for folder in &folders {
             folder.resume().context("opening the folders of the Raft groups")?;
         }
-        Ok(Self::new(identity, bucket, folders, stated))
+        Ok(Self::new(identity, bucket, folders, stated, readiness))
     }
 
-    fn new(identity: Identity, bucket: Bucket, folders: [ReplicaFolder; 2], stated: StatedData) -> Self {
+    fn new(
+        identity: Identity,
+        bucket: Bucket,
+        folders: [ReplicaFolder; 2],
+        stated: StatedData,
+        readiness: Readiness,
+    ) -> Self {
         let is_compared = AtomicBool::new(false);
         let is_outdated = watch::Sender::new(false);
         let created = folders.iter().filter(|folder| !folder.exists()).map(ReplicaFolder::old_copy).collect();
@@ -87,6 +100,7 @@ impl Generation {
             folders,
             created,
             stated,
+            readiness,
             written: AtomicU64::new(0),
             is_compared,
             is_outdated,
@@ -97,44 +111,91 @@ impl Generation {
     /// the groups are opened.
     ///
     /// Awaits `introduction`, which connects to the other nodes. The generation that they remember for this node
-    /// counts only if the bucket is unavailable; `worker` then compares the folders with the bucket later. It can be
-    /// too high: in a new bucket, the count begins again if no folder has kept its number.
+    /// counts only if the bucket is unavailable. If it reveals an old copy, the call waits for the bucket.
+    /// Otherwise `worker` compares the folders with the bucket later.
     pub(crate) async fn begin(&self, introduction: impl Future<Output = ()>) -> Result<()> {
         let witnessed = self.witnessed().await;
         introduction.await;
-        match witnessed {
-            Ok(Some(witnessed)) => {
-                let next = self.compare(witnessed).await?;
-                self.is_compared.store(true, Ordering::Release);
-                if let Err(error) = self.witness(next).await {
-                    // Meaning: an old copy of the data folder may be harder to recognize.
-                    // Remedy: nothing, unless it repeats.
-                    tracing::warn!(%error, "cannot save the generation of this node's data, trying again later");
-                }
-            }
-            // The bucket has no generation for this node, so the node is starting for the first time with
-            // this release or with this bucket.
-            Ok(None) => {}
-            Err(error) => {
-                // Meaning: the node starts without this check.
-                // Remedy: check the bucket.
-                tracing::warn!(
-                    %error,
-                    "bucket unavailable, will check later whether the data folder is an old copy"
-                );
-                if let Some(remembered) = self.stated.remembered() {
-                    self.compare(remembered).await?;
-                }
+        let has_answer = witnessed.is_ok();
+        let expected = witnessed.unwrap_or_else(|error| {
+            // Meaning: the node starts without this check.
+            // Remedy: check the bucket.
+            tracing::warn!(%error, "bucket unavailable, will check later whether the data folder is an old copy");
+            self.stated.remembered()
+        });
+        let is_marked = self.folders.iter().any(|folder| matches!(folder.generation(), Ok(Some(KNOWN_OLD))));
+        // There is nothing to compare with at the first start with this release or with this bucket.
+        let Some(expected) = expected.or(is_marked.then_some(KNOWN_OLD + 1)) else { return Ok(()) };
+        let folders = self.folders.clone();
+        let known = blocking(move || generations(&folders, None)).await?;
+        if known.iter().any(|(_, generation)| is_old(*generation, Some(expected))) {
+            return self.replace_old_copies(known, expected).await;
+        }
+        let next = next_generation(&known, Some(expected));
+        write(known, next).await?;
+        self.note_written(next);
+        if has_answer {
+            self.is_compared.store(true, Ordering::Release);
+            if let Err(error) = self.witness(next).await {
+                // Meaning: an old copy of the data folder may be harder to recognize.
+                // Remedy: nothing, unless it repeats.
+                tracing::warn!(%error, "cannot save the generation of this node's data, trying again later");
             }
         }
         Ok(())
     }
 
-    async fn compare(&self, witnessed: u64) -> Result<u64> {
-        let folders = self.folders.clone();
-        let next = blocking(move || replace_or_raise(&folders, witnessed)).await?;
+    /// Replaces the old copies by empty folders, and raises the generation. A group accepts a new folder only if
+    /// its generation is higher than that of each earlier replacement. The other nodes may have missed one, so the
+    /// generation is read from the bucket, and saved there before a folder gets it.
+    async fn replace_old_copies(
+        &self,
+        known: Vec<(ReplicaFolder, Option<u64>)>,
+        expected: u64,
+    ) -> Result<()> {
+        // The other nodes may forget their number before the bucket answers.
+        let found =
+            known.iter().filter(|(_, generation)| is_old(*generation, Some(expected))).cloned().collect();
+        write(found, KNOWN_OLD).await?;
+        let witnessed = self.await_bucket(|| self.witnessed_if_owned()).await;
+        let expected = witnessed.map_or(expected, |witnessed| witnessed.max(expected));
+        let next = next_generation(&known, Some(expected));
+        let (old, current): (Vec<_>, Vec<_>) =
+            known.into_iter().partition(|(_, generation)| is_old(*generation, Some(expected)));
+        write(current, next).await?;
+        self.await_bucket(|| self.witness(next)).await;
+        for (folder, generation) in old {
+            // Meaning: a snapshot or backup of the data folder was put back.
+            // Remedy: nothing, provided that the other nodes are running: they [copy their
+            // state](docs/operate/recovery.md#old-copies-of-a-data-folder) to this one.
+            tracing::error!(
+                folder = %folder.old_copy().display(), ?generation, expected,
+                "old copy of this node's data found and moved aside: the other nodes have to copy their state to this one. \
+                 If all nodes have old copies and no other region was promoted, run `sterna cluster recover` on one of them"
+            );
+            blocking(move || folder.replace_at(next)).await?;
+        }
         self.note_written(next);
-        Ok(next)
+        self.is_compared.store(true, Ordering::Release);
+        Ok(())
+    }
+
+    /// Repeats a request to the bucket until it succeeds.
+    async fn await_bucket<T, F: Future<Output = Result<T>>>(&self, request: impl Fn() -> F) -> T {
+        let said = LogRateLimit::new(WAITING_LOG_INTERVAL);
+        loop {
+            let error = match request().await {
+                Ok(answer) => return answer,
+                Err(error) => error,
+            };
+            if said.allow(Instant::now()).is_some() {
+                // Meaning: the node cannot replace the copy without the bucket or shared folder.
+                // Remedy: check the bucket.
+                tracing::warn!(%error, "old copy of this node's data found, waiting for the bucket");
+            }
+            self.readiness.set_blocked("old copy of this node's data found, waiting for the bucket");
+            tokio::time::sleep(GENERATION_RETRY_INTERVAL).await;
+        }
     }
 
     /// Returns the worker that raises the generation at intervals. If the folders could not be compared with the
@@ -175,7 +236,7 @@ impl Generation {
     }
 
     async fn raise(&self) -> Result<()> {
-        let witnessed = self.witnessed().await?;
+        let witnessed = self.witnessed_if_owned().await?;
         let folders = self.folders.clone();
         let written = Some(self.written.load(Ordering::Acquire)).filter(|written| *written > 0);
         let known = blocking(move || generations(&folders, written)).await?;
@@ -187,12 +248,9 @@ impl Generation {
             self.is_outdated.send_replace(true);
             return Ok(());
         }
-        if witnessed.is_none() {
-            ensure_owned(&self.bucket).await?;
-        }
         // Otherwise a start without the bucket could take current folders for an old copy.
         let next = next_generation(&known, witnessed.max(self.stated.remembered()));
-        blocking(move || known.iter().try_for_each(|(folder, _)| folder.set_generation(next))).await?;
+        write(known, next).await?;
         self.note_written(next);
         self.witness(next).await?;
         self.is_compared.store(true, Ordering::Release);
@@ -206,6 +264,14 @@ impl Generation {
 
     async fn witnessed(&self) -> Result<Option<u64>> {
         self.bucket.generation(self.identity.cluster.0, self.identity.node.0).await
+    }
+
+    async fn witnessed_if_owned(&self) -> Result<Option<u64>> {
+        let witnessed = self.witnessed().await?;
+        if witnessed.is_none() {
+            ensure_owned(&self.bucket).await?;
+        }
+        Ok(witnessed)
     }
 
     async fn witness(&self, generation: u64) -> Result<()> {
@@ -258,27 +324,8 @@ fn next_generation(known: &[(ReplicaFolder, Option<u64>)], witnessed: Option<u64
     highest.map_or(1, |highest| highest.saturating_add(1).min(ReplicaFolder::CURRENT - 1))
 }
 
-/// Replaces old copies by empty folders, and writes the next generation to the other folders. Returns that
-/// generation.
-fn replace_or_raise(folders: &[ReplicaFolder], witnessed: u64) -> Result<u64> {
-    let known = generations(folders, None)?;
-    let next = next_generation(&known, Some(witnessed));
-    for (folder, generation) in known {
-        if !is_old(generation, Some(witnessed)) {
-            folder.set_generation(next)?;
-            continue;
-        }
-        // Meaning: a snapshot or backup of the data folder was put back.
-        // Remedy: nothing, provided that the other nodes are running: they [copy their
-        // state](docs/operate/recovery.md#old-copies-of-a-data-folder) to this one.
-        tracing::error!(
-            folder = %folder.old_copy().display(), ?generation, expected = witnessed,
-            "old copy of this node's data found and moved aside: the other nodes have to copy their state to this one. \
-             If all nodes have old copies and no other region was promoted, run `sterna cluster recover` on one of them"
-        );
-        folder.replace_at(next)?;
-    }
-    Ok(next)
+async fn write(folders: Vec<(ReplicaFolder, Option<u64>)>, generation: u64) -> Result<()> {
+    blocking(move || folders.iter().try_for_each(|(folder, _)| folder.set_generation(generation))).await
 }
 
 async fn blocking<T: Send + 'static>(work: impl FnOnce() -> Result<T> + Send + 'static) -> Result<T> {
@@ -324,7 +371,13 @@ mod tests {
         /// Creates the `Generation` as a starting process does.
         fn start(&self) -> Generation {
             let identity = Identity { cluster: ClusterId([7; 16]), node: NodeId(3) };
-            Generation::new(identity, self.bucket.clone(), self.folders(), StatedData::default())
+            Generation::new(
+                identity,
+                self.bucket.clone(),
+                self.folders(),
+                StatedData::default(),
+                Readiness::default(),
+            )
         }
 
         fn old_copies(&self) -> [bool; 2] {
@@ -444,11 +497,6 @@ mod tests {
         data.start().raise().await.expect("raises");
         folder.set_generation(1).expect("writes");
         for round in 0..12 {
-            if round % 2 == 1 {
-                // This start ends before it writes to the bucket.
-                replace_or_raise(&data.folders(), data.witnessed().await.expect("written"))
-                    .expect("replaces");
-            }
             data.start().begin(ready(())).await.expect("begins");
             let next = data.mail_incarnation().await;
             assert!((1..=1 << 48).contains(&next.wrapping_sub(last)), "round {round}: {next} after {last}");
@@ -482,6 +530,27 @@ mod tests {
         assert_eq!(data.old_copies(), [false, true]);
         let next = data.mail_incarnation().await;
         assert!((1..=1 << 48).contains(&next.wrapping_sub(last)), "{next} after {last}");
+    }
+
+    #[tokio::test]
+    async fn copy_stays_old_after_interrupted_wait() {
+        let data = Data::new().await;
+        data.start().raise().await.expect("raises");
+        data.break_bucket();
+        // The node has also run without the bucket, which only the other node knows. Later, that one is down.
+        for remembered in [Some(2), None] {
+            let generation = data.start();
+            if let Some(remembered) = remembered {
+                remind(&generation, remembered);
+            }
+            tokio::select! {
+                begun = generation.begin(ready(())) => panic!("begun without the bucket: {begun:?}"),
+                () = generation.readiness.wait_blocked() => {}
+            }
+        }
+        data.start().witness(1).await.expect("writes");
+        data.start().begin(ready(())).await.expect("begins");
+        assert_eq!(data.old_copies(), [true, true]);
     }
 
     #[tokio::test]
