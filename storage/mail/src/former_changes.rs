@@ -243,20 +243,25 @@ impl FormerChanges<'_> {
 
 #[cfg(test)]
 mod tests {
+    use std::sync::Arc;
+    use std::sync::atomic::{AtomicI64, Ordering};
+
     use futures::TryStreamExt as _;
     use sterna_storage_auxiliary::spam::{Learner, Mark, Owner, Reputation};
     use sterna_storage_bodies::{BodyStore, BodyStoreConfig};
     use sterna_storage_directory::{Account, NewAccount, NewDomain, NewGroup, ScriptSet, StoredScript};
     use sterna_storage_kv::merge::note_promotion;
     use sterna_storage_kv::table::Merge;
+    use sterna_storage_kv::testing::intercepted::{EngineCall, InterceptedEngine};
     use sterna_storage_kv::{KeyRange, MemoryEngine, RangeOptions, record_data_loss};
     use sterna_storage_types::{
-        AccountId, Address, Flags, MailboxId, Secret, SystemFlag, Timestamp, Uid, UidSet,
+        AccountId, Address, Flags, MailboxId, MailboxKey, Secret, SystemFlag, Timestamp, Uid, UidSet,
     };
 
     use super::*;
     use crate::mailstore::{
-        AclChange, FlagChange, Grantee, MailStoreConfig, MailboxName, NewMessage, Quota, Rights, RightsChange,
+        ACL_ENTRIES, AclChange, FlagChange, Grantee, MailStoreConfig, MailboxName, NewMessage, Quota, Rights,
+        RightsChange,
     };
 
     /// The last version that the promoted region has received.
@@ -306,10 +311,14 @@ mod tests {
         }
 
         async fn copy(&self) -> Self {
+            self.copy_into(MemoryEngine::new()).await
+        }
+
+        async fn copy_into(&self, engine: Arc<MemoryEngine>) -> Self {
             let all = KeyRange::new(vec![0], vec![0xff]);
             let pairs =
                 self.database.begin().range(all, RangeOptions::SNAPSHOT).collect().await.expect("reads");
-            let copy = Database::new(MemoryEngine::new());
+            let copy = Database::new(engine);
             let mut tx = copy.begin();
             pairs.into_iter().for_each(|(key, value)| tx.set(key, value));
             tx.commit().await.expect("commits");
@@ -353,6 +362,25 @@ mod tests {
 
         async fn mailbox(&self, id: AccountId, name: &str) -> MailboxId {
             self.mail.mailbox_id(id, &name.parse().expect("a name")).await.expect("exists")
+        }
+
+        async fn add_account(&self, name: &str) -> AccountId {
+            let new = NewAccount::at(format!("{name}@a.example").parse().expect("an address"));
+            let made = self.directory.create_account(new, |id, domain| self.mail.init_account(id, domain));
+            made.await.expect("made").id
+        }
+
+        async fn create(&self, id: AccountId, folder: &str) -> MailboxKey {
+            let created = self.mail.create_mailbox(id, &named(folder), None).await.expect("created");
+            MailboxKey { account: id, mailbox: created.id }
+        }
+
+        async fn share(&self, id: AccountId, folder: &str, change: AclChange) {
+            self.mail.change_acl(id, &named(folder), change).await.expect("changed");
+        }
+
+        async fn may_read(&self, user: AccountId, id: AccountId, folder: &str) -> bool {
+            self.mail.rights(user, id, &named(folder)).await.expect("reads").contains(Rights::READ)
         }
 
         /// Fills INBOX with messages that have their UIDs as dates.
@@ -421,6 +449,36 @@ mod tests {
             let account = self.directory.account(id).await.expect("reads").expect("exists");
             (account.password_hash.as_ref().expect("a password").expose().clone(), account.enabled)
         }
+    }
+
+    fn named(text: &str) -> MailboxName {
+        text.parse().expect("a name")
+    }
+
+    fn granting(grantee: Grantee) -> AclChange {
+        AclChange { grantee, is_negative: false, rights: RightsChange::Add(Rights::READ) }
+    }
+
+    fn withdrawing(grantee: Grantee) -> AclChange {
+        AclChange { rights: RightsChange::Remove(Rights::READ), ..granting(grantee) }
+    }
+
+    fn denying(grantee: Grantee) -> AclChange {
+        AclChange { is_negative: true, ..granting(grantee) }
+    }
+
+    /// Returns the line of a report for a folder of Ann.
+    fn reduced(folder: &str, grantee: &str) -> String {
+        format!("shares of {folder} of ann@a.example: reduced for {grantee} as a precaution")
+    }
+
+    /// Returns a region in which Ann shares the folder `P` with Eve, and the ids of both.
+    async fn with_share() -> (Region, AccountId, AccountId) {
+        let (south, ann) = Region::with_account().await;
+        let eve = south.add_account("eve").await;
+        south.create(ann, "P").await;
+        south.share(ann, "P", granting(Grantee::Account(eve))).await;
+        (south, ann, eve)
     }
 
     fn uids(numbers: impl IntoIterator<Item = u32>) -> UidSet {
@@ -571,6 +629,156 @@ mod tests {
                     assert_eq!(reads(folder, Grantee::Domain).await, !is_whole_account, "{folder}");
                 }
             }
+        }
+    }
+
+    #[tokio::test]
+    async fn denial_without_room_ends_the_grant() {
+        let (south, ann) = Region::with_account().await;
+        let eve = south.add_account("eve").await;
+        south.create(ann, "P/Copy").await;
+        south.share(ann, "P", granting(Grantee::Domain)).await;
+        let north = south.promoted(true).await;
+        south.share(ann, "P", denying(Grantee::Account(eve))).await;
+        let lookup = |id| AclChange {
+            rights: RightsChange::Add(Rights::LOOKUP),
+            ..granting(Grantee::Account(AccountId(u64::MAX - id)))
+        };
+        let others: Vec<_> = (1..ACL_ENTRIES as u64).map(lookup).collect();
+        // This store does not look up the grantees.
+        let config = MailStoreConfig { shares_across_domains: true, ..MailStoreConfig::default() };
+        let mail = MailStore::new(north.database.clone(), north.bodies.clone(), config);
+        let folders = ["P/Copy", "P"];
+        for folder in folders {
+            mail.change_acl_entries(None, ann, &named(folder), &others).await.expect("shared");
+        }
+        for _ in 0..2 {
+            let lines = north.merge(&south, PROMOTED + 1).await;
+            for folder in folders {
+                assert!(!north.may_read(eve, ann, folder).await, "{folder}");
+                assert!(lines.contains(&reduced(folder, "anyone")), "{lines:?}");
+                let acl = north.mail.acl(ann, Some(&named(folder))).await.expect("reads");
+                assert!(acl.entries().len() >= others.len(), "{folder}");
+            }
+        }
+    }
+
+    #[tokio::test]
+    async fn withdrawal_reaches_folder_moved_during_merge() {
+        let (south, ann, eve) = with_share().await;
+        south.create(ann, "P/X").await;
+        let promoted = south.promoted(true).await;
+        south.create(ann, "Gap").await;
+        south.share(ann, "P", withdrawing(Grantee::Account(eve))).await;
+        // Ann moves the folder before the merge's first commit, then before its second, and so on.
+        for commits in 1..i64::MAX {
+            let engine = MemoryEngine::new();
+            let north = promoted.copy_into(engine.clone()).await;
+            let countdown = Arc::new(AtomicI64::new(0));
+            let left = countdown.clone();
+            let mail = north.mail.clone();
+            let engine = InterceptedEngine::new(engine, move |call| {
+                let is_due = call == EngineCall::Commit && left.fetch_sub(1, Ordering::SeqCst) == 1;
+                let mail = mail.clone();
+                Box::pin(async move {
+                    if is_due {
+                        mail.rename_mailbox(ann, &named("P/X"), &named("X")).await.expect("renamed");
+                    }
+                    Ok(())
+                })
+            });
+            let merging = Region::over(Database::new(engine)).await;
+            countdown.store(commits, Ordering::SeqCst);
+            merging.merge(&south, PROMOTED + 1).await;
+            if countdown.load(Ordering::SeqCst) > 0 {
+                assert!(commits > 1);
+                break;
+            }
+            assert!(!north.may_read(eve, ann, "X").await, "moved before commit {commits}");
+        }
+    }
+
+    #[tokio::test]
+    async fn withdrawal_reaches_renumbered_folder() {
+        let (south, ann, eve) = with_share().await;
+        let north = south.promoted(true).await;
+        south.share(ann, "P", withdrawing(Grantee::Account(eve))).await;
+        north.mail.use_up_uids(MailboxKey { account: ann, mailbox: north.mailbox(ann, "P").await }).await;
+        assert!(north.may_read(eve, ann, "P").await);
+        north.merge(&south, PROMOTED + 1).await;
+        assert!(!north.may_read(eve, ann, "P").await);
+    }
+
+    #[tokio::test]
+    async fn withdrawal_reaches_folder_moved_by_earlier_release() {
+        let (south, ann, eve) = with_share().await;
+        let north = south.promoted(true).await;
+        south.share(ann, "P", withdrawing(Grantee::Account(eve))).await;
+        let new = north.create(ann, "P/New").await;
+        north.mail.rename_mailbox(ann, &named("P/New"), &named("New")).await.expect("renamed");
+        north.mail.forget_store_time(new).await;
+        north.merge(&south, PROMOTED + 1).await;
+        assert!(!north.may_read(eve, ann, "New").await);
+    }
+
+    #[tokio::test]
+    async fn withdrawal_reaches_inferior_with_lower_id() {
+        let (south, ann) = Region::with_account().await;
+        let eve = south.add_account("eve").await;
+        let bob = south.add_account("bob").await;
+        south.create(ann, "X").await;
+        south.mail.rename_mailbox(ann, &named("X"), &named("P/X")).await.expect("renamed");
+        south.share(ann, "P", granting(Grantee::Account(eve))).await;
+        let north = south.promoted(true).await;
+        south.share(ann, "P", withdrawing(Grantee::Account(eve))).await;
+        south.share(ann, "P/X", granting(Grantee::Account(bob))).await;
+        south
+            .share(
+                ann,
+                "P/X",
+                AclChange { rights: RightsChange::Add(Rights::WRITE), ..denying(Grantee::Domain) },
+            )
+            .await;
+        // The merge must not share with Bob, so it cannot copy the list.
+        north.set(bob, "other", true).await;
+        north.merge(&south, PROMOTED + 1).await;
+        assert!(!north.may_read(eve, ann, "P/X").await);
+    }
+
+    #[tokio::test]
+    async fn right_ended_on_a_guess_is_reported() {
+        for ending in [withdrawing, denying] {
+            let (south, ann, eve) = with_share().await;
+            let bob = south.add_account("bob").await;
+            south.create(ann, "P/Known").await;
+            let north = south.promoted(true).await;
+            south.share(ann, "P", ending(Grantee::Account(eve))).await;
+            north.create(ann, "New").await;
+            north.mail.rename_mailbox(ann, &named("New"), &named("Moved")).await.expect("renamed");
+            north.create(ann, "Unrelated").await;
+            for (folder, user) in [("Moved", eve), ("P/Known", bob), ("Unrelated", bob)] {
+                north.share(ann, folder, granting(Grantee::Account(user))).await;
+            }
+            let expected = [reduced("Moved", "eve@a.example")];
+            for version in [PROMOTED + 1, PROMOTED + 1, PROMOTED + 2] {
+                assert_eq!(north.merge(&south, version).await, expected);
+                assert!(!north.may_read(eve, ann, "Moved").await);
+                assert!(!north.may_read(eve, ann, "P/Known").await);
+                assert!(north.may_read(bob, ann, "Unrelated").await);
+            }
+            north
+                .share(
+                    ann,
+                    "Moved",
+                    AclChange {
+                        rights: RightsChange::Remove(Rights::READ),
+                        ..denying(Grantee::Account(eve))
+                    },
+                )
+                .await;
+            north.share(ann, "Moved", granting(Grantee::Account(eve))).await;
+            north.merge(&south, PROMOTED + 3).await;
+            assert!(north.may_read(eve, ann, "Moved").await);
         }
     }
 

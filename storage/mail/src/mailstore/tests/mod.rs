@@ -9,6 +9,7 @@ mod deleted;
 mod devices;
 mod email_index;
 mod following;
+mod former;
 mod import;
 mod keys;
 mod mailboxes;
