@@ -19,7 +19,7 @@ use sterna_storage_types::{ClusterKey, Result, boxed};
 
 use crate::mailstore::{
     ACCOUNT_RANGE, ACL_RANGE, ACL_REVISION_RANGE, CopiedAcls, FOLDER_RANGE, FolderMerger, LeftOfAccount,
-    MailStore, OlderMail, RightsMerger, SETTING_RANGES, SettingsMerger,
+    MailStore, OlderMail, ReducedAcls, RightsMerger, SETTING_RANGES, SettingsMerger,
 };
 
 /// The ranges of every baseline.
@@ -172,14 +172,12 @@ impl FormerChanges<'_> {
         let users = of_users(comparison);
         let rights = RightsMerger { mail: self.mail, directory, former, baseline: users.baseline };
         let mut unmerged = comparison.run(ACCOUNT_RANGE, &rights).await?;
-        if comparison.applies {
-            if let Some(baseline) = comparison.baseline {
-                let has_folders = users.baseline.is_some();
-                CopiedAcls { mail: self.mail, former, baseline, has_folders }.restrict_copies().await?;
-            }
+        if let Some(baseline) = comparison.baseline.filter(|_| comparison.applies) {
+            let mut lists = CopiedAcls::new(&rights, ReducedAcls { mail: self.mail, directory, baseline });
+            lists.begin().await?;
             let folders = FolderMerger { mail: self.mail, directory, former, deletes: false };
             users.run(FOLDER_RANGE, &folders).await?;
-            comparison.run(ACL_RANGE, &rights).await?;
+            comparison.run(ACL_RANGE, &lists).await?;
         }
         unmerged.extend(comparison.run(WEBHOOK_RANGE, self.webhooks).await?);
         Ok(unmerged)
@@ -234,6 +232,10 @@ impl FormerChanges<'_> {
         let mut unmerged = users.run(FOLDER_RANGE, &folders).await?;
         let rights = RightsMerger { mail, directory, former, baseline: users.baseline };
         unmerged.extend(comparison.run(ACL_RANGE, &rights).await?);
+        if let Some(baseline) = comparison.baseline {
+            let reduced = ReducedAcls { mail, directory, baseline };
+            unmerged.extend(reduced.lines().await?);
+        }
         for range in SETTING_RANGES {
             unmerged.extend(users.run(range, &SettingsMerger { mail, directory, former }).await?);
         }
@@ -620,13 +622,17 @@ mod tests {
                 entries.map(|entry| entry.is_negative).eq([false])
             };
             for version in [PROMOTED + 1, PROMOTED + 2] {
-                north.merge(&south, version).await;
+                let lines = north.merge(&south, version).await;
                 for folder in ["P", "P/Shared", "P/New", "Moved", "NewMoved", "Twice", "Q/Orphan", "INBOX"] {
                     assert!(!reads(folder, Grantee::Domain).await, "{folder} after {ending:?}");
                 }
                 assert!(reads("P/Shared", eve).await && reads("P/New", eve).await);
-                for folder in ["Other", "Fresh"] {
-                    assert_eq!(reads(folder, Grantee::Domain).await, !is_whole_account, "{folder}");
+                assert_eq!(reads("Other", Grantee::Domain).await, !is_whole_account);
+                assert!(!reads("Fresh", Grantee::Domain).await);
+                assert!(lines.contains(&reduced("Fresh", "anyone")), "{lines:?}");
+                // These get no copy of the list of the whole account.
+                for folder in ["NewMoved", "Twice", "INBOX"] {
+                    assert_eq!(lines.contains(&reduced(folder, "anyone")), !is_whole_account, "{lines:?}");
                 }
             }
         }
@@ -640,9 +646,9 @@ mod tests {
         south.share(ann, "P", granting(Grantee::Domain)).await;
         let north = south.promoted(true).await;
         south.share(ann, "P", denying(Grantee::Account(eve))).await;
-        let lookup = |id| AclChange {
+        let lookup = |id: u64| AclChange {
             rights: RightsChange::Add(Rights::LOOKUP),
-            ..granting(Grantee::Account(AccountId(u64::MAX - id)))
+            ..granting(Grantee::Account(AccountId((1 << 40) + id)))
         };
         let others: Vec<_> = (1..ACL_ENTRIES as u64).map(lookup).collect();
         // This store does not look up the grantees.

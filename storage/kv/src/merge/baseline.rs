@@ -23,7 +23,7 @@ tables! {
         database: Config, stripe: Subspace, owner: Installation,
         ..presets::OF_NODES
     }
-    /// The digests of a record at that loss, or the earlier forms of a fact.
+    /// The digests of a record at that loss, the earlier forms of a fact, or a note of a merge.
     pub(crate) BASELINE_DIGESTS: Bytes {
         key: [b"cMe", loss: u64, hash: [u8; 16]],
         database: Config, stripe: Subspace, owner: Installation,
@@ -58,6 +58,11 @@ impl Record for Progress {
 fn digests_key(loss: u64, identity: &[u8]) -> Bytes {
     BASELINE_DIGESTS
         .key(loss, *blake3::hash(identity).as_bytes().first_chunk().expect("a hash has 32 octets"))
+}
+
+/// No record's key begins with this octet, and the identities of earlier forms are shorter.
+fn note_identity(key: &[u8]) -> Vec<u8> {
+    [&b"\xffmerge note"[..], key].concat()
 }
 
 /// Returns the number of the loss from which the mail store has yet to recover. No client is served until then.
@@ -191,6 +196,26 @@ impl Baseline {
     /// Replaces the facts of a record that a merge has changed.
     pub async fn replace(&self, key: &[u8], facts: &Facts) -> Result<()> {
         self.advance(key, &facts.digests()).await
+    }
+
+    /// Returns the numbers that merges have noted under `key`.
+    pub async fn note(&self, key: &[u8]) -> Result<BTreeSet<u64>> {
+        self.digests(&note_identity(key)).await
+    }
+
+    /// Adds numbers to a note. A note keeps what a report must name although no later comparison shows it.
+    pub async fn extend_note(&self, key: &[u8], numbers: &BTreeSet<u64>) -> Result<()> {
+        if numbers.is_empty() {
+            return Ok(());
+        }
+        let key = digests_key(self.loss, &note_identity(key));
+        let write = self.config.run_idempotent(async |tx| {
+            let mut noted = decode(&tx.get(&key).await?.unwrap_or_default());
+            noted.extend(numbers.clone());
+            tx.set(key.clone(), encode(&noted));
+            Ok(())
+        });
+        write.await
     }
 
     /// Returns the digests of a record; none if it did not exist.

@@ -18,7 +18,7 @@ use super::records::mailbox::{MAIL_ACCOUNTS, MAILBOXES, WHOLE_ACCOUNT, read_acco
 use super::sharing::acl::{Acl, AclChange, AclRecord, Grantee, RightsChange};
 use super::sharing::acl_edit::{effective_acl, own_acl, write_acl};
 use super::sharing::collection_id::CollectionId;
-use super::sharing::last_acls::note_merged_acl;
+use super::sharing::last_acls::{applied, note_merged_acl};
 use super::sharing::rights::Rights;
 use super::sharing::tables::{ACL_REVISIONS, ACLS, RIGHTS, Right, rights_in};
 use super::{MailStore, MailboxName, TABLES};
@@ -99,32 +99,42 @@ struct FormerAcl<'a> {
     copied: Vec<Right>,
 }
 
-impl FormerAcl<'_> {
-    /// Removes the rights that the former region has withdrawn, and adds those that it has denied.
-    fn restrict(&self, before: &Acl) -> Result<Acl> {
+impl<'a> FormerAcl<'a> {
+    async fn read(former: &Database, mailbox: MailboxKey, change: &'a Change) -> Result<Self> {
+        // A mailbox's first list of its own begins as a copy of the one that it has inherited.
+        let copied = match change.is_creation() {
+            true => rights_in(&inherited(&mut former.begin(), mailbox).await?),
+            false => Vec::new(),
+        };
+        let acl = change.former.as_deref().map(decode_acl).transpose()?;
+        Ok(Self { mailbox, change, acl, copied })
+    }
+
+    /// Returns the grants of `before` that the former region has withdrawn, followed by the denials that it has added.
+    /// `is_inherited` means that the mailbox has no list here, and that nothing was granted here.
+    fn ended(&self, before: &Acl, is_inherited: bool) -> Vec<Right> {
         let former = self.acl.as_ref().map(rights_in).unwrap_or_default();
-        let mut acl = before.clone();
-        for right in rights_in(before) {
-            let (grantee, is_negative, bit) = right;
-            let is_withdrawn = self.change.removes(RIGHTS, right)
-                || (self.copied.contains(&right) && !former.contains(&right));
-            if is_withdrawn && !is_negative {
-                let rights = RightsChange::Remove(Rights::from_bits(bit));
-                acl.change(AclChange { grantee, is_negative, rights })?;
-            }
-        }
-        for (grantee, is_negative, bit) in former {
-            if is_negative && self.change.adds(RIGHTS, (grantee, is_negative, bit)) {
-                let rights = RightsChange::Add(Rights::from_bits(bit));
-                acl.change(AclChange { grantee, is_negative, rights })?;
-            }
-        }
-        Ok(acl)
+        let is_withdrawn = |right: &Right| {
+            self.change.removes(RIGHTS, right)
+                || (is_inherited || self.copied.contains(right)) && !former.contains(right)
+        };
+        let mut ended = rights_in(before);
+        ended.retain(|right| !right.1 && is_withdrawn(right));
+        ended.extend(former.iter().copied().filter(|right| right.1 && self.change.adds(RIGHTS, right)));
+        ended
     }
 }
 
+/// Removes a grant, or adds a denial. Fails with `TooLarge` if the list has no room for that.
+pub(super) fn end_right(acl: &mut Acl, right: Right) -> Result<()> {
+    let (grantee, is_negative, bit) = right;
+    let rights = Rights::from_bits(bit);
+    let rights = if is_negative { RightsChange::Add(rights) } else { RightsChange::Remove(rights) };
+    acl.change(AclChange { grantee, is_negative, rights })
+}
+
 /// Returns the grantees that have a right by `after` which they lack by `before`.
-fn gainers(before: &Acl, after: &Acl) -> Vec<Grantee> {
+pub(super) fn gainers(before: &Acl, after: &Acl) -> Vec<Grantee> {
     let [before, after] = [before, after].map(rights_in);
     let granted = after.iter().filter(|right| !right.1 && !before.contains(right));
     let no_longer_denied = before.iter().filter(|right| right.1 && !after.contains(right));
@@ -146,17 +156,18 @@ impl RightsMerger<'_> {
         Ok(())
     }
 
+    /// Returns the grants of a list that the former region has withdrawn, and the denials that it has added.
+    #[boxed]
+    pub(super) async fn ended_rights(&self, list: MailboxKey, change: &Change) -> Result<Vec<Right>> {
+        let before = applied(&mut self.mail.inner.db.begin(), list).await?.acl;
+        Ok(FormerAcl::read(self.former, list, change).await?.ended(&before, false))
+    }
+
     /// Copies the former region's list if no list of the account has changed here. Otherwise applies only what takes
     /// rights away.
     async fn merge_acl(&self, mailbox: MailboxKey, change: &Change) -> Result<()> {
         let database = &self.mail.inner.db;
-        // A mailbox's first list of its own begins as a copy of the one that it has inherited.
-        let copied = match change.is_creation() {
-            true => rights_in(&inherited(&mut self.former.begin(), mailbox).await?),
-            false => Vec::new(),
-        };
-        let acl = change.former.as_deref().map(decode_acl).transpose()?;
-        let former = FormerAcl { mailbox, change, acl, copied };
+        let former = FormerAcl::read(self.former, mailbox, change).await?;
         let key = ACL_REVISIONS.key(mailbox.account);
         let revision = ACL_REVISIONS.at(mailbox.account).get_snapshot(&mut database.begin()).await?;
         let revision = revision.unwrap_or_default();
@@ -208,7 +219,10 @@ impl RightsMerger<'_> {
         {
             acl.clone()
         } else {
-            let acl = former.restrict(&before)?;
+            let mut acl = before.clone();
+            for right in former.ended(&before, own.is_none() && is_unchanged) {
+                end_right(&mut acl, right)?;
+            }
             if acl == before {
                 return Ok(false);
             }

@@ -99,6 +99,7 @@ pub(crate) use former::folders::{FOLDER_RANGE, FolderMerger};
 pub(crate) use former::older::{LeftOfAccount, OlderMail};
 pub use former::origin::{CopyOrigin, Separation};
 pub use former::read::{RetainedCopy, RetainedMailbox};
+pub(crate) use former::reduced_acls::ReducedAcls;
 pub(crate) use former::settings::{SETTING_RANGES, SettingsMerger};
 pub use former::withheld::OpenRecalls;
 pub use import_step::{Applied, Difference, FolderStatus, Follow, FollowedFolder, Link, LinkName, LinkRole};

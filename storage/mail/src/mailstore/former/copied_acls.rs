@@ -1,24 +1,27 @@
 //! Takes what the former primary region has withdrawn or denied from the lists that were copied here (invariant I13). A
-//! mailbox gets a copy of the list that it inherits when it is shared or moved, or when its superior is deleted. The
-//! comparison of the lists misses such a copy, because the former region has not changed it.
+//! mailbox gets a copy of the list that it inherits when it is shared, moved or replaced, or when its superior is deleted.
+//! The comparison of the lists misses such a copy, because the former region has not changed it.
+//!
+//! Only a mailbox with a known name at the promotion has a known descent. Any other one loses all that it may have
+//! inherited, and the report names it.
 
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
-use sterna_storage_kv::merge::baseline::Baseline;
-use sterna_storage_kv::merge::compare::{Change, unless_permanent};
+use parking_lot::Mutex;
+use sterna_storage_kv::merge::compare::{Change, Merger, unless_permanent};
 use sterna_storage_kv::table::facts::Facts;
-use sterna_storage_kv::{Database, RangeOptions, Transaction};
-use sterna_storage_types::{AccountId, MailboxId, MailboxKey, Result, boxed};
+use sterna_storage_kv::{Database, RangeOptions};
+use sterna_storage_types::{AccountId, Error, MailboxId, MailboxKey, Result, boxed};
 
 use super::folders::{NAME, is_in_both};
-use crate::mailstore::merge::revision_facts;
-use crate::mailstore::records::mailbox::{MAILBOXES, MailboxRecord, WHOLE_ACCOUNT, read_account};
-use crate::mailstore::sharing::acl::{Acl, AclChange, RightsChange};
-use crate::mailstore::sharing::acl_edit::{effective_acl, own_acl, write_acl};
-use crate::mailstore::sharing::last_acls::{applied, note_merged_acl};
-use crate::mailstore::sharing::rights::Rights;
-use crate::mailstore::sharing::tables::{ACL_REVISIONS, ACLS, RIGHTS, rights_in};
-use crate::mailstore::{MailStore, MailboxName};
+use super::reduced_acls::{Method, ReducedAcls, present_acl};
+use crate::mailstore::MailboxName;
+use crate::mailstore::merge::{ACL_RANGE, RightsMerger, revision_facts};
+use crate::mailstore::records::mailbox::{MAILBOXES, MailboxRecord, WHOLE_ACCOUNT};
+use crate::mailstore::sharing::acl::Acl;
+use crate::mailstore::sharing::acl_edit::effective_acl;
+use crate::mailstore::sharing::last_acls::applied;
+use crate::mailstore::sharing::tables::{ACL_REVISIONS, ACLS, RIGHTS, Right, rights_in};
 
 /// The mailboxes of an account in one region, deleted ones too.
 type Records = BTreeMap<MailboxId, MailboxRecord>;
@@ -37,43 +40,37 @@ struct Source<'a> {
 }
 
 impl Source<'_> {
-    /// Unless the descent `is_certain`, a list that has none of the source's grants is no copy of it.
-    fn restrict(&self, acl: &mut Acl, is_certain: bool) -> Result<()> {
-        let mut inherited = rights_in(acl);
-        inherited.retain(|right| !right.1 && self.then.removes(RIGHTS, right));
-        if inherited.is_empty() && !is_certain {
-            return Ok(());
-        }
+    /// Returns the grants of `copy` that the former region has withdrawn, and the denials that it has added.
+    fn ended(&self, copy: &Acl) -> Vec<Right> {
         let former = rights_in(self.former);
-        for &(grantee, is_negative, bit) in inherited.iter().filter(|right| !former.contains(right)) {
-            let rights = RightsChange::Remove(Rights::from_bits(bit));
-            acl.change(AclChange { grantee, is_negative, rights })?;
-        }
-        for right @ (grantee, is_negative, bit) in former {
-            if is_negative && !self.then.removes(RIGHTS, right) {
-                let rights = RightsChange::Add(Rights::from_bits(bit));
-                acl.change(AclChange { grantee, is_negative, rights })?;
-            }
-        }
-        Ok(())
+        let kept: HashSet<Right> = former.iter().copied().collect();
+        let mut ended = rights_in(copy);
+        ended.retain(|right| !right.1 && !kept.contains(right) && self.then.removes(RIGHTS, right));
+        ended.extend(former.into_iter().filter(|right| right.1 && !self.then.removes(RIGHTS, right)));
+        ended
     }
 }
 
-/// An account at the promotion.
+/// An account at the promotion, as the baseline had it when the merge began.
 #[derive(Default)]
 struct AtPromotion {
-    /// Its mailboxes and [`WHOLE_ACCOUNT`], each with the list that applies to it in the former region now.
+    /// [`WHOLE_ACCOUNT`] and the mailboxes that were not created here, each with the list that applies to it in the former
+    /// region now.
     former: BTreeMap<MailboxId, Acl>,
-    /// Their names. The baseline has only digests, so a name that neither region has kept is missing.
+    /// The names at the promotion. The baseline has only digests, so a name that neither region has kept is missing.
     names: HashMap<MailboxId, MailboxName>,
     /// Its lists, as in [`Source::then`].
     lists: BTreeMap<MailboxId, Change>,
     /// The mailboxes with a list, by their composed names.
     listed: HashMap<MailboxName, MailboxId>,
+    /// The mailboxes of the promotion for which the former region has added, changed or removed a list.
+    changed: BTreeSet<MailboxId>,
+    /// The mailboxes that this merge has restricted.
+    restricted: Mutex<BTreeSet<MailboxId>>,
 }
 
 impl AtPromotion {
-    /// Returns the lists that may have applied to a mailbox: one at most if its name is known.
+    /// Returns the lists that may have applied to a mailbox of the former region: one if its name is known.
     fn sources(&self, id: MailboxId) -> Vec<Source<'_>> {
         let Some(former) = self.former.get(&id) else { return Vec::new() };
         let lists: Vec<&Change> = match (self.lists.get(&id), self.names.get(&id)) {
@@ -88,107 +85,139 @@ impl AtPromotion {
         lists.into_iter().map(|then| Source { then, former }).collect()
     }
 
-    /// Returns the mailbox of the promotion from which the mailbox `id` here got its rights. Returns `None` if it was
-    /// created here and may have had other superiors: nothing records them.
-    fn ancestor(&self, here: &Records, id: MailboxId) -> Option<MailboxId> {
-        if self.former.contains_key(&id) {
-            return Some(id);
-        }
-        let name = &here.get(&id)?.name;
-        let mut line: Vec<_> = here
-            .iter()
-            .filter(|(other, record)| **other == id || name.is_inferior_to(&record.name))
-            .collect();
-        line.retain(|(_, record)| record.deleted.is_none());
-        let is_complete = line.len() == name.levels().count();
-        let is_unmoved = line.iter().all(|(other, record)| match self.former.contains_key(other) {
-            true => self.names.get(other) == Some(&record.name),
-            // A new INBOX has a copy of the list of the renamed one.
-            false => record.placed.is_some() && record.placed_by_store.is_none() && !record.name.is_inbox(),
-        });
-        // A superior that is younger than the mailbox has replaced another one.
-        let is_youngest = line.iter().all(|(other, _)| **other <= id);
-        line.retain(|(other, _)| self.former.contains_key(other));
-        let nearest = line.iter().max_by_key(|(_, record)| record.name.as_str().len());
-        (is_complete && is_unmoved && is_youngest).then(|| nearest.map_or(WHOLE_ACCOUNT, |(id, _)| **id))
+    /// Returns what must end in `copy`, the list of the mailbox `id`.
+    fn ended(&self, id: MailboxId, copy: &Acl) -> (Vec<Right>, Method) {
+        let sources = match self.former.contains_key(&id) {
+            true => self.sources(id),
+            false => self.changed.iter().flat_map(|id| self.sources(*id)).collect(),
+        };
+        let method = if self.names.contains_key(&id) { Method::Exact } else { Method::Guess };
+        (sources.iter().flat_map(|source| source.ended(copy)).collect(), method)
+    }
+
+    /// Returns the mailboxes that may have a copy and are not restricted yet, and counts them as restricted. `with_list`
+    /// are those that have a list here. Without a list in either region, a mailbox follows its superior.
+    fn take_copies(&self, with_list: Vec<MailboxId>) -> Vec<MailboxId> {
+        let mut restricted = self.restricted.lock();
+        let all = with_list.into_iter().chain(self.changed.iter().copied());
+        all.filter(|id| !self.lists.contains_key(id) && restricted.insert(*id)).collect()
     }
 }
 
-/// Restricts the copied lists of all accounts.
+/// Merges [`ACL_RANGE`] like [`RightsMerger`], and restricts the copies. Users can copy a list until it is merged. So this
+/// looks for new copies after each list, before the baseline forgets what has ended in it.
 pub(crate) struct CopiedAcls<'a> {
-    pub(crate) mail: &'a MailStore,
-    pub(crate) former: &'a Database,
-    pub(crate) baseline: &'a Baseline,
-    /// Whether the baseline has the mailboxes. Otherwise those of the former region stand for them.
-    pub(crate) has_folders: bool,
+    rights: &'a RightsMerger<'a>,
+    reduced: ReducedAcls<'a>,
+    /// The accounts in which the former region has changed the list of a mailbox.
+    accounts: BTreeMap<AccountId, AtPromotion>,
+}
+
+impl<'a> CopiedAcls<'a> {
+    pub(crate) fn new(rights: &'a RightsMerger<'a>, reduced: ReducedAcls<'a>) -> Self {
+        Self { rights, reduced, accounts: BTreeMap::new() }
+    }
 }
 
 impl CopiedAcls<'_> {
-    /// Must precede the merge of the mailboxes and of the lists, which advances the baseline. Safe to repeat.
+    /// Restricts the copies that exist now. Must precede the merge of the mailboxes and of the lists, which advances the
+    /// baseline.
     #[boxed]
-    pub(crate) async fn restrict_copies(&self) -> Result<()> {
-        for (account, _) in self.mail.retained_accounts().await? {
-            unless_permanent(self.restrict_account(account).await)?;
+    pub(crate) async fn begin(&mut self) -> Result<()> {
+        for (account, _) in self.rights.mail.retained_accounts().await? {
+            match self.at_promotion(account).await {
+                Ok(then) if then.changed.is_empty() => {}
+                Ok(then) => {
+                    self.accounts.insert(account, then);
+                    unless_permanent(self.restrict_copies(account).await)?;
+                }
+                Err(error) => unless_permanent(Err(error))?,
+            }
         }
         Ok(())
     }
 
-    async fn restrict_account(&self, account: AccountId) -> Result<()> {
-        let database = &self.mail.inner.db;
-        let Some(revision) = ACL_REVISIONS.at(account).get_snapshot(&mut database.begin()).await? else {
+    /// Returns whether the account's lists in `database` have the revision of the baseline.
+    async fn is_unchanged(&self, database: &Database, account: AccountId) -> Result<bool> {
+        let revision = ACL_REVISIONS.at(account).get_snapshot(&mut database.begin()).await?;
+        let Some(revision) = revision else { return Ok(true) };
+        self.reduced.baseline.has(&ACL_REVISIONS.key(account), &revision_facts(revision)).await
+    }
+
+    #[boxed]
+    async fn restrict_copies(&self, account: AccountId) -> Result<()> {
+        let Some(then) = self.accounts.get(&account) else { return Ok(()) };
+        let mail = self.rights.mail;
+        if self.is_unchanged(&mail.inner.db, account).await? {
+            return Ok(());
+        }
+        // A copy can be copied again before it is restricted.
+        loop {
+            let copies = then.take_copies(mail.acl_mailboxes(account).await?);
+            if copies.is_empty() {
+                return Ok(());
+            }
+            for mailbox in copies {
+                unless_permanent(self.restrict_copy(then, MailboxKey { account, mailbox }).await)?;
+            }
+        }
+    }
+
+    async fn restrict_copy(&self, then: &AtPromotion, list: MailboxKey) -> Result<()> {
+        let Some(copy) = present_acl(&mut self.rights.mail.inner.db.begin(), list).await? else {
             return Ok(());
         };
-        if self.baseline.has(&ACL_REVISIONS.key(account), &revision_facts(revision)).await?
-            || !is_in_both(database, self.former, account).await?
-        {
-            return Ok(());
-        }
-        let here = read_records(database, account).await?;
-        let then = self.at_promotion(account, &here).await?;
-        for (&id, record) in here.iter().filter(|(id, _)| !then.lists.contains_key(id)) {
-            let mailbox = MailboxKey { account, mailbox: id };
-            // Without a list in either region, it follows its superior.
-            if record.deleted.is_some()
-                || own_acl(&mut database.begin(), mailbox).await?.is_none()
-                    && own_acl(&mut self.former.begin(), mailbox).await?.is_none()
-            {
-                continue;
-            }
-            let ancestor = then.ancestor(&here, id);
-            let sources = match ancestor {
-                Some(ancestor) => then.sources(ancestor),
-                None => then.former.keys().flat_map(|id| then.sources(*id)).collect(),
-            };
-            let is_certain = ancestor.is_some() && sources.len() == 1;
-            let restrict = async |tx: &mut Transaction| restrict_in(tx, mailbox, &sources, is_certain).await;
-            unless_permanent(database.run_idempotent(restrict).await)?;
-        }
-        Ok(())
+        let (ended, method) = then.ended(list.mailbox, &copy);
+        self.reduced.reduce(list, &ended, method).await
+    }
+
+    /// Returns whether the former region has changed a list. `then` is as in [`Source::then`].
+    async fn has_changed(&self, then: &Change) -> Result<bool> {
+        let value = self.rights.former.begin().get_snapshot(&then.key).await?;
+        let Some(value) = value else { return Ok(then.is_deletion()) };
+        let facts = (ACL_RANGE.read)(&then.key, &value)?.unwrap_or_default();
+        Ok(!self.reduced.baseline.has(&then.key, &facts).await?)
     }
 
     #[boxed]
-    async fn at_promotion(&self, account: AccountId, here: &Records) -> Result<AtPromotion> {
-        let there = read_records(self.former, account).await?;
-        let nothing = Facts::default();
+    async fn at_promotion(&self, account: AccountId) -> Result<AtPromotion> {
+        let database = &self.rights.mail.inner.db;
+        let former = self.rights.former;
+        let baseline = self.reduced.baseline;
         let mut then = AtPromotion::default();
+        if self.is_unchanged(former, account).await? && self.is_unchanged(database, account).await?
+            || !is_in_both(database, former, account).await?
+        {
+            return Ok(then);
+        }
+        // If the baseline lacks the mailboxes, those of the former region stand for them.
+        let has_folders = self.rights.baseline.is_some();
+        let here = read_records(database, account).await?;
+        let there = read_records(former, account).await?;
+        let nothing = Facts::default();
         let whole = MailboxKey { account, mailbox: WHOLE_ACCOUNT };
-        then.former.insert(WHOLE_ACCOUNT, applied(&mut self.former.begin(), whole).await?.acl);
-        let list = Change::since(self.baseline, ACLS.key(account, WHOLE_ACCOUNT), &nothing).await?;
+        then.former.insert(WHOLE_ACCOUNT, applied(&mut former.begin(), whole).await?.acl);
+        let list = Change::since(baseline, ACLS.key(account, WHOLE_ACCOUNT), &nothing).await?;
+        then.changed.extend(self.has_changed(&list).await?.then_some(WHOLE_ACCOUNT));
         then.lists.insert(WHOLE_ACCOUNT, list);
         for &id in here.keys().chain(there.keys()).collect::<BTreeSet<_>>() {
             let key = MAILBOXES.key(MailboxKey { account, mailbox: id });
-            let folder = Change::since(self.baseline, key, &nothing).await?;
-            let list = Change::since(self.baseline, ACLS.key(account, id), &nothing).await?;
-            if !(folder.is_deletion() || list.is_deletion() || !self.has_folders && there.contains_key(&id)) {
+            let folder = Change::since(baseline, key, &nothing).await?;
+            let list = Change::since(baseline, ACLS.key(account, id), &nothing).await?;
+            let existed =
+                folder.is_deletion() || list.is_deletion() || !has_folders && there.contains_key(&id);
+            let names = [there.get(&id), here.get(&id)].map(|record| record.map(|record| &record.name));
+            let Some(last) = names[0].or(names[1].filter(|_| existed)) else { continue };
+            // A mailbox that the former region has deleted has the rights of its place.
+            then.former.insert(id, effective_acl(&mut former.begin(), account, last).await?.acl);
+            if !existed {
                 continue;
             }
-            let names = [there.get(&id), here.get(&id)].map(|record| record.map(|record| &record.name));
-            let Some(last) = names[0].or(names[1]) else { continue };
-            // A mailbox that the former region has deleted has the rights of its place.
-            then.former.insert(id, effective_acl(&mut self.former.begin(), account, last).await?.acl);
-            let is_original = |name: &&MailboxName| !self.has_folders || folder.removes(NAME, name.as_str());
+            let is_original = |name: &&MailboxName| !has_folders || folder.removes(NAME, name.as_str());
             let name = names.into_iter().flatten().find(is_original);
             then.names.extend(name.map(|name| (id, name.clone())));
+            let has_changed = self.has_changed(&list).await?;
+            then.changed.extend(has_changed.then_some(id));
             if list.is_deletion() {
                 then.listed.extend(name.map(|name| (name.composed(), id)));
                 then.lists.insert(id, list);
@@ -199,22 +228,28 @@ impl CopiedAcls<'_> {
 }
 
 #[boxed]
-async fn restrict_in(
-    tx: &mut Transaction,
-    mailbox: MailboxKey,
-    sources: &[Source<'_>],
-    is_certain: bool,
-) -> Result<()> {
-    let before = applied(tx, mailbox).await?.acl;
-    let mut acl = before.clone();
-    for source in sources {
-        source.restrict(&mut acl, is_certain)?;
+impl Merger for CopiedAcls<'_> {
+    async fn apply(&self, change: &Change) -> Result<()> {
+        let (account, mailbox) = ACLS.parse(&change.key)?;
+        let list = MailboxKey { account, mailbox };
+        let mut outcome = self.rights.apply(change).await;
+        if matches!(outcome, Err(Error::TooLarge(_))) {
+            let ended = self.rights.ended_rights(list, change).await?;
+            outcome = self.reduced.reduce(list, &ended, Method::Exact).await;
+        }
+        unless_permanent(outcome)?;
+        self.restrict_copies(account).await
     }
-    let exists = MAILBOXES.at(mailbox).get(tx).await?.is_some_and(|record| record.deleted.is_none());
-    if acl == before || !exists {
-        return Ok(());
+
+    async fn describe(&self, change: &Change) -> Result<Option<String>> {
+        self.rights.describe(change).await
     }
-    let domain = read_account(tx, mailbox.account).await?.domain;
-    note_merged_acl(tx, mailbox.account).await?;
-    write_acl(tx, domain, mailbox, Some(&acl)).await
+
+    /// A list that both regions have changed in the same way is not applied.
+    async fn apply_last(&self) -> Result<()> {
+        for &account in self.accounts.keys() {
+            unless_permanent(self.restrict_copies(account).await)?;
+        }
+        Ok(())
+    }
 }

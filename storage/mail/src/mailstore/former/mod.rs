@@ -3,7 +3,7 @@
 //!
 //! Reading order for new mail: `read` (all copies that a store retains), `origin` (which copies are new), `target` (their
 //! mailbox), `add` (stores them), `withheld` (recalls and quarantine).
-//! For what both regions had: `copied_acls`, `folders`, `settings`, `identities`, then
+//! For what both regions had: `reduced_acls`, `copied_acls`, `folders`, `settings`, `identities`, then
 //! `older_copies` (a message in one region), `decide` (what becomes of it), `older` (all of an account), `own_seen`.
 
 pub(in crate::mailstore) mod add;
@@ -16,6 +16,7 @@ mod older_copies;
 pub(in crate::mailstore) mod origin;
 mod own_seen;
 pub(in crate::mailstore) mod read;
+pub(in crate::mailstore) mod reduced_acls;
 pub(in crate::mailstore) mod settings;
 mod target;
 pub(in crate::mailstore) mod withheld;
