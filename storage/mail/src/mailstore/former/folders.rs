@@ -108,6 +108,19 @@ fn expires(all: &[(MailboxId, MailboxRecord)], name: &MailboxName) -> bool {
     })
 }
 
+/// Returns [`MailStore::discarded_mailboxes`] for the mailboxes of both regions that are not deleted.
+pub(super) fn discarded(
+    here: &[(MailboxId, MailboxRecord)],
+    there: &[(MailboxId, MailboxRecord)],
+) -> Vec<MailboxId> {
+    let names: HashMap<_, _> = there.iter().map(|(id, record)| (*id, &record.name)).collect();
+    let found = here.iter().filter(|(id, own)| {
+        let other = names.get(id).filter(|name| ***name != own.name);
+        other.is_some_and(|name| expires(here, &own.name) && !expires(there, name))
+    });
+    found.map(|(id, _)| *id).collect()
+}
+
 /// Like [`restricted`], for a mailbox that both regions have. The changes of a list that applies in both regions are
 /// merged with that list.
 fn narrowed(here: &EffectiveAcl, former: &EffectiveAcl) -> Result<Option<Acl>> {
@@ -150,12 +163,7 @@ impl MailStore {
     pub async fn discarded_mailboxes(&self, account: AccountId, former: &Database) -> Result<Vec<MailboxId>> {
         let here = all_mailboxes(&mut self.inner.db.begin(), account).await?;
         let there = all_mailboxes(&mut former.begin(), account).await?;
-        let names: HashMap<_, _> = there.iter().map(|(id, record)| (*id, &record.name)).collect();
-        let discarded = here.iter().filter(|(id, own)| {
-            let other = names.get(id).filter(|name| ***name != own.name);
-            other.is_some_and(|name| expires(&here, &own.name) && !expires(&there, name))
-        });
-        Ok(discarded.map(|(id, _)| *id).collect())
+        Ok(discarded(&here, &there))
     }
 
     /// Returns the mailbox of `account` that gets the messages of the former region's mailbox for snoozed mail, which is

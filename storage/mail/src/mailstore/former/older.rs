@@ -13,7 +13,7 @@ use sterna_storage_types::{
 };
 
 use super::decide::{Mailboxes, Mark, Outcome};
-use super::folders::{is_in_both, outlasts_deletion, restricted};
+use super::folders::{discarded, is_in_both, outlasts_deletion, restricted};
 use super::identities::IdentityMerge;
 use super::older_copies::Copies;
 use super::own_seen::merge_own_seen;
@@ -142,13 +142,19 @@ impl OlderMail<'_> {
         there: &[(MailboxKey, MailboxRecord)],
     ) -> Result<Mailboxes> {
         let database = &self.mail.inner.db;
-        let here: HashMap<_, _> = all_mailboxes(&mut database.begin(), account).await?.into_iter().collect();
+        let here = all_mailboxes(&mut database.begin(), account).await?;
+        let existing: Vec<_> = there
+            .iter()
+            .filter(|(_, record)| record.deleted.is_none())
+            .map(|(key, record)| (key.mailbox, record.clone()))
+            .collect();
+        let discarded = discarded(&here, &existing);
+        let here: HashMap<_, _> = here.into_iter().collect();
         let by_name: HashMap<_, _> = here.iter().map(|(id, record)| (record.name.as_str(), *id)).collect();
         let ids: HashSet<MailboxId> =
             there.iter().map(|(key, _)| key.mailbox).chain(here.keys().copied()).collect();
         let ids = Vec::from_iter(ids);
         let at_loss = at_loss::mailboxes(&mut database.begin(), self.loss, account, &ids).await?;
-        let discarded = self.mail.discarded_mailboxes(account, self.former).await?;
         let mut targets = HashMap::new();
         let mut kept = HashMap::new();
         for (key, record) in there {
