@@ -259,6 +259,7 @@ mod tests {
     use sterna_storage_types::{
         AccountId, Address, Flags, MailboxId, MailboxKey, Secret, SystemFlag, Timestamp, Uid, UidSet,
     };
+    use tokio::sync::Notify;
 
     use super::*;
     use crate::mailstore::{
@@ -701,6 +702,95 @@ mod tests {
                 break;
             }
             assert!(!north.may_read(eve, ann, "X").await, "moved before commit {commits}");
+        }
+    }
+
+    #[tokio::test]
+    async fn withdrawal_reaches_folder_shared_during_interrupted_merge() {
+        let (south, ann, eve) = with_share().await;
+        let bob = south.add_account("bob").await;
+        let folder = south.create(ann, "P/X").await;
+        let promoted = south.promoted(true).await;
+        south.share(ann, "P", withdrawing(Grantee::Account(eve))).await;
+        south.mail.rename_mailbox(ann, &named("P/X"), &named("X")).await.expect("renamed");
+        // Ann shares the folder before one of the merge's first commits. The merge stops before a later one.
+        for shared in 1..=3 {
+            for stopped in shared + 1..i64::MAX {
+                let engine = MemoryEngine::new();
+                let north = promoted.copy_into(engine.clone()).await;
+                let commits = Arc::new(AtomicI64::new(i64::MIN));
+                let stop = Arc::new(Notify::new());
+                let captured = (commits.clone(), stop.clone(), north.mail.clone());
+                let engine = InterceptedEngine::new(engine, move |call| {
+                    let (commits, stop, mail) = captured.clone();
+                    let number = (call == EngineCall::Commit).then(|| commits.fetch_add(1, Ordering::SeqCst));
+                    Box::pin(async move {
+                        if number == Some(shared) {
+                            let name = mail.mailbox_name(folder).await.expect("reads").expect("exists");
+                            let change = granting(Grantee::Account(bob));
+                            mail.change_acl(ann, &name, change).await.expect("shared");
+                        } else if number == Some(stopped) {
+                            stop.notify_one();
+                            std::future::pending::<()>().await;
+                        }
+                        Ok(())
+                    })
+                });
+                let merging = Region::over(Database::new(engine)).await;
+                commits.store(1, Ordering::SeqCst);
+                let is_complete = tokio::select! {
+                    _ = merging.merge(&south, PROMOTED + 1) => true,
+                    () = stop.notified() => false,
+                };
+                north.merge(&south, PROMOTED + 1).await;
+                assert!(!north.may_read(eve, ann, "X").await, "shared at {shared}, stopped at {stopped}");
+                assert!(north.may_read(bob, ann, "X").await, "shared at {shared}, stopped at {stopped}");
+                if is_complete {
+                    break;
+                }
+            }
+        }
+    }
+
+    #[tokio::test]
+    async fn withdrawal_on_new_superior_reaches_copy() {
+        let (south, ann, eve) = with_share().await;
+        let bob = south.add_account("bob").await;
+        south.create(ann, "P/X").await;
+        let north = south.promoted(true).await;
+        south.mail.rename_mailbox(ann, &named("P/X"), &named("P/Gap/X")).await.expect("renamed");
+        south.share(ann, "P/Gap", withdrawing(Grantee::Account(eve))).await;
+        north.share(ann, "P/X", granting(Grantee::Account(bob))).await;
+        north.merge(&south, PROMOTED + 1).await;
+        assert!(!north.may_read(eve, ann, "P/Gap/X").await);
+        assert!(north.may_read(bob, ann, "P/Gap/X").await);
+    }
+
+    #[tokio::test]
+    async fn copy_without_room_becomes_empty_list() {
+        let (south, ann, eve) = with_share().await;
+        let bob = south.add_account("bob").await;
+        let address = |text: &str| text.parse::<Address>().expect("an address");
+        let team = NewGroup {
+            address: address("team@a.example"),
+            is_list: false,
+            owners: vec![address("ann@a.example")],
+        };
+        let team = south.directory.create_group(team).await.expect("made");
+        for grantee in [Grantee::Account(bob), Grantee::Group(team.id)] {
+            south.share(ann, "P", granting(grantee)).await;
+        }
+        south.create(ann, "P/X").await;
+        let north = south.promoted(true).await;
+        south.share(ann, "P/X", withdrawing(Grantee::Account(eve))).await;
+        north.mail.use_up_grants(bob, ann).await;
+        for _ in 0..2 {
+            let lines = north.merge(&south, PROMOTED + 1).await;
+            let acl = north.mail.acl(ann, Some(&named("P/X"))).await.expect("reads");
+            assert!(acl.entries().is_empty(), "{acl:?}");
+            for grantee in ["bob@a.example", "team@a.example"] {
+                assert!(lines.contains(&reduced("P/X", grantee)), "{lines:?}");
+            }
         }
     }
 

@@ -5,8 +5,6 @@ use sterna_storage_types::Error;
 
 use super::*;
 use crate::mailstore::AclChange;
-use crate::mailstore::sharing::acl_edit::GRANTS_PER_USER;
-use crate::mailstore::sharing::tables::ACCOUNT_GRANTS;
 
 const BOB: AccountId = AccountId(8);
 const EVE: AccountId = AccountId(9);
@@ -181,24 +179,11 @@ async fn repair_restores_lost_grants() {
     );
 }
 
-impl Fixture {
-    /// Writes the index entries of as many lists of `owner` as may name one user.
-    async fn use_up_grants(&self, user: AccountId, owner: AccountId) {
-        let fill = async |tx: &mut sterna_storage_kv::Transaction| {
-            for mailbox in (1_000..).take(GRANTS_PER_USER).map(MailboxId) {
-                tx.set(ACCOUNT_GRANTS.key(user, MailboxKey { account: owner, mailbox }), Bytes::new());
-            }
-            Ok(())
-        };
-        self.db.run(fill).await.expect("writes");
-    }
-}
-
 #[tokio::test]
 async fn grants_of_one_user_are_limited() {
     let fixture = Fixture::with_others().await;
     for user in [BOB, EVE] {
-        fixture.use_up_grants(user, ACCOUNT).await;
+        fixture.store.use_up_grants(user, ACCOUNT).await;
         let change = AclChange {
             grantee: Grantee::Account(user),
             is_negative: false,
@@ -212,7 +197,7 @@ async fn grants_of_one_user_are_limited() {
 #[tokio::test]
 async fn other_domains_cannot_use_up_grants() {
     let fixture = Fixture::with_others().await;
-    fixture.use_up_grants(BOB, EVE).await;
+    fixture.store.use_up_grants(BOB, EVE).await;
     fixture.share("INBOX", Grantee::Account(BOB), "lr").await;
     assert_eq!(fixture.rights_of(BOB, "INBOX").await, "lr");
 }
