@@ -18,8 +18,8 @@ use sterna_storage_kv::{Database, data_loss};
 use sterna_storage_types::{ClusterKey, Result, boxed};
 
 use crate::mailstore::{
-    ACCOUNT_RANGE, ACL_RANGE, ACL_REVISION_RANGE, CopiedAcls, FOLDER_RANGE, FolderMerger, LeftOfAccount,
-    MailStore, OlderMail, ReducedAcls, RightsMerger, SETTING_RANGES, SettingsMerger,
+    ACCOUNT_RANGE, ACL_RANGE, ACL_REVISION_RANGE, CopiedAcls, FOLDER_RANGE, FolderMerger, FoldersWithCopies,
+    LeftOfAccount, MailStore, OlderMail, ReducedAcls, RightsMerger, SETTING_RANGES, SettingsMerger,
 };
 
 /// The ranges of every baseline.
@@ -176,7 +176,7 @@ impl FormerChanges<'_> {
             let mut lists = CopiedAcls::new(&rights, ReducedAcls { mail: self.mail, directory, baseline });
             lists.begin().await?;
             let folders = FolderMerger { mail: self.mail, directory, former, deletes: false };
-            users.run(FOLDER_RANGE, &folders).await?;
+            users.run(FOLDER_RANGE, &FoldersWithCopies { folders, lists: &lists }).await?;
             comparison.run(ACL_RANGE, &lists).await?;
         }
         unmerged.extend(comparison.run(WEBHOOK_RANGE, self.webhooks).await?);

@@ -94,7 +94,7 @@ pub use email_index::view::{EmailView, IndexedEmail, MessageCopy, SharedView};
 pub use email_records::keys::{EmailKey, EmailList};
 pub use email_records::records::{DescribeEmail, EmailChange, EmailCounts, EmailFacts};
 pub use former::add::MergedCopy;
-pub(crate) use former::copied_acls::CopiedAcls;
+pub(crate) use former::copied_acls::{CopiedAcls, FoldersWithCopies};
 pub(crate) use former::folders::{FOLDER_RANGE, FolderMerger};
 pub(crate) use former::older::{LeftOfAccount, OlderMail};
 pub use former::origin::{CopyOrigin, Separation};

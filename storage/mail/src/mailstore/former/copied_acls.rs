@@ -13,7 +13,7 @@ use sterna_storage_kv::table::facts::Facts;
 use sterna_storage_kv::{Database, RangeOptions};
 use sterna_storage_types::{AccountId, Error, MailboxId, MailboxKey, Result, boxed};
 
-use super::folders::{NAME, is_in_both};
+use super::folders::{FolderMerger, NAME, is_in_both};
 use super::reduced_acls::{Method, ReducedAcls, present_acl};
 use crate::mailstore::MailboxName;
 use crate::mailstore::merge::{ACL_RANGE, RightsMerger, revision_facts};
@@ -63,7 +63,8 @@ struct AtPromotion {
     lists: BTreeMap<MailboxId, Change>,
     /// The mailboxes with a list, by their composed names.
     listed: HashMap<MailboxName, MailboxId>,
-    /// The mailboxes of the promotion for which the former region has added, changed or removed a list.
+    /// The mailboxes of the promotion for which the former region has added, changed or removed a list, or that inherit
+    /// there from a new mailbox.
     changed: BTreeSet<MailboxId>,
     /// The mailboxes that this merge has restricted.
     restricted: Mutex<BTreeSet<MailboxId>>,
@@ -200,6 +201,8 @@ impl CopiedAcls<'_> {
         let list = Change::since(baseline, ACLS.key(account, WHOLE_ACCOUNT), &nothing).await?;
         then.changed.extend(self.has_changed(&list).await?.then_some(WHOLE_ACCOUNT));
         then.lists.insert(WHOLE_ACCOUNT, list);
+        let mut created = BTreeSet::new();
+        let mut sources = Vec::new();
         for &id in here.keys().chain(there.keys()).collect::<BTreeSet<_>>() {
             let key = MAILBOXES.key(MailboxKey { account, mailbox: id });
             let folder = Change::since(baseline, key, &nothing).await?;
@@ -209,10 +212,13 @@ impl CopiedAcls<'_> {
             let names = [there.get(&id), here.get(&id)].map(|record| record.map(|record| &record.name));
             let Some(last) = names[0].or(names[1].filter(|_| existed)) else { continue };
             // A mailbox that the former region has deleted has the rights of its place.
-            then.former.insert(id, effective_acl(&mut former.begin(), account, last).await?.acl);
+            let effective = effective_acl(&mut former.begin(), account, last).await?;
+            then.former.insert(id, effective.acl);
             if !existed {
+                created.insert(id);
                 continue;
             }
+            sources.push((id, effective.source));
             let is_original = |name: &&MailboxName| !has_folders || folder.removes(NAME, name.as_str());
             let name = names.into_iter().flatten().find(is_original);
             then.names.extend(name.map(|name| (id, name.clone())));
@@ -223,6 +229,8 @@ impl CopiedAcls<'_> {
                 then.lists.insert(id, list);
             }
         }
+        then.changed
+            .extend(sources.into_iter().filter(|(_, source)| created.contains(source)).map(|(id, _)| id));
         Ok(then)
     }
 }
@@ -251,5 +259,29 @@ impl Merger for CopiedAcls<'_> {
             unless_permanent(self.restrict_copies(account).await)?;
         }
         Ok(())
+    }
+}
+
+/// Merges the mailboxes like [`FolderMerger`]. Looks for new copies after each one, before the baseline forgets the name
+/// that shows from which list it has inherited.
+pub(crate) struct FoldersWithCopies<'a> {
+    pub(crate) folders: FolderMerger<'a>,
+    pub(crate) lists: &'a CopiedAcls<'a>,
+}
+
+#[boxed]
+impl Merger for FoldersWithCopies<'_> {
+    async fn apply(&self, change: &Change) -> Result<()> {
+        let account = MAILBOXES.parse(&change.key)?.account;
+        unless_permanent(self.folders.apply(change).await)?;
+        self.lists.restrict_copies(account).await
+    }
+
+    async fn has_equivalent(&self, change: &Change) -> Result<bool> {
+        self.folders.has_equivalent(change).await
+    }
+
+    async fn describe(&self, change: &Change) -> Result<Option<String>> {
+        self.folders.describe(change).await
     }
 }
