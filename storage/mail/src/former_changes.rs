@@ -767,6 +767,18 @@ mod tests {
     }
 
     #[tokio::test]
+    async fn withdrawal_on_new_superior_reaches_moved_folder() {
+        let (south, ann, eve) = with_share().await;
+        south.create(ann, "P/X").await;
+        let north = south.promoted(true).await;
+        south.mail.rename_mailbox(ann, &named("P/X"), &named("P/Gap/X")).await.expect("renamed");
+        south.share(ann, "P/Gap", withdrawing(Grantee::Account(eve))).await;
+        north.merge(&south, PROMOTED + 1).await;
+        assert!(!north.may_read(eve, ann, "P/Gap/X").await);
+        assert!(north.may_read(eve, ann, "P").await);
+    }
+
+    #[tokio::test]
     async fn copy_without_room_becomes_empty_list() {
         let (south, ann, eve) = with_share().await;
         let bob = south.add_account("bob").await;
