@@ -24,8 +24,8 @@ use crate::mailstore::records::change_log::TRIMMED_THROUGH;
 use crate::mailstore::records::flag_ranges::FlagRanges;
 use crate::mailstore::records::loss_epoch::SKIPPED_MODSEQ_BITS;
 use crate::mailstore::records::mailbox::{
-    CountersRecord, MAIL_ACCOUNTS, MAILBOX_COUNTERS, MAILBOX_NAMES, MAILBOXES, MailboxRecord, all_mailboxes,
-    find_id, read_account,
+    CountersRecord, MAIL_ACCOUNTS, MAILBOX_COUNTERS, MAILBOX_NAMES, MAILBOXES, MailboxRecord, WHOLE_ACCOUNT,
+    all_mailboxes, find_id, read_account,
 };
 use crate::mailstore::records::message::{MESSAGES, uid_of};
 use crate::mailstore::sharing::acl::{Acl, AclChange, RightsChange};
@@ -281,10 +281,14 @@ impl FolderMerger<'_> {
     async fn narrow_for_rename(&self, key: MailboxKey, from: &MailboxName, to: &MailboxName) -> Result<()> {
         let account = key.account;
         let allowed = effective_acl(&mut self.former.begin(), account, to).await?;
+        // The rename creates a missing superior with another id, so the list of that superior is never merged.
+        let source = MailboxKey { account, mailbox: allowed.source };
+        let is_merged =
+            allowed.source == WHOLE_ACCOUNT || read_existing(&self.mail.inner.db, source).await?.is_some();
         let narrow = async |tx: &mut Transaction| {
             let before = effective_acl(tx, account, from).await?;
             let target = effective_acl(tx, account, to).await?;
-            if before.source == key.mailbox || before.source == target.source {
+            if before.source == key.mailbox || is_merged && before.source == target.source {
                 return Ok(());
             }
             if let Some(acl) = narrowed(&before, &allowed)? {
