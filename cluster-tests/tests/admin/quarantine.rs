@@ -192,6 +192,21 @@ fn released_mail_is_good_mail() {
 }
 
 #[test]
+fn archive_gets_released_mail_that_is_redirected() {
+    let names = NameServer::start();
+    let server = start(&names);
+    server.cli(&["domain", "add", "other.test"]);
+    server.cli(&["alias", "add", "info@other.test", &address("bob")]);
+    server.cli(&["domain", "set", "other.test", "--journal", &address("boss")]);
+    set_script(&server, "ann", r#"redirect "info@other.test";"#);
+    let id = send_to(&server, "win@spam.test", &[&address("ann")], SUBJECT);
+    assert_eq!(mail::count(&server, "boss"), 0);
+    assert_eq!(json(&server, &["quarantine", "release", &id])["copies"], 1);
+    let copy = mail::wait_for_messages(&server, "boss", 1).remove(0);
+    assert!(copy.contains("X-Envelope-To: <info@other.test>"), "{copy}");
+}
+
+#[test]
 fn user_learns_nothing_before_release() {
     let names = NameServer::start();
     let server = start(&names);

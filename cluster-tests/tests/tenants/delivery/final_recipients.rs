@@ -143,6 +143,31 @@ fn archive_gets_mail_that_others_pass_on() {
 }
 
 #[test]
+fn archive_gets_mail_that_queued_scripts_redirect() {
+    require!(needs::program("smtp-sink"));
+    let customers = Customers::start(&["ann", "archive", "bob"], "");
+    let server = &customers.server;
+    server.cli(&["domain", "set", "other.test", "--journal", &address("archive")]);
+    activate(server, "bob", &format!("redirect \"{EVE}\";"));
+    add_group(server, "team", &[address("bob")]);
+
+    // The script of a member runs when the group sends to it, and that for scheduled mail at the release.
+    customers.deliver("friend@far.test", &address("team"), "order");
+    mail::wait_for_messages(server, "archive", 1);
+    mail::submit_with(server, "ann", "HOLDFOR=2", &[&address("bob")], "Subject: later\r\n\r\nHello.\r\n");
+    mail::wait_for_messages(server, "archive", 2);
+    mail::wait_for_empty_queue(server);
+
+    let copies = mail::messages(server, "archive");
+    assert_eq!(copies.len(), 2);
+    for (copy, subject) in copies.iter().zip(["Subject: order", "Subject: later"]) {
+        assert!(copy.contains(subject) && copy.contains("Return-Path: <postmaster@other.test>"), "{copy}");
+        assert_eq!(named(copy, "X-Envelope-To"), [EVE]);
+        assert_eq!(named(copy, "X-Envelope-Final-To"), [EVE]);
+    }
+}
+
+#[test]
 fn journal_names_large_group_as_unexpanded() {
     let server = TestServer::start(&["ann", "archive", "bob"]);
     add_group(&server, "news", &outsiders(5001));
