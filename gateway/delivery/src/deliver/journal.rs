@@ -1,7 +1,7 @@
 //! Copies messages to the archive addresses of the sender's domain and of those that they reach (journaling). Each
 //! copy is a separate queue entry that shares the message's body. It is committed together with the message's entry,
-//! or with those for a group's members. The original envelope and the final recipients are recorded in header fields
-//! that are prepended to the copy.
+//! with those for a group's members, or with the results of scripts that run in the queue. The original envelope and
+//! the final recipients are recorded in header fields that are prepended to the copy.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
@@ -146,22 +146,37 @@ pub async fn take_copies(
     make_copies(directory, message, &journal, &participants, now).await
 }
 
-/// Returns the copies for the archives of further customers that a group in `domain` reaches through these members.
+/// Makes the scripts that run next note the targets of their redirects, which can be in a domain that has an archive.
+pub(crate) fn note_redirects(message: &mut Envelope) {
+    message.journal.get_or_insert_default();
+}
+
+/// Takes the targets that scripts have noted since [`note_redirects`], each with the domain of the script's account.
+pub(crate) fn take_redirects(message: &mut Envelope) -> BTreeSet<(DomainId, Address)> {
+    let redirects =
+        message.journal.iter_mut().flat_map(|journal| std::mem::take(&mut journal.redirects)).collect();
+    message.journal.take_if(|journal| **journal == Journal::default());
+    redirects
+}
+
+/// Returns the copies for the archives of further customers that a queued message reaches through `targets`. These are
+/// members of a group or targets of redirects, each with the domain that passes the message to it.
 #[boxed]
-pub(crate) async fn copies_for_members(
+pub(crate) async fn copies_for_targets(
     directory: &Directory,
     message: &Envelope,
-    domain: DomainId,
-    members: &BTreeSet<Address>,
+    targets: &BTreeSet<(DomainId, Address)>,
     now: Timestamp,
 ) -> Result<Vec<JournalCopy>> {
     // What this server writes is not copied. Two archives that are groups could otherwise copy a message for ever.
-    if message.origin.protocol.is_empty() || is_archive_copy(message.added_header.as_bytes()) {
+    // Mail from quarantine has no protocol either, but it has a peer.
+    let is_written_here = message.origin.protocol.is_empty() && message.origin.peer.is_none();
+    if is_written_here || is_archive_copy(message.added_header.as_bytes()) {
         return Ok(Vec::new());
     }
     let mut entrances = Entrances::default();
-    for member in members {
-        entrances.add(directory, Some(domain), member).await?;
+    for (domain, target) in targets {
+        entrances.add(directory, Some(*domain), target).await?;
     }
     let participants = Participants::find(directory, None, &[], entrances).await?;
     make_copies(directory, message, &Journal::default(), &participants, now).await

@@ -476,8 +476,7 @@ impl Stages<'_> {
             message.envelope.postpone_scripts();
             return Ok(Vec::new());
         }
-        // A redirect can lead to a domain that has an archive.
-        message.envelope.journal.get_or_insert_default();
+        journal::note_redirects(&mut message.envelope);
         let id = message.id;
         filter.apply(message).boxed().await.inspect_err(|refusal| {
             // Meaning: the scripts of all recipients have executed `reject`.

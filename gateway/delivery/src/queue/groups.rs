@@ -19,7 +19,7 @@ use sterna_storage_bodies::{Owner, StagedBody};
 use sterna_storage_directory::{AddressGroup, Directory, MemberToken};
 use sterna_storage_mail::queue::{Claim, Entry, QUEUE_PAYLOAD_OCTETS};
 use sterna_storage_transfer::standby::{BodyText, record_derived};
-use sterna_storage_types::{Address, Error, OperationId, QueueId, Result, Secret, Timestamp};
+use sterna_storage_types::{Address, DomainId, Error, OperationId, QueueId, Result, Secret, Timestamp};
 
 use super::mailbox_servers::MailboxServers;
 use super::members::{ALL_MEMBERS, Distribution, GROUP_PAGE, MemberPage};
@@ -75,12 +75,14 @@ struct MemberEntry {
     entry: Entry,
     envelope: Envelope,
     follow_ups: Vec<FollowUp>,
+    /// The targets of their scripts' redirects, each with the domain of the script's account.
+    redirects: BTreeSet<(DomainId, Address)>,
 }
 
 /// What the transaction for one page of members writes.
 struct PageCommit<'a> {
     entries: &'a [MemberEntry],
-    /// The copies for the archives of other customers among these members.
+    /// The copies for the archives of other customers that these members lead to.
     archived: &'a [JournalCopy],
     served: &'a [ServedKey],
     /// The original entry's envelope with the new progress.
@@ -173,8 +175,9 @@ impl Worker {
             let mut page = self.member_page(envelope, &distribution, after.as_deref()).await?;
             page.served.extend([group_key, own_key].into_iter().filter(|_| after.is_none()));
             let new = page.recipients.len();
-            let archived = self.journal_copies(envelope, group, &page).await?;
+            let members = page.recipients.iter().map(|(_, member)| (group.domain, member.clone())).collect();
             let entries = self.member_entries(claim, envelope, &mailing, &mut page).await?;
+            let archived = self.journal_copies(envelope, members, &entries).await?;
             let mut changed = envelope.clone();
             let progress = &mut changed.groups.get_or_insert_default().progress;
             progress.retain(|(of, _)| *of != position);
@@ -195,7 +198,7 @@ impl Worker {
             (*envelope, after, count) = (changed, Some(page.next), count + new);
             page.restricted.record(self.trace(), claim.entry.id);
             archived.iter().for_each(|copy| copy.record(self.trace(), claim.entry.id));
-            for MemberEntry { entry, envelope, follow_ups } in entries {
+            for MemberEntry { entry, envelope, follow_ups, .. } in entries {
                 self.record_member_entry(claim.entry.id, entry.id, &envelope, &origin_terms);
                 self.inner.parts.filter.follow_up(follow_ups).await;
             }
@@ -203,17 +206,19 @@ impl Worker {
         Ok(Ok(count))
     }
 
-    /// Returns the copies for the archives that a page's members need.
+    /// Returns the copies for the archives that a page's members and their redirects need.
     async fn journal_copies(
         &self,
         envelope: &Envelope,
-        group: &AddressGroup,
-        page: &MemberPage,
+        members: BTreeSet<(DomainId, Address)>,
+        entries: &[MemberEntry],
     ) -> Result<Vec<JournalCopy>> {
         let parts = &self.inner.parts;
-        let members: BTreeSet<Address> = page.recipients.iter().map(|(_, member)| member.clone()).collect();
-        journal::copies_for_members(&parts.directory, envelope, group.domain, &members, parts.queue.now())
-            .await
+        let mut targets = members;
+        for entry in entries {
+            targets.extend(entry.redirects.iter().cloned());
+        }
+        journal::copies_for_targets(&parts.directory, envelope, &targets, parts.queue.now()).await
     }
 
     /// Takes the recipients out of a page, and returns their queue entries.
@@ -346,6 +351,7 @@ impl Worker {
             journal: Vec::new(),
             submission: None,
         };
+        journal::note_redirects(&mut message.envelope);
         let filtered = match runs_scripts {
             true => Box::pin(parts.filter.apply(&mut message)).await,
             false => Ok(Box::pin(parts.filter.postpone(&mut message.envelope)).await.map(|()| Vec::new())?),
@@ -358,12 +364,13 @@ impl Worker {
             }
             Err(refusal) => return Err(Error::Unavailable(refusal.to_string().into())),
         };
+        let redirects = journal::take_redirects(&mut message.envelope);
         let (body, body_size) = match &mailing.staged {
             Some(staged) => (staged.id, staged.size),
             None => (claim.entry.body, claim.entry.body_size),
         };
         let entry = Entry::new(id, parts.queue.now(), body, body_size, message.envelope.new_payload()?);
-        Ok(Some(MemberEntry { entry, envelope: message.envelope, follow_ups }))
+        Ok(Some(MemberEntry { entry, envelope: message.envelope, follow_ups, redirects }))
     }
 
     /// Queues the member entries and saves the progress of the original entry, in one transaction. An

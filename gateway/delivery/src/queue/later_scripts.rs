@@ -2,14 +2,14 @@
 //! when it was made. Each round delivers to the recipients whose scripts have run, which frees the space of
 //! their results, and then runs further scripts.
 
-use std::collections::HashSet;
+use std::collections::{BTreeSet, HashSet};
 
-use sterna_storage_mail::queue::Claim;
-use sterna_storage_types::{Error, Result};
+use sterna_storage_mail::queue::{Claim, Entry};
+use sterna_storage_types::{Address, DomainId, Error, OperationId, Result};
 
 use super::worker::Worker;
 use crate::deliver::envelope::{DeliveryTarget, Envelope};
-use crate::deliver::{PreparedMessage, RecipientFailure};
+use crate::deliver::{PreparedMessage, RecipientFailure, journal, reserve_queue_id, submission_status};
 use crate::scripts::FollowUp;
 
 impl Worker {
@@ -39,6 +39,11 @@ impl Worker {
             }
             let (changed, follow_ups) = match self.run_round(claim, envelope, &waiting).await {
                 Ok(round) => round,
+                Err(Error::NotFound(_))
+                    if matches!(self.inner.parts.queue.check_claim(claim).await, Err(Error::NotFound(_))) =>
+                {
+                    return None;
+                }
                 Err(error) => {
                     // Meaning: the delivery will be retried.
                     // Remedy: see `error`.
@@ -78,11 +83,47 @@ impl Worker {
             journal: Vec::new(),
             submission: None,
         };
+        journal::note_redirects(&mut message.envelope);
         let follow_ups = Box::pin(self.inner.parts.filter.apply_later(&mut message, waiting)).await?;
+        let redirects = journal::take_redirects(&mut message.envelope);
         let left: HashSet<usize> = message.envelope.unfiltered.iter().map(|at| *at as usize).collect();
-        match waiting.iter().all(|at| left.contains(at)) {
-            true => Err(Error::Overloaded("no space or memory for the waiting scripts".into())),
-            false => Ok((message.envelope, follow_ups)),
+        if waiting.iter().all(|at| left.contains(at)) {
+            return Err(Error::Overloaded("no space or memory for the waiting scripts".into()));
         }
+        if !redirects.is_empty() {
+            Box::pin(self.archive_redirects(claim, &message.envelope, &redirects)).await?;
+        }
+        Ok((message.envelope, follow_ups))
+    }
+
+    /// Queues the copies for the archives that a round's redirects lead to. The round's envelope is saved in the same
+    /// transaction, so that no redirect takes effect without its copy.
+    async fn archive_redirects(
+        &self,
+        claim: &Claim,
+        envelope: &Envelope,
+        redirects: &BTreeSet<(DomainId, Address)>,
+    ) -> Result<()> {
+        let parts = &self.inner.parts;
+        let now = parts.queue.now();
+        let copies = journal::copies_for_targets(&parts.directory, envelope, redirects, now).await?;
+        if copies.is_empty() {
+            return Ok(());
+        }
+        let id = claim.entry.id;
+        let message = Entry { created: now, ..claim.entry.clone() };
+        let archived = copies.iter().map(|copy| copy.entry(&message)).collect::<Result<Vec<_>>>()?;
+        let payload = envelope.payload();
+        let queued = parts.database.run_once(OperationId::random(), async |tx| {
+            parts.queue.update_in(tx, claim, &payload).await?;
+            for copy in &archived {
+                reserve_queue_id(tx, copy).await?;
+                parts.queue.put(tx, copy)?;
+            }
+            submission_status::update(tx, id, envelope).await
+        });
+        queued.await?;
+        copies.iter().for_each(|copy| copy.record(self.trace(), id));
+        Ok(())
     }
 }
