@@ -1,9 +1,10 @@
-//! `sterna import settings`. The tests of fates compare all that it copies.
+//! The import of an export, above all `sterna import settings`. The tests of fates compare all that it copies.
 
 use std::fs;
 
 use serde_json::{Value, json};
 use sterna_cluster_tests::admin_api::ApiCaller;
+use sterna_cluster_tests::programs::run;
 use sterna_cluster_tests::server::{TestServer, address};
 
 use crate::support::mail;
@@ -51,4 +52,35 @@ fn shares_are_copied_only_on_request() {
     assert_eq!(warnings.matches("the identity").count(), 2, "{warnings}");
     let senders = api.get(&format!("/accounts/{new}/senders"));
     assert_eq!(senders, json!({ "allowed": ["friend.test"], "blocked": ["bore.test", "loud.test"] }));
+}
+
+#[test]
+fn standard_folder_stays_unsubscribed_after_import() {
+    let server = TestServer::start(&["ann", "new"]);
+    let [ann, new] = ["ann", "new"].map(address);
+    mail::command(&mut mail::log_in(&server, "ann"), "UNSUBSCRIBE Junk");
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    let path = folder.path().to_str().expect("UTF-8");
+    server.cli(&["export", &ann, path]);
+    server.cli(&["import", "maildir", &new, path]);
+    server.cli(&["import", "settings", &new, path]);
+    let subscribed = mail::command(&mut mail::log_in(&server, "new"), "LSUB \"\" *").concat();
+    assert!(subscribed.contains("Trash") && !subscribed.contains("Junk"), "{subscribed}");
+}
+
+#[test]
+fn only_an_export_may_lack_calendars() {
+    let server = TestServer::start(&["ann", "new"]);
+    let [ann, new] = ["ann", "new"].map(address);
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    let path = folder.path().to_str().expect("UTF-8");
+    let import = || run(&mut server.command(&["import", "calendars", &new, path]));
+    import().failed();
+    // Other programs have files of this name too.
+    fs::write(folder.path().join("settings.json"), "{}").expect("written");
+    import().failed();
+
+    server.cli(&["export", &ann, path]);
+    let warnings = import().succeeded().stderr;
+    assert!(warnings.contains("is an export without calendars"), "{warnings}");
 }
