@@ -49,6 +49,8 @@ pub struct FolderSettingsView {
     pub special_use: Option<String>,
     /// Its place among its siblings, as in JMAP.
     pub sort_order: u32,
+    /// Whether the user has ended its subscription, with which every account begins.
+    pub unsubscribed: bool,
     /// Its annotations. Those of the account include the preferences of the webmail.
     pub annotations: Vec<AnnotationView>,
     /// Its access control list; `null` if it inherits one.

@@ -12,7 +12,8 @@ use sterna_node_api::{
 };
 use sterna_storage_directory::Account;
 use sterna_storage_mail::mailstore::{
-    Acl, FOLDED_FOLDERS, Grantee, IdentityId, Mailbox, MetadataEntry, NamedAddress, Rights, StoredIdentity,
+    Acl, FOLDED_FOLDERS, Grantee, IdentityId, Mailbox, MetadataEntry, NamedAddress, Rights, SpecialUse,
+    StoredIdentity,
 };
 use sterna_storage_types::{Address, boxed};
 
@@ -129,6 +130,7 @@ impl Collector<'_> {
         if let Some(mailbox) = mailbox {
             folder.special_use = mailbox.special_use.map(|special_use| special_use.attribute().to_owned());
             folder.sort_order = mailbox.sort_order;
+            folder.unsubscribed = !mailbox.subscribed && is_standard(mailbox);
         }
         let mut entries = state.mail.metadata(account.id, id, account.id).await?;
         if entries.iter().any(|entry| entry.name == FOLDED_FOLDERS) {
@@ -151,6 +153,14 @@ impl Collector<'_> {
         }
         Ok(())
     }
+}
+
+/// Returns whether a new account has a counterpart of this mailbox, which is subscribed there.
+fn is_standard(mailbox: &Mailbox) -> bool {
+    mailbox.name.is_inbox()
+        || SpecialUse::STANDARD.into_iter().any(|(name, special_use)| {
+            mailbox.name.as_str() == name || mailbox.special_use == Some(special_use)
+        })
 }
 
 /// Returns the entries of a list, without those of deleted accounts and groups.

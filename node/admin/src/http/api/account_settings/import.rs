@@ -1,4 +1,5 @@
-//! Adds exported settings to an account. What the account has stays as it is, so a request can be repeated.
+//! Adds exported settings to an account. What the account has stays as it is, so a request can be repeated. Only
+//! the subscriptions with which every account begins can end.
 
 use axum::Json;
 use base64::Engine as _;
@@ -99,7 +100,7 @@ impl Import<'_> {
 
     async fn add_folder(&mut self, folder: FolderSettingsView) -> ApiResult<()> {
         let Self { state, account, .. } = *self;
-        let FolderSettingsView { name, special_use, sort_order, annotations, shares } = folder;
+        let FolderSettingsView { name, special_use, sort_order, unsubscribed, annotations, shares } = folder;
         let label = name.as_ref().map_or_else(|| account.address.to_string(), ToString::to_string);
         let mut mailbox = None;
         if let Some(name) = &name {
@@ -111,6 +112,9 @@ impl Import<'_> {
                 .add_properties(account.id, &found, special_use, sort_order.min(i32::MAX as u32))
                 .await;
             self.note(format!("the special use of {label}"), added)?;
+            if unsubscribed {
+                state.mail.set_subscribed(account.id, name, false).await?;
+            }
             mailbox = Some(found);
         }
         let mut entries = Vec::new();
