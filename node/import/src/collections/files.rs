@@ -11,7 +11,9 @@ use sterna_gateway_calendar::file::File;
 use sterna_gateway_calendar::file_encoding::{decode, guess};
 use sterna_gateway_calendar::zone;
 use sterna_node_api::CollectionKindView::{AddressBook, Calendar};
-use sterna_node_api::{CollectionKindView, CollectionView, ComponentView, NewCollectionView};
+use sterna_node_api::{
+    AccountSettingsView, CollectionKindView, CollectionView, ComponentView, NewCollectionView,
+};
 
 use super::objects::component;
 use super::source::{Part, Place, Source, SourceCollection, read_file};
@@ -94,14 +96,27 @@ pub fn open(given: &Path, encoding: Option<&'static Encoding>) -> anyhow::Result
             Err(error) => source.failures.push(Unreadable { name, reason: format!("{error:#}") }),
         }
     }
+    if !source.collections.is_empty() || !source.failures.is_empty() {
+        return Ok(source);
+    }
+    // Any other path without objects is probably the wrong one.
     ensure!(
-        !source.collections.is_empty() || !source.failures.is_empty(),
+        is_export(&real_root),
         "{} contains no calendar (.ics) and no contacts (.vcf, or .csv with columns such as First Name \
          and E-mail Address). Convert other formats, such as events in CSV, by exporting them again as iCalendar \
          or vCard",
         given.display()
     );
+    source.warnings.push(format!("{} is an export without calendars and contacts", given.display()));
     Ok(source)
+}
+
+/// Returns whether a folder has the settings of an exported account.
+fn is_export(real_root: &Path) -> bool {
+    let path = links::resolve(real_root, &real_root.join(AccountSettingsView::FILE_NAME));
+    let file = path.ok().filter(|path| path.is_file()).and_then(|path| read_file(&path).ok());
+    let settings = file.and_then(|file| serde_json::from_slice::<AccountSettingsView>(&file).ok());
+    settings.is_some_and(|settings| settings.address.is_some())
 }
 
 /// Adds a file to the collection that it shares with others, or to a new one.
