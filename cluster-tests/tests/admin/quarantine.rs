@@ -198,12 +198,19 @@ fn archive_gets_released_mail_that_is_redirected() {
     server.cli(&["domain", "add", "other.test"]);
     server.cli(&["alias", "add", "info@other.test", &address("bob")]);
     server.cli(&["domain", "set", "other.test", "--journal", &address("boss")]);
-    set_script(&server, "ann", r#"redirect "info@other.test";"#);
-    let id = send_to(&server, "win@spam.test", &[&address("ann")], SUBJECT);
-    assert_eq!(mail::count(&server, "boss"), 0);
-    assert_eq!(json(&server, &["quarantine", "release", &id])["copies"], 1);
-    let copy = mail::wait_for_messages(&server, "boss", 1).remove(0);
-    assert!(copy.contains("X-Envelope-To: <info@other.test>"), "{copy}");
+    let [ann, team] = ["ann", "team"].map(address);
+    server.cli(&["group", "add", &team, "--owner", &ann, "--member", "info@other.test"]);
+    server.cli(&["group", "set", &team, "--senders", "anyone"]);
+    for (before, target) in ["info@other.test", team.as_str()].into_iter().enumerate() {
+        set_script(&server, "ann", &format!("redirect \"{target}\";"));
+        let id = send_to(&server, "win@spam.test", &[&ann], SUBJECT);
+        assert_eq!(mail::count(&server, "boss"), before, "{target}");
+        assert_eq!(json(&server, &["quarantine", "release", &id])["copies"], 1);
+        let copy = mail::wait_for_messages(&server, "boss", before + 1).remove(before);
+        assert!(copy.contains("X-Envelope-To: <info@other.test>"), "{copy}");
+        mail::wait_for_empty_queue(&server);
+    }
+    assert_eq!(mail::count(&server, "boss"), 2);
 }
 
 #[test]

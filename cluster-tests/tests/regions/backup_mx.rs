@@ -307,6 +307,27 @@ fn backup_mail_is_archived_and_forwarded_with_srs() {
     }
 }
 
+#[test]
+fn archive_gets_backup_mail_that_is_redirected() {
+    let bodies = tempfile::tempdir().expect("a temporary folder");
+    let network = Network::default();
+    let (primary, backup) = two_regions(&network, |region| in_region(region, &bodies));
+    primary.add_account("archive");
+    primary.cli(&["domain", "add", "other.test"]);
+    primary.cli(&["alias", "add", "info@other.test", &address("bob")]);
+    primary.cli(&["domain", "set", "other.test", "--journal", &address("archive")]);
+    let script = primary.data().join("script");
+    std::fs::write(&script, r#"redirect "info@other.test";"#).expect("a writable folder");
+    primary.cli(&["sieve", "put", &address("ann"), "main", script.to_str().expect("a path"), "--activate"]);
+
+    send(backup.port(Service::Mx), &address("ann"), "order").expect("accepted");
+    mail::wait_for_messages(&primary, "bob", 1);
+    mail::wait_for_empty_queue(&primary);
+    let [copy] = &mail::wait_for_messages(&primary, "archive", 1)[..] else { panic!("one copy") };
+    assert!(copy.contains("X-Envelope-To: <info@other.test>"), "{copy}");
+    assert_eq!(copy.matches("X-Envelope-To:").count(), 1, "{copy}");
+}
+
 /// Returns UID and flags of each message in the INBOX of `ann`.
 fn uids_and_flags(node: &TestServer) -> Vec<String> {
     let mut wire = mail::log_in(node, "ann");
