@@ -431,7 +431,7 @@ mod tests {
     use sterna_storage_kv::{KeyRange, MemoryEngine, RangeOptions, Transaction, record_data_loss};
     use sterna_storage_mail::mailstore::{
         AclChange, Arrival, Delivery, FlagChange, Grantee, INVITATION_NOTES, MailStoreConfig, MailboxTarget,
-        NamedAddress, Quarantine, Rights, RightsChange, StoredIdentity,
+        NamedAddress, Quarantine, Rights, RightsChange, StoreFlags, StoredIdentity,
     };
     use sterna_storage_types::{Flags, OperationId, QueueId, Secret, SystemFlag, UidSet};
 
@@ -1028,6 +1028,88 @@ mod tests {
         }
         assert_eq!(north.texts(&ann, "INBOX").await, ["undeleted"]);
         assert!(north.texts(&ann, "Archive").await.is_empty());
+    }
+
+    /// Returns the old and the new primary region, each with one copy of a message in Ann's inbox. A queued message has
+    /// one body in both regions, and a repeated hand-over has two. Also returns Ann and Eve.
+    async fn delivered_twice(folder: &Path, is_queued: bool) -> ([(Region, Uid); 2], [Account; 2]) {
+        let text = "delivered twice";
+        let south = Region::over(Database::new(MemoryEngine::new()), folder).await;
+        let ann = south.create_ann().await;
+        let (_, eve) = south.create_eve().await;
+        // Eve's copy holds the body in place of the queue.
+        let holder = south.mailbox(&eve, "INBOX").await;
+        let uid = south.add(&eve, holder, text).await;
+        let held = south.mail.record_with_expunged(eve.id, holder, uid).await.expect("reads");
+        let north = Region::over(copy_of(&south.database).await, folder).await;
+        north.promote().await;
+        let inbox = south.mailbox(&ann, "INBOX").await;
+        let mut uids = Vec::new();
+        for region in [&south, &north] {
+            if is_queued {
+                let message = NewMessage {
+                    body: BodyRef { id: held.body, size: text.len() as u64 }.into(),
+                    local_header: "Received: here\r\n".into(),
+                    summary: "summary".into(),
+                    flags: Flags::default(),
+                    internal_date: held.internal_date,
+                };
+                let added = region.mail.append(ann.id, inbox, vec![message], Quota::default());
+                uids.push(added.await.expect("appends").uids[0]);
+            } else {
+                uids.push(region.add(&ann, inbox, text).await);
+            }
+        }
+        ([(south, uids[0]), (north, uids[1])], [ann, eve])
+    }
+
+    #[tokio::test]
+    async fn message_delivered_twice_gets_flags_of_both() {
+        for is_queued in [false, true] {
+            let folder = tempfile::tempdir().expect("a folder");
+            let ([(south, there), (north, here)], [ann, _]) = delivered_twice(folder.path(), is_queued).await;
+            let inbox = south.mailbox(&ann, "INBOX").await;
+            let change = async |region: &Region, uid: Uid, change: FlagChange| {
+                let uids = UidSet::from_iter([uid]);
+                region.mail.store_flags(ann.id, inbox, &uids, &change, None).await.expect("stores");
+            };
+            let merged_flags = async || {
+                north.merge_all(&south, folder.path()).await;
+                north.mail.record_with_expunged(ann.id, inbox, here).await.expect("reads").flags
+            };
+            let [seen, flagged] = [SystemFlag::Seen, SystemFlag::Flagged];
+            change(&south, there, FlagChange::Add(Flags::system(&[flagged, SystemFlag::Deleted]))).await;
+            change(&north, here, FlagChange::Add(Flags::system(&[seen]))).await;
+            assert_eq!(merged_flags().await, Flags::system(&[seen, flagged]), "queued: {is_queued}");
+            change(&north, here, FlagChange::Remove(Flags::system(&[flagged]))).await;
+            assert_eq!(merged_flags().await, Flags::system(&[seen]), "queued: {is_queued}");
+            assert_eq!(north.texts(&ann, "INBOX").await, ["delivered twice"]);
+        }
+    }
+
+    #[tokio::test]
+    async fn message_delivered_twice_gets_mark_of_sharee() {
+        for is_queued in [false, true] {
+            let folder = tempfile::tempdir().expect("a folder");
+            let ([(south, there), (north, here)], [ann, eve]) =
+                delivered_twice(folder.path(), is_queued).await;
+            let inbox = MailboxKey { account: ann.id, mailbox: south.mailbox(&ann, "INBOX").await };
+            let change = async |region: &Region, uid: Uid, change: FlagChange| {
+                region.mail.open_with_own_seen(inbox, eve.id).await.expect("opens");
+                let uids = &UidSet::from_iter([uid]);
+                let store =
+                    StoreFlags { uids, change: &change, unchanged_since: None, own_seen: Some(eve.id) };
+                region.mail.store_flags_of(inbox, store).await.expect("stores");
+            };
+            let merged_unseen = async || {
+                north.merge_all(&south, folder.path()).await;
+                north.mail.unseen_by(inbox, eve.id).await.expect("counts")
+            };
+            change(&south, there, FlagChange::Add(Flags::system(&[SystemFlag::Seen]))).await;
+            assert_eq!(merged_unseen().await, Some(0), "queued: {is_queued}");
+            change(&north, here, FlagChange::Remove(Flags::system(&[SystemFlag::Seen]))).await;
+            assert_eq!(merged_unseen().await, Some(1), "queued: {is_queued}");
+        }
     }
 
     #[tokio::test]
