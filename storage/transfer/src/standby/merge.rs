@@ -158,6 +158,11 @@ impl AccountMerge<'_> {
                 Box::pin(self.merge_copies(copies.fuse().boxed(), mailbox, &mut twins)).await?;
             }
         }
+        if old == account && !self.is_dry_run {
+            self.mail
+                .merge_new_own_seen(&self.former.database, self.former.loss, account, &twins.bodies)
+                .await?;
+        }
         mailboxes.retain(|MailboxMerge { merged, .. }| merged.new + merged.known + merged.failed > 0);
         // A repeated merge adds no message, and must report the substitutes too.
         let present = self.mail.mailboxes(account).await?;
@@ -194,7 +199,7 @@ impl AccountMerge<'_> {
     }
 
     /// Returns the copies in `batch` that this installation does not have and never had. Repeats the restores of
-    /// older messages.
+    /// older messages, and adds their flags to messages that have arrived in both regions.
     async fn unknown(
         &self,
         batch: Vec<RetainedCopy>,
@@ -222,10 +227,21 @@ impl AccountMerge<'_> {
             }
             match origins[at] {
                 CopyOrigin::New => match twins.take(&copy.record).await? {
-                    true => matched.push(ids[at]),
-                    false => unknown.push(copy),
+                    Some(body) => {
+                        if copy.hidden.is_none() && !self.is_dry_run {
+                            self.mail.add_merged_flags(account, body, &copy.record.flags, ids[at]).await?;
+                        }
+                        matched.push(ids[at]);
+                    }
+                    None => unknown.push(copy),
                 },
                 _ if copy.hidden.is_some() || self.is_dry_run => {}
+                CopyOrigin::Delivered => {
+                    self.mail
+                        .add_merged_flags(account, copy.record.body, &copy.record.flags, ids[at])
+                        .await?;
+                    matched.push(ids[at]);
+                }
                 CopyOrigin::Restored(from, uid) => {
                     let to = self.target(mailbox).await?;
                     match self.mail.restore(from, &[uid], to, Quota::default()).await {

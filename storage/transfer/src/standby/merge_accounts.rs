@@ -66,11 +66,6 @@ impl AccountMerge<'_> {
                     for (id, state) in requests {
                         unless_permanent(self.mail.merge_request(account, id, state).await)?;
                     }
-                    if old == account && !self.is_dry_run {
-                        self.mail
-                            .merge_new_own_seen(&self.former.database, self.former.loss, account)
-                            .await?;
-                    }
                     if mailboxes.iter().any(|mailbox| mailbox.disputed > 0) {
                         let change = "has older mail that was released, restored or moved in the former region, \
                                       and stays withheld or deleted here";

@@ -6,7 +6,7 @@ use std::collections::HashMap;
 
 use futures::{StreamExt as _, TryStreamExt as _};
 use sterna_storage_mail::mailstore::{MailStore, MessageMetadata};
-use sterna_storage_types::{AccountId, MailboxId, Result, Timestamp, Uid};
+use sterna_storage_types::{AccountId, BodyId, MailboxId, Result, Timestamp, Uid};
 
 use super::former::FormerPrimary;
 use crate::backup::foreign_message::{hash, is_damage};
@@ -18,6 +18,8 @@ pub(super) struct Twins<'a> {
     mail: &'a MailStore,
     account: AccountId,
     by_date_and_size: HashMap<(Timestamp, u64), Vec<(MailboxId, Uid)>>,
+    /// The bodies of the former region that were matched, each with the body here.
+    pub(super) bodies: HashMap<BodyId, BodyId>,
 }
 
 impl<'a> Twins<'a> {
@@ -35,35 +37,36 @@ impl<'a> Twins<'a> {
                 by_date_and_size.entry((internal_date, size_octets)).or_default().push((mailbox, uid));
             }
         }
-        Ok(Self { former, mail, account, by_date_and_size })
+        Ok(Self { former, mail, account, by_date_and_size, bodies: HashMap::new() })
     }
 
-    /// Returns whether a message here has the date and the text of `record`, a message of the former region. That
-    /// message then matches no other one.
-    pub(super) async fn take(&mut self, record: &MessageMetadata) -> Result<bool> {
+    /// Returns the body of a message here that has the date and the text of `record`, a message of the former region.
+    /// That message then matches no other one.
+    pub(super) async fn take(&mut self, record: &MessageMetadata) -> Result<Option<BodyId>> {
         let Some(alike) = self.by_date_and_size.get_mut(&(record.internal_date, record.size_octets)) else {
-            return Ok(false);
+            return Ok(None);
         };
         let text = match hash(&self.former.mail, record).await {
             // The merge counts the damaged message as failed.
-            Err(error) if is_damage(&error) => return Ok(false),
+            Err(error) if is_damage(&error) => return Ok(None),
             text => text?,
         };
         for position in 0..alike.len() {
             let (mailbox, uid) = alike[position];
             let found = match self.mail.record_with_expunged(self.account, mailbox, uid).await {
-                Ok(own) => hash(self.mail, &own).await,
+                Ok(own) => hash(self.mail, &own).await.map(|text| (text, own.body)),
                 Err(error) => Err(error),
             };
             match found {
-                Ok(own) if own == text => {
+                Ok((own, body)) if own == text => {
                     alike.swap_remove(position);
-                    return Ok(true);
+                    self.bodies.insert(record.body, body);
+                    return Ok(Some(body));
                 }
                 Err(error) if !is_damage(&error) => return Err(error),
                 Ok(_) | Err(_) => {}
             }
         }
-        Ok(false)
+        Ok(None)
     }
 }

@@ -1,12 +1,17 @@
 //! Stores the copies of a former primary region with their marks, each once. Closed accounts get them too.
 
 use bytes::Bytes;
+use sterna_storage_kv::merge::compare::unless_permanent;
 use sterna_storage_kv::record::Record as _;
 use sterna_storage_kv::{DataFormat, Transaction, idempotency};
 use sterna_storage_types::{
-    AccountId, BodyId, DomainId, Error, ImportId, MailboxKey, OperationId, QueueId, Result, Timestamp, boxed,
+    AccountId, BodyId, DomainId, Error, Flags, ImportId, MailboxKey, OperationId, QueueId, Result, Timestamp,
+    boxed,
 };
 
+use super::decide::{undeleted, unite};
+use super::older_copies::Copies;
+use crate::mailstore::commands::merged_copies::MarkedChanges;
 use crate::mailstore::first_copy::FirstCopy;
 use crate::mailstore::records::import::{IMPORTS, ImportRecord};
 use crate::mailstore::records::invitation::INVITATION_NOTES;
@@ -138,6 +143,27 @@ impl MailStore {
         }
         tx.set(key, ImportRecord::new(*id).encode());
         Ok(Ok(ImportOutcome::Stored))
+    }
+
+    /// Adds the flags of the former region's copy `id`, except for `\Deleted`, to the account's messages with `body`,
+    /// which have arrived here too. A commit that adds any also marks that copy as merged.
+    pub async fn add_merged_flags(
+        &self,
+        account: AccountId,
+        body: BodyId,
+        flags: &Flags,
+        id: ImportId,
+    ) -> Result<()> {
+        let here = match Copies::read(self, &self.inner.db, account, body).await {
+            Ok(here) => here,
+            Err(error) => return unless_permanent(Err(error)),
+        };
+        let (changes, _) = unite(&here, &[undeleted(flags)]);
+        if changes.present.iter().all(|(own, wanted)| wanted.as_ref() == Some(&own.flags)) {
+            return Ok(());
+        }
+        let batch = [MarkedChanges { changes, id, before: None, after: id }];
+        unless_permanent(Box::pin(self.change_merged_copies(account, &batch)).await)
     }
 
     /// Records that the account needs no copies with these ids.

@@ -87,7 +87,7 @@ pub(super) struct Mailboxes {
     pub(super) kept: HashMap<MailboxId, Timestamp>,
 }
 
-fn undeleted(flags: &Flags) -> Flags {
+pub(super) fn undeleted(flags: &Flags) -> Flags {
     Flags { system: flags.system.minus(SystemFlags::EMPTY.with(SystemFlag::Deleted)), ..flags.clone() }
 }
 
@@ -237,7 +237,7 @@ fn follow(here: &Copies, there: &Copies, places: &[MailboxId]) -> (CopyChanges, 
 }
 
 /// Adds the former region's changed flags to all copies here.
-fn unite(here: &Copies, changed: &[Flags]) -> (CopyChanges, Outcome) {
+pub(super) fn unite(here: &Copies, changed: &[Flags]) -> (CopyChanges, Outcome) {
     let differs = here.shown.iter().any(|own| changed.iter().any(|flags| *flags != undeleted(&own.flags)));
     let with_all = |own: &ShownCopy| changed.iter().fold(own.flags.clone(), |all, flags| united(&all, flags));
     let present = here.shown.iter().map(|own| (own.clone(), Some(with_all(own)))).collect();

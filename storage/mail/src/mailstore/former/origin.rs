@@ -17,8 +17,10 @@ pub(super) const MERGED_BODY_OWNERS: usize = 100;
 pub enum CopyOrigin {
     /// The account has never had its body here, or it was released or restored there and has expired here.
     New,
-    /// It was moved, copied or released, or both regions have delivered it from the queue.
+    /// It was moved, copied or released.
     Known,
+    /// Both regions have delivered it from the queue.
+    Delivered,
     /// Its user has restored this deleted message, which is still deleted here.
     Restored(MailboxKey, Uid),
     /// It was released, restored or moved there, and is withheld here or may have been removed on purpose.
@@ -76,7 +78,12 @@ impl MailStore {
             return Ok(CopyOrigin::Disputed);
         }
         if !here.is_empty() {
-            return Ok(CopyOrigin::Known);
+            for copy in here.iter().chain(&there) {
+                if copy.uid < self.first_lost_uid(separation.loss, copy.mailbox).await? {
+                    return Ok(CopyOrigin::Known);
+                }
+            }
+            return Ok(CopyOrigin::Delivered);
         }
         // This installation may have purged the message after the separation.
         let mut hidden_since = Vec::new();

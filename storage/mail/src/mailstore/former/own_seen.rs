@@ -1,10 +1,12 @@
 //! Copies the `\Seen` flags that users have changed in another user's mailbox, where only the former primary region has
 //! changed them.
 
+use std::collections::HashMap;
+
 use sterna_storage_kv::merge::compare::unless_permanent;
 use sterna_storage_kv::record::Record as _;
 use sterna_storage_kv::{Database, PageOptions, Pager, Transaction};
-use sterna_storage_types::{AccountId, DomainId, Error, MailboxKey, Result, Uid, boxed};
+use sterna_storage_types::{AccountId, BodyId, DomainId, Error, MailboxKey, Result, Uid, boxed};
 
 use super::older_copies::Copies;
 use crate::mailstore::MailStore;
@@ -59,16 +61,24 @@ pub(super) async fn merge_own_seen(
 #[boxed]
 impl MailStore {
     /// Merges the flags of all users on the messages that an account's mailboxes have got in the former region after the
-    /// data loss `loss`. Must follow the merge of these messages, which have other UIDs here.
-    pub async fn merge_new_own_seen(&self, former: &Database, loss: u64, account: AccountId) -> Result<()> {
+    /// data loss `loss`. Must follow the merge of these messages, which have other UIDs here. `twins` has the body
+    /// here for each of the former region's bodies that has arrived in both regions.
+    pub async fn merge_new_own_seen(
+        &self,
+        former: &Database,
+        loss: u64,
+        account: AccountId,
+        twins: &HashMap<BodyId, BodyId>,
+    ) -> Result<()> {
         let Some(domain) = self.retained_domain(account).await? else { return Ok(()) };
         let all = all_mailboxes(&mut self.inner.db.begin(), account).await?;
         let ids: Vec<_> = all.iter().map(|(id, _)| *id).collect();
         let states = at_loss::mailboxes(&mut self.inner.db.begin(), loss, account, &ids).await?;
+        let bodies = NewBodies { domain, twins };
         for id in ids {
             let then = states.get(&id).copied().unwrap_or_default();
             let mailbox = MailboxKey { account, mailbox: id };
-            match merge_new_messages(self, former, mailbox, domain, then).await {
+            match merge_new_messages(self, former, mailbox, bodies, then).await {
                 // The mailbox or its account is deleted here.
                 Err(Error::NotFound(_)) => {}
                 merged => unless_permanent(merged)?,
@@ -78,12 +88,19 @@ impl MailStore {
     }
 }
 
+/// Leads from the bodies of the former region to those here.
+#[derive(Clone, Copy)]
+struct NewBodies<'a> {
+    domain: DomainId,
+    twins: &'a HashMap<BodyId, BodyId>,
+}
+
 #[boxed]
 async fn merge_new_messages(
     mail: &MailStore,
     former: &Database,
     mailbox: MailboxKey,
-    domain: DomainId,
+    bodies: NewBodies<'_>,
     then: MailboxAtLoss,
 ) -> Result<()> {
     let mut pager = Pager::new(OWN_SEEN_STATES.of(mailbox).range(), PageOptions::pairs(256));
@@ -102,9 +119,14 @@ async fn merge_new_messages(
                 let Some(stored) = stored else { continue };
                 let old = StoredMessage::decode(&stored)?.body;
                 // An older message that was moved or copied there has kept its body.
-                let body = mail.merged_body(old, domain).await?.unwrap_or(old);
-                let copies = Copies::read(mail, &mail.inner.db, mailbox.account, body).await?;
-                for copy in copies.shown {
+                let body = mail.merged_body(old, bodies.domain).await?.unwrap_or(old);
+                let mut shown = Copies::read(mail, &mail.inner.db, mailbox.account, body).await?.shown;
+                if shown.is_empty()
+                    && let Some(&twin) = bodies.twins.get(&old)
+                {
+                    shown = Copies::read(mail, &mail.inner.db, mailbox.account, twin).await?.shown;
+                }
+                for copy in shown {
                     if copy.mailbox == mailbox.mailbox && copy.uid.get() >= then.uid_next {
                         changes.flags.push((copy.uid, is_seen));
                     }
