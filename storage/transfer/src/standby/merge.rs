@@ -446,8 +446,9 @@ mod tests {
     };
     use sterna_storage_kv::{KeyRange, MemoryEngine, RangeOptions, Transaction, record_data_loss};
     use sterna_storage_mail::mailstore::{
-        AclChange, Arrival, Delivery, FlagChange, Grantee, INVITATION_NOTES, MailStoreConfig, MailboxTarget,
-        NamedAddress, Quarantine, Rights, RightsChange, StoreFlags, StoredIdentity,
+        AclChange, Arrival, Delivery, FlagChange, Grantee, INVITATION_NOTES, KEYWORDS_PER_MESSAGE,
+        MailStoreConfig, MailboxTarget, NamedAddress, Quarantine, Rights, RightsChange, StoreFlags,
+        StoredIdentity,
     };
     use sterna_storage_types::{Flags, OperationId, QueueId, Secret, SystemFlag, UidSet};
 
@@ -1104,8 +1105,27 @@ mod tests {
     }
 
     #[tokio::test]
+    async fn keyword_limit_does_not_drop_system_flags() {
+        let folder = tempfile::tempdir().expect("a folder");
+        let ([(south, there), (north, here)], [ann, _]) = delivered_twice(folder.path(), true).await;
+        let inbox = south.mailbox(&ann, "INBOX").await;
+        let flagged = Flags::system(&[SystemFlag::Flagged]);
+        let one = Flags { keywords: ["work".parse().expect("an atom")].into(), ..flagged.clone() };
+        let keywords = (0..KEYWORDS_PER_MESSAGE).map(|number| format!("k{number}").parse().expect("an atom"));
+        let full = Flags { keywords: keywords.collect(), ..Flags::default() };
+        for (region, uid, flags) in [(&south, there, one), (&north, here, full.clone())] {
+            let uids = UidSet::from_iter([uid]);
+            let change = FlagChange::Add(flags);
+            region.mail.store_flags(ann.id, inbox, &uids, &change, None).await.expect("stores");
+        }
+        north.merge_all(&south, folder.path()).await;
+        let merged = north.mail.record_with_expunged(ann.id, inbox, here).await.expect("reads");
+        assert_eq!(merged.flags, Flags { system: flagged.system, ..full });
+    }
+
+    #[tokio::test]
     async fn message_delivered_twice_gets_mark_of_sharee() {
-        for is_queued in [false, true] {
+        for (is_queued, is_copied) in [(false, false), (true, false), (false, true)] {
             let folder = tempfile::tempdir().expect("a folder");
             let ([(south, there), (north, here)], [ann, eve]) =
                 delivered_twice(folder.path(), is_queued).await;
@@ -1121,10 +1141,15 @@ mod tests {
                 north.merge_all(&south, folder.path()).await;
                 north.mail.unseen_by(inbox, eve.id).await.expect("counts")
             };
+            if is_copied {
+                let trash = south.mailbox(&ann, "Trash").await;
+                let uids = UidSet::from_iter([there]);
+                south.mail.copy(inbox, trash, &uids, Quota::default()).await.expect("copies");
+            }
             change(&south, there, FlagChange::Add(Flags::system(&[SystemFlag::Seen]))).await;
-            assert_eq!(merged_unseen().await, Some(0), "queued: {is_queued}");
+            assert_eq!(merged_unseen().await, Some(0), "queued: {is_queued}, copied: {is_copied}");
             change(&north, here, FlagChange::Remove(Flags::system(&[SystemFlag::Seen]))).await;
-            assert_eq!(merged_unseen().await, Some(1), "queued: {is_queued}");
+            assert_eq!(merged_unseen().await, Some(1), "queued: {is_queued}, copied: {is_copied}");
         }
     }
 
