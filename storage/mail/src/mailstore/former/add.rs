@@ -24,6 +24,9 @@ use crate::mailstore::withheld::listing::{WithheldKind, WithheldMessage};
 use crate::mailstore::write::mailbox_edit::MailboxEdit;
 use crate::mailstore::{Delivered, ImportOutcome, MailStore, NewMessage};
 
+/// Attempts to add flags to a message. Each one fails only if the message changes during it.
+const FLAG_ATTEMPTS: usize = 5;
+
 /// A copy of the former primary region, ready to be stored.
 #[derive(Debug, Clone)]
 pub struct MergedCopy {
@@ -146,7 +149,8 @@ impl MailStore {
     }
 
     /// Adds the flags of the former region's copy `id`, except for `\Deleted`, to the account's messages with `body`,
-    /// which have arrived here too. A commit that adds any also marks that copy as merged.
+    /// which have arrived here too. A commit that adds any also marks that copy as merged. If the keywords
+    /// exceed a limit, only the system flags are added.
     pub async fn add_merged_flags(
         &self,
         account: AccountId,
@@ -154,16 +158,36 @@ impl MailStore {
         flags: &Flags,
         id: ImportId,
     ) -> Result<()> {
-        let here = match Copies::read(self, &self.inner.db, account, body).await {
-            Ok(here) => here,
-            Err(error) => return unless_permanent(Err(error)),
-        };
-        let (changes, _) = unite(&here, &[undeleted(flags)]);
+        let mut flags = undeleted(flags);
+        let mut attempt = 1;
+        while flags != Flags::default() {
+            match self.try_add_merged_flags(account, body, &flags, id).await {
+                // A user has changed a copy or deleted its mailbox since it was read.
+                Err(Error::Changed(_) | Error::NotFound(_)) if attempt < FLAG_ATTEMPTS => attempt += 1,
+                Err(error @ Error::TooLarge(_)) if !flags.keywords.is_empty() => {
+                    unless_permanent(Err(error))?;
+                    flags.keywords.clear();
+                }
+                added => return unless_permanent(added),
+            }
+        }
+        Ok(())
+    }
+
+    async fn try_add_merged_flags(
+        &self,
+        account: AccountId,
+        body: BodyId,
+        flags: &Flags,
+        id: ImportId,
+    ) -> Result<()> {
+        let here = Copies::read(self, &self.inner.db, account, body).await?;
+        let (changes, _) = unite(&here, std::slice::from_ref(flags));
         if changes.present.iter().all(|(own, wanted)| wanted.as_ref() == Some(&own.flags)) {
             return Ok(());
         }
         let batch = [MarkedChanges { changes, id, before: None, after: id }];
-        unless_permanent(Box::pin(self.change_merged_copies(account, &batch)).await)
+        Box::pin(self.change_merged_copies(account, &batch)).await
     }
 
     /// Records that the account needs no copies with these ids.

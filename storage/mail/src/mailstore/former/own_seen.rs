@@ -121,7 +121,8 @@ async fn merge_new_messages(
                 // An older message that was moved or copied there has kept its body.
                 let body = mail.merged_body(old, bodies.domain).await?.unwrap_or(old);
                 let mut shown = Copies::read(mail, &mail.inner.db, mailbox.account, body).await?.shown;
-                if shown.is_empty()
+                // Only one of the former region's copies has a twin. The others are added with a new body.
+                if shown.iter().all(|copy| copy.mailbox != mailbox.mailbox)
                     && let Some(&twin) = bodies.twins.get(&old)
                 {
                     shown = Copies::read(mail, &mail.inner.db, mailbox.account, twin).await?.shown;
