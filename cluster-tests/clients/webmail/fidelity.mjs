@@ -166,7 +166,7 @@ async function keepCollapsedUnread(user) {
   // A list that has seen only the first messages arrive would open those too.
   await user.page.reload();
   await read(user, ids.at(-1));
-  await waitFor('the marks', async () => await unread() < ids.length);
+  await waitFor('the marks', async () => await unread() <= 2);
   assert.equal(await unread(), 2);
   await inspect(user, 'reader-unread');
   await user.press(user.page.locator('.message-toggle').first());
@@ -177,6 +177,7 @@ async function openWithoutServer(user) {
   const { page } = user;
   await user.store([{ subject: 'First', text: 'Read before.' }, { subject: 'Second' }, { subject: 'Third' }]);
   await user.open('#/');
+  await page.locator('.mail-row', { hasText: 'Third' }).waitFor();
   const open = (subject) => user.press(page.locator('.mail-row', { hasText: subject }));
   for (const subject of ['First', 'Second']) {
     await open(subject);
@@ -196,6 +197,8 @@ async function loadOnlySmallAhead(user) {
   const attachments = [{ name: 'scan.bin', content: Buffer.alloc(2 << 20) }];
   const [small, large, , last] = await user.store(thread('Scans', [{}, { attachments }, {}, {}]), { keywords: { $seen: true } });
   await user.open('#/');
+  // The list may have seen only the first messages arrive.
+  await user.page.locator('.mail-row', { hasText: 'Scans' }).locator('.mail-count', { hasText: '4' }).waitFor();
   const ahead = user.page.waitForRequest((request) => /^(?!.*"Thread\/get").*"bodyValues"/.test(request.postData()) && request.postData().includes(small));
   await user.press(user.page.locator('.mail-row', { hasText: 'Scans' }));
   await user.page.locator(`.message[data-email="${last}"] .message-body`).waitFor();
@@ -226,6 +229,8 @@ async function printAll(user) {
     <div>Ann wrote:</div><blockquote type=cite>Shall we print it?</blockquote>`;
   const attachments = [{ type: 'image/png', content: PIXEL, cid: 'own' }];
   const ids = await user.store(thread('Long', [{ text: marks('Line', 150).join('\n') }, { text: 'Shall we print it?' }, { html, attachments }]), { keywords: { $seen: true } });
+  // A list that has seen only the first messages arrive would open one of those.
+  await page.reload();
   await page.emulateMedia({ colorScheme: 'dark' });
   await read(user, ids.at(-1));
   await lastFrame(user).locator('img[src]').waitFor();
