@@ -114,7 +114,8 @@ async function deleteScheduled(user) {
   const { created } = await user.call('Mailbox/set', { create: { folder: { name: 'Offers' } } });
   const inFolder = await scheduleIn(user, created.folder.id, 'In a folder');
   await user.open(`#/mail/${created.folder.id}`);
-  await row(user, 'In a folder').waitFor();
+  // The page stops only the submissions that a push has reported.
+  await row(user, 'In a folder').getByRole('img', { name: 'Scheduled' }).waitFor();
   await choose(user, button(listBar(user), 'Folder actions'), 'Delete folder');
   await stopped(inFolder);
   await undo(user, 'Folder moved to Trash');
