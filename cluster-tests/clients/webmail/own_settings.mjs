@@ -138,7 +138,8 @@ async function blocking(user) {
   assert.deepEqual(await own(user, 'senders'), { allowed: [OUTSIDER], blocked: [] });
 
   await chooseFromMessage(user, /^Block all of .partner\.test/);
-  await notice(user, 'except from the senders that you have allowed').waitFor();
+  // A toast stays while it has the focus, however long the inspection takes.
+  await button(notice(user, 'except from the senders that you have allowed'), 'Move to Junk').focus();
   await inspect(user, 'sender-blocked');
   await user.press(button(notice(user, 'except from'), 'Move to Junk'));
   await waitFor('the move', async () => await folderOf(user, first) === 'Junk');
