@@ -3,9 +3,9 @@
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use openraft::EntryPayload;
 use openraft::async_runtime::WatchReceiver;
 use openraft::errors::{ChangeMembershipError, ClientWriteError, Fatal, InProgress, RaftError};
+use openraft::{ChangeMembers, EntryPayload};
 use sterna_storage_kv::durable_fs;
 use sterna_storage_kv::engine::TRANSACTION_LIFETIME;
 use tokio::sync::Semaphore;
@@ -93,6 +93,21 @@ async fn interrupted_change_of_voters_is_finished() {
     wait_until(|| !leader.has_unfinished_change()).await;
     let status = leader.status();
     assert_eq!(status.members.iter().filter(|member| member.is_voter).count(), 4, "{status:?}");
+}
+
+/// A voter can win an election while its demotion is under way, and then commits that demotion itself.
+#[tokio::test(flavor = "multi_thread")]
+async fn leader_without_vote_transfers_leadership() {
+    let cluster = Cluster::of(3, 7).await;
+    let demoted = cluster.leader().await;
+    wait_for(async || {
+        let leader = cluster.leader().await;
+        let change = ChangeMembers::<u64, MemberInfo>::RemoveVoters(BTreeSet::from([demoted.0]));
+        cluster.groups[&leader].raft.change_membership(change, true).await.is_ok().then_some(())
+    })
+    .await;
+    wait_until(|| cluster.groups[&demoted].status().role != Role::Leader).await;
+    count_surely(&cluster.database(demoted), 0).await;
 }
 
 /// Each change has two steps, and another change may be requested between them.
