@@ -1,8 +1,9 @@
-//! Detects that this node's disk no longer confirms writes, and then gives up the leadership.
+//! Gives up the leadership if this node's disk no longer confirms writes, or if this node has lost its vote.
 
 use std::sync::Weak;
 use std::time::{Duration, Instant};
 
+use openraft::ServerState;
 use openraft::async_runtime::WatchReceiver;
 
 use crate::group::Group;
@@ -16,7 +17,7 @@ const RAFT_HEALTH_INTERVAL: Duration = Duration::from_secs(1);
 const RAFT_DISK_TIMEOUT: Duration = Duration::from_secs(4);
 
 /// Transfers the leadership if this node is reachable but cannot work as a leader: its disk confirms no
-/// writes, or its LSM tree is stalled by errors. The task ends when the group does.
+/// writes, its LSM tree is stalled by errors, or it is no longer a voter. The task ends when the group does.
 pub(crate) async fn check_leader_health(group: Weak<Group>) {
     let mut ticks = tokio::time::interval(RAFT_HEALTH_INTERVAL);
     let mut synced = 0;
@@ -51,10 +52,23 @@ pub(crate) async fn check_leader_health(group: Weak<Group>) {
             here.transfer_to_best().await;
             well_at = Instant::now();
         }
+        if here.leads_without_vote() {
+            here.transfer_to_best().await;
+        }
     }
 }
 
 impl Group {
+    /// Returns whether this node leads although its demotion is committed. That happens if it wins an election
+    /// during the demotion. openraft lets a learner lead, but only voters renew their region's lease.
+    fn leads_without_vote(&self) -> bool {
+        let metrics = self.raft.server_metrics();
+        let metrics = metrics.borrow_watched();
+        let is_committed = metrics.committed_membership_config.log_id() == metrics.membership_config.log_id();
+        let has_vote = metrics.membership_config.voter_ids().any(|voter| voter == self.config.node.0);
+        metrics.state == ServerState::Leader && is_committed && !has_vote
+    }
+
     fn set_disk_silent(&self, is_silent: bool) {
         let mut since = self.disk_silent_since.lock();
         *since = is_silent.then(|| since.unwrap_or_else(Instant::now));
