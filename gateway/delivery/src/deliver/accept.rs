@@ -345,9 +345,11 @@ fn queued_step(id: QueueId, envelope: &Envelope) -> Option<TracedSteps> {
 
 #[cfg(test)]
 mod tests {
+    use futures::FutureExt as _;
     use sterna_gateway_checks::{Action, Verdict, VirusScan};
     use sterna_storage_bodies::BodyStoreConfig;
     use sterna_storage_kv::MemoryEngine;
+    use sterna_storage_kv::testing::faulty::FaultyEngine;
     use sterna_storage_mail::mailstore::{MailStoreConfig, MailboxName};
     use sterna_storage_mail::queue::QueueConfig;
     use sterna_storage_types::{DomainId, Secret};
@@ -355,6 +357,7 @@ mod tests {
     use super::*;
     use crate::deliver::envelope::Origin;
     use crate::deliver::handoff::QUEUE_HANDED_OVER;
+    use crate::deliver::routes::Routes;
 
     const ANN: AccountId = AccountId(7);
     const DOMAIN: DomainId = DomainId(3);
@@ -369,8 +372,11 @@ mod tests {
 
     impl Fixture {
         async fn new() -> Self {
+            Self::with_database(Database::new(MemoryEngine::new())).await
+        }
+
+        async fn with_database(database: Database) -> Self {
             let folder = tempfile::tempdir().expect("a folder");
-            let database = Database::new(MemoryEngine::new());
             let objects = BodyStore::local_folder(folder.path()).await.expect("a folder");
             let bodies =
                 BodyStore::open(database.clone(), objects, Secret::new([1; 32]), BodyStoreConfig::default());
@@ -472,6 +478,39 @@ mod tests {
         fixture.queue.check_claim(&claim).await.expect("valid");
         handed.close();
         assert!(!is_claimed().await, "claimed although the channel is closed");
+    }
+
+    #[tokio::test]
+    async fn meeting_mail_reaches_worker_if_caller_gives_up() {
+        let engine = FaultyEngine::new(1);
+        let fixture = Fixture::with_database(Database::new(engine.clone())).await;
+        let mut handed = fixture.deliverer.handoff().open();
+        // The engine also yields between a commit and its reply.
+        engine.set_max_yields(20);
+        for _ in 0..3 {
+            let now = Timestamp::now();
+            let id = QueueId::new(now);
+            let to = Recipient::new("x@them.test".parse().expect("valid"), DeliveryTarget::Remote, now);
+            let envelope = Envelope {
+                routes: Some(Routes::new(Route::new(DeliveryPath::Meeting))),
+                ..Envelope::new(None, vec![to], DOMAIN, Origin::here(now))
+            };
+            let mut accept = Box::pin(fixture.deliverer.accept(PreparedMessage {
+                id,
+                envelope,
+                octets: "Subject: one\r\n\r\n".into(),
+                memory: None,
+                sent: None,
+                journal: Vec::new(),
+                submission: None,
+            }));
+            while accept.as_mut().now_or_never().is_none() && fixture.queue.entry(id).await.is_err() {
+                tokio::task::yield_now().await;
+            }
+            drop(accept);
+            let claim = tokio::time::timeout(Duration::from_secs(60), handed.recv()).await;
+            assert_eq!(claim.expect("the claim is passed on").expect("a claim").entry.id, id);
+        }
     }
 
     #[tokio::test]
