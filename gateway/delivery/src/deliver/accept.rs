@@ -237,13 +237,14 @@ impl Deliverer {
             is_of_task || is_of_spool || message.submission.is_some() || message.envelope.is_scheduled();
         match message.journal.is_empty() && !needs_entry && expand::can_skip_queue(&message.envelope) {
             true => self.accept_to_inbox(message).await,
-            false if is_of_task => self.accept_in_own_task(message).await,
+            false if is_of_task || message.submission.is_some() => self.accept_in_own_task(message).await,
             false => self.accept_to_queue(message).await,
         }
     }
 
     /// Like [`Self::accept_to_queue`], but goes on if the caller gives up, as a calendar's request does after a few
-    /// seconds. Otherwise the commit could leave a claimed entry that no task delivers.
+    /// seconds, and any HTTP request if its client disconnects. Otherwise the commit could leave a claimed entry
+    /// that no task delivers.
     async fn accept_in_own_task(&self, message: PreparedMessage) -> Result<()> {
         let (done, ended) = oneshot::channel::<Result<()>>();
         let deliverer = self.clone();
