@@ -371,7 +371,6 @@ mod tests {
     use super::*;
     use crate::deliver::envelope::Origin;
     use crate::deliver::handoff::QUEUE_HANDED_OVER;
-    use crate::deliver::routes::Routes;
 
     const ANN: AccountId = AccountId(7);
     const DOMAIN: DomainId = DomainId(3);
@@ -495,7 +494,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn meeting_mail_reaches_worker_if_caller_gives_up() {
+    async fn claim_reaches_worker_if_caller_gives_up() {
         let engine = FaultyEngine::new(1);
         let fixture = Fixture::with_database(Database::new(engine.clone())).await;
         let mut handed = fixture.deliverer.handoff().open();
@@ -505,10 +504,7 @@ mod tests {
             let now = Timestamp::now();
             let id = QueueId::new(now);
             let to = Recipient::new("x@them.test".parse().expect("valid"), DeliveryTarget::Remote, now);
-            let envelope = Envelope {
-                routes: Some(Routes::new(Route::new(DeliveryPath::Meeting))),
-                ..Envelope::new(None, vec![to], DOMAIN, Origin::here(now))
-            };
+            let envelope = Envelope::new(None, vec![to], DOMAIN, Origin::here(now));
             let mut accept = Box::pin(fixture.deliverer.accept(PreparedMessage {
                 id,
                 envelope,
