@@ -6,12 +6,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use futures::FutureExt;
+use futures::future::BoxFuture;
 use sterna_gateway_checks::{BlockedSenders, DomainChecks};
 use sterna_gateway_message::rfc3339;
 use sterna_gateway_net::Drain;
 use sterna_gateway_net::budget::{Budget, Payer, Reservation};
 use sterna_storage_auxiliary::trace::{Term, TracedSteps};
-use sterna_storage_bodies::{BodyStore, Owner};
+use sterna_storage_bodies::{BodyStore, Owner, StagedBody};
 use sterna_storage_directory::Directory;
 use sterna_storage_kv::Database;
 use sterna_storage_mail::mailstore::MailStore;
@@ -237,22 +239,8 @@ impl Deliverer {
             is_of_task || is_of_spool || message.submission.is_some() || message.envelope.is_scheduled();
         match message.journal.is_empty() && !needs_entry && expand::can_skip_queue(&message.envelope) {
             true => self.accept_to_inbox(message).await,
-            false if is_of_task || message.submission.is_some() => self.accept_in_own_task(message).await,
             false => self.accept_to_queue(message).await,
         }
-    }
-
-    /// Like [`Self::accept_to_queue`], but goes on if the caller gives up, as a calendar's request does after a few
-    /// seconds, and any HTTP request if its client disconnects. Otherwise the commit could leave a claimed entry
-    /// that no task delivers.
-    async fn accept_in_own_task(&self, message: PreparedMessage) -> Result<()> {
-        let (done, ended) = oneshot::channel::<Result<()>>();
-        let deliverer = self.clone();
-        self.spawn_for(message.envelope.payer(), async move {
-            // An error only means that the caller has given up.
-            let _ = done.send(deliverer.accept_to_queue(message).await);
-        });
-        ended.await.unwrap_or(Err(Error::CommitUnknown))
     }
 
     /// Stores body, message record and counters in one transaction.
@@ -266,8 +254,18 @@ impl Deliverer {
 
     /// Stores body and queue entry in one transaction.
     async fn accept_to_queue(&self, message: PreparedMessage) -> Result<()> {
+        let staged = self.inner.bodies.write(message.envelope.body_domain, &message.octets).await?;
+        let mut guard = FinishOnDrop { deliverer: self, payer: message.envelope.payer(), commit: None };
+        let deliverer = self.clone();
+        let commit = async move { deliverer.commit_entry(message, staged).await }.boxed();
+        let ended = guard.commit.insert(commit).await;
+        drop(guard.commit.take());
+        ended
+    }
+
+    /// Commits the queue entry, and passes its claim on. Must not be cancelled: see [`FinishOnDrop`].
+    async fn commit_entry(&self, message: PreparedMessage, staged: StagedBody) -> Result<()> {
         let PreparedMessage { id, envelope, octets, memory, sent, journal, submission } = message;
-        let staged = self.inner.bodies.write(envelope.body_domain, &octets).await?;
         let release = envelope.future_release.as_ref().filter(|_| envelope.is_scheduled()).map(|one| one.due);
         let has_local = release.is_none()
             && envelope.recipients.iter().any(|one| matches!(one.target, DeliveryTarget::Local { .. }));
@@ -337,6 +335,25 @@ impl Deliverer {
     }
 }
 
+/// Moves the commit of a queue entry to a task of its own if the caller gives up, as a calendar's request does after
+/// a few seconds, and any HTTP request if its client disconnects. Otherwise the entry could stay claimed by this
+/// node, and no task would deliver it. Until then the commit keeps the caller's payer, span and read version.
+struct FinishOnDrop<'a> {
+    deliverer: &'a Deliverer,
+    payer: Payer,
+    commit: Option<BoxFuture<'static, Result<()>>>,
+}
+
+impl Drop for FinishOnDrop<'_> {
+    fn drop(&mut self) {
+        let Some(commit) = self.commit.take() else { return };
+        // A future that has panicked must not be polled again.
+        if !std::thread::panicking() && tokio::runtime::Handle::try_current().is_ok() {
+            self.deliverer.spawn_for(self.payer, commit.map(drop));
+        }
+    }
+}
+
 /// Returns the trace step `queued`, which lists the pending remote recipients. The queue worker must handle
 /// these recipients. Returns `None` if there are none. A scheduled message gets the step `held`.
 fn queued_step(id: QueueId, envelope: &Envelope) -> Option<TracedSteps> {
@@ -359,7 +376,6 @@ fn queued_step(id: QueueId, envelope: &Envelope) -> Option<TracedSteps> {
 
 #[cfg(test)]
 mod tests {
-    use futures::FutureExt as _;
     use sterna_gateway_checks::{Action, Verdict, VirusScan};
     use sterna_storage_bodies::BodyStoreConfig;
     use sterna_storage_kv::MemoryEngine;
