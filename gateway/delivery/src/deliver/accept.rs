@@ -540,6 +540,17 @@ mod tests {
     }
 
     #[tokio::test]
+    async fn retry_after_unknown_commit_is_claimed_once() {
+        let fixture = Fixture::new().await;
+        let handed = fixture.deliverer.handoff().open();
+        let id = QueueId::new(Timestamp::now());
+        fixture.queue.note_unknown_claim(id);
+        fixture.accept(id, DeliveryTarget::Remote, "Subject: one\r\n\r\n").await.expect("accepted");
+        let due = fixture.queue.claim_due(fixture.queue.now(), 10).await.expect("claims");
+        assert_eq!(handed.len() + due.len(), 1);
+    }
+
+    #[tokio::test]
     async fn queue_id_of_other_message_is_refused() {
         let fixture = Fixture::new().await;
         let id = QueueId::new(Timestamp::now());
