@@ -267,9 +267,11 @@ impl Deliverer {
     async fn commit_entry(&self, message: PreparedMessage, staged: StagedBody) -> Result<()> {
         let PreparedMessage { id, envelope, octets, memory, sent, journal, submission } = message;
         let release = envelope.future_release.as_ref().filter(|_| envelope.is_scheduled()).map(|one| one.due);
-        let has_local = release.is_none()
+        // A worker that still looks for an earlier attempt would claim the entry a second time.
+        let may_claim = release.is_none() && !self.inner.queue.has_unknown_claim(id);
+        let has_local = may_claim
             && envelope.recipients.iter().any(|one| matches!(one.target, DeliveryTarget::Local { .. }));
-        let handoff = if has_local || release.is_some() { None } else { self.inner.handoff.reserve() };
+        let handoff = if may_claim && !has_local { self.inner.handoff.reserve() } else { None };
         let is_claimed = has_local || handoff.is_some();
         let mut entry = Entry::new(id, self.now(), staged.id, staged.size, envelope.new_payload()?);
         entry.due = release.unwrap_or(entry.due);

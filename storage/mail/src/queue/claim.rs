@@ -198,6 +198,11 @@ impl Queue {
         self.inner.late_entries.lock().add(id, Instant::now());
     }
 
+    /// Returns whether this node still looks for the entry after [`Queue::note_unknown_claim`].
+    pub fn has_unknown_claim(&self, id: QueueId) -> bool {
+        self.inner.late_entries.lock().contains(id)
+    }
+
     /// Returns the claim that [`Queue::put_claimed`] made.
     pub fn initial_claim(&self, entry: Entry) -> Claim {
         Claim { entry, crashes: 0, blame: 0, incarnation: self.inner.incarnation, epoch: FIRST_EPOCH }

@@ -40,6 +40,10 @@ impl LateEntries {
         due.map(|entry| entry.id).take(QUEUE_CLAIMED_BATCH).collect()
     }
 
+    pub(super) fn contains(&self, id: QueueId) -> bool {
+        self.0.iter().any(|entry| entry.id == id)
+    }
+
     /// Forgets an entry that was found by other means.
     pub(super) fn found(&mut self, id: QueueId) {
         self.0.retain(|entry| entry.id != id);
