@@ -65,7 +65,11 @@ impl Strike {
         }
         self.wait(TIME_WITHOUT_COPY).await;
         let found = it.read_object(original);
-        if ![&None, &left[0], &sound].contains(&&found) && original.place == it.places()[0] {
+        // A standby may replace its copy with a longer damaged one. The roles show a switch before the places do.
+        let has_switched = it.shape.has_standby_bucket
+            && it.region(it.primary_region.get()).iter().any(|node| !node.is_primary.get());
+        let is_original = original.place == it.places()[0] && !has_switched;
+        if is_original && ![&None, &left[0], &sound].contains(&&found) {
             it.world.fail("I14: a repair writes a damaged copy", &original.key, it.describe(original));
         }
         self.tell(format!("the operator puts {} back", original.key));
