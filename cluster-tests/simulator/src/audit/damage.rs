@@ -95,7 +95,24 @@ pub(super) async fn check_repaired(it: &Installation, node: &Node) -> Result<()>
     check_record(it, node).await?;
     let verified = it.call(node, "POST /bodies/verify", Value::Null).await?;
     let problems = verified["problems"].as_array().into_iter().flatten().filter_map(Value::as_str);
-    check_objects(it, &problems.filter(|problem| is_leak(problem)).collect::<Vec<_>>())
+    let leftovers = standby_leftovers(it);
+    let leaks = problems.filter(|problem| is_leak(problem)).chain(leftovers.iter().map(String::as_str));
+    check_objects(it, &leaks.collect::<Vec<_>>())
+}
+
+/// Returns the keys that the primary region has deleted and the standby's bucket still has. `bodies verify` does not
+/// list these. A former primary region's bucket keeps its abandoned uploads, for example.
+fn standby_leftovers(it: &Installation) -> Vec<String> {
+    if !it.shape.has_standby_bucket {
+        return Vec::new();
+    }
+    let places = it.places();
+    let originals = it.objects_in(places[1]).into_iter().map(|copy| Replica { place: places[0], ..copy });
+    originals
+        .filter(|original| is_body(&original.key) && it.read_object(original).is_none())
+        .filter(|original| it.was_asked_to_delete(original, Duration::ZERO))
+        .map(|original| original.key)
+        .collect()
 }
 
 /// Returns whether a problem of `bodies verify` is an object that nothing needs.
