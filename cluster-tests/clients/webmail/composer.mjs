@@ -46,9 +46,13 @@ export const localCopies = (page) => page.evaluate(() => Object.keys(localStorag
 
 export async function setUndo(user, label) {
   await user.open('#/settings');
-  const stored = user.page.waitForResponse('**/mail/preferences');
-  await user.page.getByLabel('Time to undo sending').selectOption({ label });
-  await stored;
+  const choice = user.page.getByLabel('Time to undo sending');
+  // An unchanged choice is not stored again.
+  if (await choice.locator('option:checked').textContent() !== label) {
+    const stored = user.page.waitForResponse('**/mail/preferences');
+    await choice.selectOption({ label });
+    await stored;
+  }
   await user.open('#/');
 }
 
