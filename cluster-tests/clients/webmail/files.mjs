@@ -56,6 +56,7 @@ async function openPdfs(user) {
   await password.press('Enter');
   await page.getByText('This password does not open the file.').waitFor();
   await inspect(user, 'files-password');
+  assert.ok((await page.locator('.pdf-password button').last().boundingBox()).height < 60, 'the button is stretched');
   await password.fill('sesame');
   await password.press('Enter');
   await page.getByText('Sheet 1', { exact: true }).waitFor();
