@@ -15,7 +15,7 @@ import tempfile
 from pathlib import Path
 
 from .catalog import NOT_APPLICABLE, ROWS, all_parts
-from .model import PAGE, ROOT, Length, NotRun, Part, Result, describe
+from .model import PAGE, RECORD, ROOT, Length, NotRun, Part, Result, describe
 from .processes import STOP_SIGNALS
 from .schedule import CodeChanged, Schedule
 from .state import Checkout, State
@@ -55,7 +55,7 @@ def parse_arguments() -> argparse.Namespace:
     add("--skip", action="append", default=[], metavar="PART", help="leave these parts out; may be repeated")
     add("--list", action="store_true", help="run nothing, and list the parts with their lengths and results")
     add("--table", action="store_true", help="run nothing, and print the table")
-    add("--write", action="store_true", help=f"also write the table into {PAGE}")
+    add("--write", action="store_true", help=f"also write the table into {PAGE}, and the results into {RECORD}")
     add("--length", type=length, default="full", help="`short`, `full` (default), or a number that multiplies `short`")
     add("--seed", type=int, default=1, help="the first seed of the simulator, the fuzzers and the tests (default: 1)")
     add("--program", type=existing_file, metavar="FILE", help="a release or debug binary of this commit (default: build a release)")
@@ -121,7 +121,8 @@ def qualify(arguments: argparse.Namespace) -> int:
     steps = Steps(workspace, database)
     parts = all_parts(steps)
     chosen = choose(parts, arguments.parts, arguments.skip)
-    state = State(workspace.folder, Checkout(ROOT), workspace.program_identity if arguments.program else "")
+    program = workspace.program_identity if arguments.program else ""
+    state = State(workspace.folder, Checkout(ROOT), program, uses_record=not arguments.trial)
     schedule = Schedule(state, arguments.length, arguments.seed, arguments.trial)
     if arguments.list:
         print_list(chosen, schedule)
@@ -135,6 +136,7 @@ def qualify(arguments: argparse.Namespace) -> int:
     print(f"\n{table}\n")
     if arguments.write:
         table.write(ROOT / PAGE)
+        state.write_record()
     open_parts = [part for part in chosen if not schedule.has_passed(part)]
     for part in open_parts:
         result = table.results.get(part.name, Result(reason=part.obstacle))

@@ -9,6 +9,8 @@ from typing import Literal
 ROOT = Path(__file__).resolve().parents[2]
 # The page that shows the table, from the top of the repository.
 PAGE = "docs/develop/qualification.md"
+# The results behind that table.
+RECORD = "docs/develop/qualification.json"
 
 # The forms of an installation, with the headings of their columns.
 FORMS = {"single": "one server", "raft": "Raft", "foundationdb": "FoundationDB", "helm": "Helm"}

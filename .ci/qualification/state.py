@@ -8,7 +8,7 @@ from contextlib import contextmanager
 from dataclasses import asdict, dataclass, field
 from pathlib import Path
 
-from .model import PAGE, Result
+from .model import PAGE, RECORD, Result
 
 
 def is_documentation(path: str) -> bool:
@@ -32,10 +32,10 @@ class Checkout:
         return subprocess.run(["git", *arguments], cwd=self.folder, check=True, text=True, capture_output=True).stdout
 
     def changed_since(self, commit: str) -> list[str]:
-        """Returns the files that differ from a commit, and new files. The page with the table is left out."""
+        """Returns the files that differ from a commit, and new files. The table and its record are left out."""
         names = self.git("diff", "--name-only", "--no-renames", "-z", commit, "--")
         names += self.git("ls-files", "--others", "--exclude-standard", "-z")
-        return [name for name in names.split("\0") if name not in ("", PAGE)]
+        return [name for name in names.split("\0") if name not in ("", PAGE, RECORD)]
 
     def is_unchanged(self) -> bool:
         """Returns whether the files still have the code of the commit."""
@@ -65,22 +65,34 @@ def lock(path: Path, waits: bool = True) -> Iterator[bool]:
         yield is_held
 
 
+def read(file: Path) -> dict[str, Result]:
+    fields = json.loads(file.read_text()) if file.exists() else {}
+    return {name: Result(**one) for name, one in fields.items()}
+
+
+def as_json(results: dict[str, Result]) -> str:
+    """Returns an object with one line for each part."""
+    lines = (f"{json.dumps(name)}: {json.dumps(asdict(result))}" for name, result in sorted(results.items()))
+    return "{\n" + ",\n".join(lines) + "\n}\n"
+
+
 @dataclass
 class State:
-    """The file of results in `folder`. Several calls may use it at once."""
+    """The file of results in `folder`. Several calls may use it at once. The clone's record supplies the parts that it lacks."""
 
     folder: Path
     checkout: Checkout
     # Version and checksum of the program that the user has named. If it is empty, the program follows from the commit.
     program: str = ""
+    uses_record: bool = True
     file: Path = field(init=False)
 
     def __post_init__(self) -> None:
         self.file = self.folder / "results.json"
 
     def saved(self) -> dict[str, Result]:
-        fields = json.loads(self.file.read_text()) if self.file.exists() else {}
-        return {name: Result(**one) for name, one in fields.items()}
+        recorded = read(self.checkout.folder / RECORD) if self.uses_record else {}
+        return recorded | read(self.file)
 
     def valid(self) -> dict[str, Result]:
         """Returns the results that hold for the present commit and program."""
@@ -96,7 +108,7 @@ class State:
             results = self.saved()
             yield results
             new = self.file.with_suffix(".new")
-            new.write_text(json.dumps({name: asdict(result) for name, result in results.items()}, indent=1) + "\n")
+            new.write_text(as_json(results))
             new.replace(self.file)
 
     def save(self, name: str, result: Result) -> None:
@@ -107,6 +119,10 @@ class State:
                 result.failures = before.failures
             result.failures += result.outcome == "failed"
             results[name] = result
+
+    def write_record(self) -> None:
+        """Writes the results into the clone, so that another machine can go on with the other parts."""
+        (self.checkout.folder / RECORD).write_text(as_json(self.saved()))
 
     def keep(self) -> None:
         """Declares all results valid for the present commit and program."""

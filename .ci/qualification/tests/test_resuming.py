@@ -1,5 +1,6 @@
 """Which parts a call runs, and what its table shows, in a repository of the test's own."""
 
+import shutil
 import subprocess
 import tempfile
 import unittest
@@ -127,6 +128,22 @@ class Resuming(unittest.TestCase):
         self.assertEqual(page.read_text(), f"before\n{BEGIN}\n{self.table()}\n\n{END}after\n")
         (self.clone / "new.rs").touch()
         self.assertEqual(self.state().checkout.changed_since("HEAD"), ["new.rs"])
+
+    def test_other_machine_continues_with_recorded_results(self) -> None:
+        self.errors = {"b": Failed("lost")}
+        self.call()
+        self.state().write_record()
+        self.assertEqual(self.state().checkout.changed_since("HEAD"), [])
+        self.commit("README.md")
+        shutil.rmtree(self.folder / "state")
+        self.assertEqual(State(self.folder / "trial", Checkout(self.clone), uses_record=False).saved(), {})
+        State(self.folder / "other", Checkout(self.clone), "second program").write_record()
+        self.assertEqual(self.call(), "b")
+        self.assertEqual(self.call(), "")
+        self.assertIn("Passed only when repeated with the same code: `b`.", str(self.table()))
+        self.commit("code.rs")
+        shutil.rmtree(self.folder / "state")
+        self.assertEqual(self.call(), "abc")
 
 
 def git(folder: Path, *arguments: str) -> None:
