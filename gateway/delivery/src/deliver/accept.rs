@@ -378,17 +378,22 @@ fn queued_step(id: QueueId, envelope: &Envelope) -> Option<TracedSteps> {
 
 #[cfg(test)]
 mod tests {
+    use std::sync::atomic::{AtomicBool, Ordering};
+
     use sterna_gateway_checks::{Action, Verdict, VirusScan};
     use sterna_storage_bodies::BodyStoreConfig;
     use sterna_storage_kv::MemoryEngine;
     use sterna_storage_kv::testing::faulty::FaultyEngine;
+    use sterna_storage_kv::testing::intercepted::{EngineCall, InterceptedEngine};
     use sterna_storage_mail::mailstore::{MailStoreConfig, MailboxName};
     use sterna_storage_mail::queue::QueueConfig;
     use sterna_storage_types::{DomainId, Secret};
+    use tokio::sync::Barrier;
 
     use super::*;
     use crate::deliver::envelope::Origin;
     use crate::deliver::handoff::QUEUE_HANDED_OVER;
+    use crate::deliver::routes::Routes;
 
     const ANN: AccountId = AccountId(7);
     const DOMAIN: DomainId = DomainId(3);
@@ -550,6 +555,68 @@ mod tests {
         fixture.accept(id, DeliveryTarget::Remote, "Subject: one\r\n\r\n").await.expect("accepted");
         let due = fixture.queue.claim_due(fixture.queue.now(), 10).await.expect("claims");
         assert_eq!(handed.len() + due.len(), 1);
+    }
+
+    /// Queues a message while the commit of an earlier attempt hangs. That commit then ends with an unknown result.
+    /// Returns how many claims the worker gets.
+    async fn claims_after_overlap(path: DeliveryPath, protocol: &str) -> usize {
+        let is_armed = Arc::new(AtomicBool::new(false));
+        let barrier = Arc::new(Barrier::new(2));
+        let hangs = is_armed.clone();
+        let of_engine = barrier.clone();
+        let engine = InterceptedEngine::new(MemoryEngine::new(), move |call| {
+            let is_hit = call == EngineCall::Commit && hangs.swap(false, Ordering::SeqCst);
+            let barrier = of_engine.clone();
+            Box::pin(async move {
+                if !is_hit {
+                    return Ok(());
+                }
+                barrier.wait().await;
+                barrier.wait().await;
+                Err(Error::CommitUnknown)
+            })
+        });
+        let database = Database::new(engine).with_commit_unknown_timeout(Duration::ZERO);
+        let fixture = Fixture::with_database(database).await;
+        let deliverer = &fixture.deliverer;
+        let handed = deliverer.handoff().open();
+        let now = Timestamp::now();
+        let id = QueueId::new(now);
+        let to = Recipient::new("x@them.test".parse().expect("valid"), DeliveryTarget::Remote, now);
+        let origin = Origin { protocol: protocol.into(), ..Origin::here(now) };
+        let routes = Some(Routes::new(Route::new(path)));
+        let envelope = Envelope { routes, ..Envelope::new(None, vec![to], DOMAIN, origin) };
+        let octets = Bytes::from_static(b"Subject: one\r\n\r\n");
+        let message = || PreparedMessage {
+            id,
+            envelope: envelope.clone(),
+            octets: octets.clone(),
+            memory: None,
+            sent: None,
+            journal: Vec::new(),
+            submission: None,
+        };
+        let staged = deliverer.inner.bodies.write(DOMAIN, &octets).await.expect("staged");
+        is_armed.store(true, Ordering::SeqCst);
+        let first = Box::pin(async {
+            let ended = Box::pin(deliverer.commit_entry(message(), staged)).await;
+            assert!(matches!(ended, Err(Error::CommitUnknown)), "{ended:?}");
+        });
+        let second = Box::pin(async {
+            barrier.wait().await;
+            deliverer.accept(message()).await.expect("accepted");
+            barrier.wait().await;
+        });
+        let both = futures::future::join(first, second);
+        tokio::time::timeout(Duration::from_secs(60), both).await.expect("both attempts end");
+        let due = fixture.queue.claim_due(fixture.queue.now(), 10).await.expect("claims");
+        handed.len() + due.len()
+    }
+
+    #[tokio::test]
+    async fn overlapping_attempts_are_claimed_once() {
+        assert_eq!(Box::pin(claims_after_overlap(DeliveryPath::Meeting, "HTTP")).await, 1);
+        assert_eq!(Box::pin(claims_after_overlap(DeliveryPath::Lmtp, LOCAL_PROTOCOL)).await, 1);
     }
 
     #[tokio::test]
