@@ -232,11 +232,9 @@ impl Deliverer {
         }
         // Only an entry reserves the id, by which a calendar's task or the spool's worker finds out that it has
         // sent its message.
-        let is_of_task =
-            message.envelope.routes.as_ref().is_some_and(|routes| routes.usual.path == DeliveryPath::Meeting);
-        let is_of_spool = message.envelope.origin.protocol == LOCAL_PROTOCOL;
-        let needs_entry =
-            is_of_task || is_of_spool || message.submission.is_some() || message.envelope.is_scheduled();
+        let needs_entry = has_fixed_id(&message.envelope)
+            || message.submission.is_some()
+            || message.envelope.is_scheduled();
         match message.journal.is_empty() && !needs_entry && expand::can_skip_queue(&message.envelope) {
             true => self.accept_to_inbox(message).await,
             false => self.accept_to_queue(message).await,
@@ -267,8 +265,10 @@ impl Deliverer {
     async fn commit_entry(&self, message: PreparedMessage, staged: StagedBody) -> Result<()> {
         let PreparedMessage { id, envelope, octets, memory, sent, journal, submission } = message;
         let release = envelope.future_release.as_ref().filter(|_| envelope.is_scheduled()).map(|one| one.due);
-        // A worker that still looks for an earlier attempt would claim the entry a second time.
-        let may_claim = release.is_none() && !self.inner.queue.has_unknown_claim(id);
+        // After an unknown result, the worker looks for a claimed entry by its id alone. If another attempt has queued
+        // that entry, the worker would take it a second time. So attempts that share an id leave the claim to a worker.
+        let may_claim =
+            release.is_none() && !has_fixed_id(&envelope) && !self.inner.queue.has_unknown_claim(id);
         let has_local = may_claim
             && envelope.recipients.iter().any(|one| matches!(one.target, DeliveryTarget::Local { .. }));
         let handoff = if may_claim && !has_local { self.inner.handoff.reserve() } else { None };
@@ -354,6 +354,13 @@ impl Drop for FinishOnDrop<'_> {
             self.deliverer.spawn_for(self.payer, commit.map(drop));
         }
     }
+}
+
+/// Returns whether each attempt to queue the message has the same queue id, as with mail from a calendar's task or from
+/// the spool. Such attempts can overlap.
+fn has_fixed_id(envelope: &Envelope) -> bool {
+    envelope.origin.protocol == LOCAL_PROTOCOL
+        || envelope.routes.as_ref().is_some_and(|routes| routes.usual.path == DeliveryPath::Meeting)
 }
 
 /// Returns the trace step `queued`, which lists the pending remote recipients. The queue worker must handle
