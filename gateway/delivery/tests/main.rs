@@ -7,6 +7,7 @@ mod group_mail;
 mod held_junk;
 mod queue_run;
 mod resumed_groups;
+mod resumed_scripts;
 mod server;
 mod sieve;
 mod smtp_delivery;

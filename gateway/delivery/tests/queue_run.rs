@@ -40,7 +40,7 @@ pub(crate) struct TestQueue {
     pub(crate) database: Database,
     pub(crate) directory: Directory,
     bodies: BodyStore,
-    mail: MailStore,
+    pub(crate) mail: MailStore,
     pub(crate) queue: Queue,
     deliverer: Deliverer,
     budget: Budget,
