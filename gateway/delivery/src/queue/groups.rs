@@ -384,8 +384,7 @@ impl Worker {
     ) -> Result<bool> {
         let parts = &self.inner.parts;
         let payload = page.original.payload();
-        let message = Entry { created: parts.queue.now(), ..claim.entry.clone() };
-        let archived = page.archived.iter().map(|copy| copy.entry(&message)).collect::<Result<Vec<_>>>()?;
+        let archived = self.archive_entries(claim, page.archived)?;
         let commit = parts.database.run_once(OperationId::random(), async |tx| {
             if !served::record(tx, page.served, self.inner.schedule.give_up_after).await? {
                 return Ok(false);
@@ -397,10 +396,7 @@ impl Worker {
                 }
                 parts.queue.put(tx, entry)?;
             }
-            for copy in &archived {
-                reserve_queue_id(tx, copy).await?;
-                parts.queue.put(tx, copy)?;
-            }
+            self.put_archive_entries(tx, &archived).await?;
             parts.queue.update_in(tx, claim, &payload).await.map(|()| true)
         });
         commit.await

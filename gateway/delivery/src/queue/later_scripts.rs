@@ -4,12 +4,12 @@
 
 use std::collections::{BTreeSet, HashSet};
 
-use sterna_storage_mail::queue::{Claim, Entry};
+use sterna_storage_mail::queue::Claim;
 use sterna_storage_types::{Address, DomainId, Error, OperationId, Result};
 
 use super::worker::Worker;
 use crate::deliver::envelope::{DeliveryTarget, Envelope};
-use crate::deliver::{PreparedMessage, RecipientFailure, journal, reserve_queue_id, submission_status};
+use crate::deliver::{PreparedMessage, RecipientFailure, journal, submission_status};
 use crate::scripts::FollowUp;
 
 impl Worker {
@@ -111,15 +111,11 @@ impl Worker {
             return Ok(());
         }
         let id = claim.entry.id;
-        let message = Entry { created: now, ..claim.entry.clone() };
-        let archived = copies.iter().map(|copy| copy.entry(&message)).collect::<Result<Vec<_>>>()?;
+        let archived = self.archive_entries(claim, &copies)?;
         let payload = envelope.payload();
         let queued = parts.database.run_once(OperationId::random(), async |tx| {
             parts.queue.update_in(tx, claim, &payload).await?;
-            for copy in &archived {
-                reserve_queue_id(tx, copy).await?;
-                parts.queue.put(tx, copy)?;
-            }
+            self.put_archive_entries(tx, &archived).await?;
             submission_status::update(tx, id, envelope).await
         });
         queued.await?;

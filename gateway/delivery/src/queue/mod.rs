@@ -6,12 +6,13 @@
 //! delivery attempt for one entry), `release` (mail that its sender has scheduled) with `downtime` and `ended_forwards`,
 //! `later_scripts` (scripts that have not run yet), `reresolve` (where each recipient goes), `groups`
 //! (recipients that are groups or mailing lists) with `group_access` (rights), `members` and `served` (one
-//! copy for each member), `quotas`, `daily_limits`,
+//! copy for each member), `archive_copies` (for members and redirects), `quotas`, `daily_limits`,
 //! `remote` (remote recipients), `mailbox_servers` (recipients of domains that relay
 //! their mail) with `switched_accounts` and `returned_mail`,
 //! `bounce` (the DSNs that are due), `suspects` (entries that were active in a crash),
 //! [`Worker`] (all entries, until shutdown).
 
+mod archive_copies;
 mod attempt;
 mod bounce;
 mod daily_limits;

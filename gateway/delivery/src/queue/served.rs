@@ -1,5 +1,6 @@
 //! Records which groups have distributed an original message, and which recipients have got it from a group.
 //! The records are shared by all entries that stem from the message, so that groups in groups send one copy.
+//! Further records name the copies for archives that an entry has queued.
 
 use std::time::Duration;
 
@@ -7,7 +8,7 @@ use sterna_storage_directory::AddressGroup;
 use sterna_storage_kv::{Transaction, idempotency};
 use sterna_storage_types::{OperationId, QueueId, Result};
 
-use crate::deliver::envelope::{DeliveryTarget, Recipient};
+use crate::deliver::envelope::{DeliveryTarget, Envelope, Recipient};
 
 /// How long the records of a group's served recipients outlast `queue.lifetime_seconds`. The last attempt can
 /// be a day late, or later if the entry is on hold.
@@ -17,7 +18,7 @@ use crate::deliver::envelope::{DeliveryTarget, Recipient};
 /// Test: `distribution_resumed_after_days_sends_one_copy`.
 const SERVED_EXTRA_RETENTION: Duration = Duration::from_secs(2 * 24 * 60 * 60);
 
-/// Identifies the record for one original message, and one group or recipient.
+/// Identifies the record for one original message, and one group, recipient or copy for an archive.
 pub(super) type ServedKey = [u8; 16];
 
 /// Returns the key for a recipient. It is equal for recipients that get the same copy.
@@ -38,6 +39,16 @@ pub(super) fn group_key(original: QueueId, group: &AddressGroup) -> ServedKey {
 /// Returns the key which says that the recipient at `position` of this entry has begun a distribution.
 pub(super) fn distributor_key(entry: QueueId, position: u32) -> ServedKey {
     key(entry, b"distributor", &position.to_be_bytes())
+}
+
+/// Returns the key for an archive's copy of this entry's message. It is equal only for copies with the same sender,
+/// recipients and header, so a repeated step that has another result still queues its copy.
+pub(super) fn archive_key(entry: QueueId, copy: &Envelope) -> ServedKey {
+    let sender = copy.logged_sender();
+    let recipients: Vec<u8> = copy.recipients.iter().flat_map(|one| recipient_key(entry, one)).collect();
+    let content =
+        OperationId::derived(&[sender.as_bytes(), recipients.as_slice(), copy.added_header.as_bytes()]);
+    key(entry, b"archive", &content.0)
 }
 
 /// The string literals that go into a key are part of stored ids, so they must not change.
