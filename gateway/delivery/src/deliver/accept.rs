@@ -1,6 +1,6 @@
 //! Accepts messages. A message for a single local recipient is usually stored in that recipient's mailbox at
 //! once. Any other message becomes a queue entry first; its local recipients get their copies right after the
-//! SMTP reply, without waiting for the queue worker.
+//! SMTP reply, without waiting for the queue worker. Mail from calendars and the spool is left to that worker.
 
 use std::sync::Arc;
 use std::time::Duration;
