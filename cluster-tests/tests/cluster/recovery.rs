@@ -1,5 +1,7 @@
 //! Recovery after voters or their disks are lost for good.
 
+use std::path::{Path, PathBuf};
+
 use sterna_cluster_tests::admin_api::ApiCaller;
 use sterna_cluster_tests::cluster::{TestCluster, refused};
 use sterna_cluster_tests::data_copy::DataCopy;
@@ -77,10 +79,7 @@ fn nodes_given_up_by_recovery_do_not_serve() {
 #[test]
 fn voter_killed_while_starting_votes_again() {
     let mut cluster = TestCluster::start(&["ann"]);
-    let shared =
-        std::fs::read_dir(cluster.shared_folder()).expect("a folder").flatten().map(|file| file.path());
-    let witness =
-        shared.into_iter().find(|path| path.to_string_lossy().ends_with("-3")).expect("a generation");
+    let witness = generation_object(&cluster, 3);
     let groups = cluster.nodes[2].data().join("groups");
     cluster.nodes[2].kill();
     for place in [groups.join("config/generation"), groups.join("mail/generation"), witness] {
@@ -95,6 +94,86 @@ fn voter_killed_while_starting_votes_again() {
     cluster.nodes[1].kill();
     deliver(&cluster.nodes[0], "ann", "two of three");
     assert!(!cluster.nodes[2].log().contains("old copy"), "{}", cluster.nodes[2].log());
+}
+
+/// Returns the file in the shared folder that has the generation of a node.
+fn generation_object(cluster: &TestCluster, node: u64) -> PathBuf {
+    let files = std::fs::read_dir(cluster.shared_folder()).expect("a folder");
+    let mut paths = files.flatten().map(|file| file.path());
+    paths.find(|path| path.to_string_lossy().ends_with(&format!("-{node}"))).expect("a generation")
+}
+
+/// Returns `None` if the object is damaged.
+fn stored_generation(object: &Path) -> Option<u64> {
+    std::fs::read_to_string(object).ok()?.strip_prefix("sterna generation ")?.trim().parse().ok()
+}
+
+/// Damages the object with the generation of a stopped node. Returns the object and its former number.
+fn damage_generation(cluster: &TestCluster, node: u64) -> (PathBuf, u64) {
+    let object = generation_object(cluster, node);
+    let before = stored_generation(&object).expect("a sound object");
+    std::fs::write(&object, "x").expect("writes");
+    (object, before)
+}
+
+/// Stops the third node, and gives it an old copy that the other nodes can reveal.
+fn put_back_old_copy(cluster: &mut TestCluster) {
+    cluster.nodes[2].kill();
+    let copy = DataCopy::of(&cluster.nodes[2]);
+    cluster.nodes[2].run();
+    deliver(&cluster.nodes[2], "ann", "before");
+    cluster.nodes[2].kill();
+    copy.put_back(&cluster.nodes[2]);
+}
+
+#[test]
+fn current_node_rewrites_damaged_generation() {
+    let mut cluster = TestCluster::start(&["ann"]);
+    cluster.nodes[2].kill();
+    let (object, before) = damage_generation(&cluster, 3);
+    cluster.nodes[2].run();
+    assert!(wait_for("a sound object", || stored_generation(&object)) > before);
+    cluster.nodes[2].kill();
+    cluster.nodes[2].run();
+    assert!(!cluster.nodes[2].log().contains("moved aside"), "{}", cluster.nodes[2].log());
+}
+
+#[test]
+fn old_copy_with_damaged_generation_is_replaced() {
+    let mut cluster = TestCluster::start(&["ann"]);
+    put_back_old_copy(&mut cluster);
+    let (object, before) = damage_generation(&cluster, 3);
+    cluster.nodes[2].run();
+    assert!(cluster.nodes[2].log().contains("data found and moved aside"), "{}", cluster.nodes[2].log());
+    assert!(stored_generation(&object) > Some(before));
+    assert_has(&cluster.nodes[2], "ann", &["before".into()]);
+}
+
+#[test]
+fn recovery_marks_nodes_despite_damaged_generation() {
+    let mut cluster = TestCluster::start(&["ann"]);
+    cluster.nodes.iter_mut().for_each(TestServer::kill);
+    damage_generation(&cluster, 2);
+    cluster.nodes[0].cli(&["cluster", "recover", "--accept-loss"]);
+    // No node runs that could report the removal, so only the shared folder stops these two.
+    cluster.nodes[1..].iter_mut().for_each(TestServer::launch);
+    for node in &cluster.nodes[1..] {
+        wait_for("a lost node to give up its data", || {
+            node.log().contains("data found and moved aside").then_some(())
+        });
+    }
+}
+
+#[test]
+fn sigterm_ends_wait_for_bucket() {
+    let mut cluster = TestCluster::start(&["ann"]);
+    put_back_old_copy(&mut cluster);
+    // With a damaged ownership marker too, the shared folder counts as unavailable.
+    damage_generation(&cluster, 3);
+    std::fs::write(cluster.shared_folder().join("cluster"), "x").expect("writes");
+    cluster.nodes[2].launch();
+    wait_for("the node to wait", || cluster.nodes[2].log().contains("waiting for the bucket").then_some(()));
+    cluster.nodes[2].stop();
 }
 
 #[test]
