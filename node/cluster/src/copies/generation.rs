@@ -6,6 +6,9 @@
 //!
 //! The folders are written before the bucket, so after a crash between these writes the folders have a higher
 //! generation than the bucket.
+//!
+//! A damaged object in the bucket is written again only after the other nodes have judged the folders, and with a
+//! number above the lost one.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -16,16 +19,16 @@ use anyhow::Context;
 use sterna_gateway_net::log_rate_limit::LogRateLimit;
 use sterna_node_config::{Config, body_storage};
 use sterna_storage_bodies::Bucket;
-use sterna_storage_kv::damage;
 use sterna_storage_kv::shards::{Outcome, Worker};
-use sterna_storage_raft::ReplicaFolder;
+use sterna_storage_kv::{Database, damage};
+use sterna_storage_raft::{Group, ReplicaFolder};
 use sterna_storage_types::{Error, Result};
 use tokio::sync::watch;
 
 use crate::copies::old_copies::WAITING_LOG_INTERVAL;
 use crate::groups::{CONFIG_GROUP, MAIL_GROUP, group_config};
 use crate::pki::identity::Identity;
-use crate::readiness::Readiness;
+use crate::readiness::{Readiness, STORES_ANSWER_TIMEOUT};
 use crate::stated_data::StatedData;
 
 /// How often a node raises the generation of its data. The generation is a counter that is stored both in the
@@ -41,6 +44,12 @@ const LAST_GENERATION_TIMEOUT: Duration = Duration::from_secs(3);
 /// By how much `sterna cluster recover` raises the generation of lost nodes. Interrupted starts can raise the
 /// generation in a node's folder above the one in the bucket, but never by this much.
 const SKIPPED_GENERATIONS: u64 = 1 << 32;
+/// By how much a node raises the highest generation that it knows if the one in the bucket is lost to damage. That
+/// one may have been higher, but not by 127 years of counting. Incarnations repeat after this many generations
+/// (`storage/raft/src/storage/identity.rs`), so the step does not disturb their order.
+const UNKNOWN_GENERATIONS: u64 = 1 << 26;
+/// Stands in for the damaged generation of a lost node. It exceeds what counting and skipping can reach.
+const UNREACHED_GENERATION: u64 = 1 << 56;
 /// The generation of an old copy that waits for its replacement. The count begins above it.
 const KNOWN_OLD: u64 = 0;
 
@@ -61,6 +70,9 @@ pub(crate) struct Generation {
     /// Whether the folders' generations have been compared with the bucket's generation since the node
     /// started.
     is_compared: AtomicBool,
+    /// Whether this process has added `UNKNOWN_GENERATIONS` in the folders. If each failed write to the bucket
+    /// added them again, the folders would soon outrun `SKIPPED_GENERATIONS`.
+    has_skipped: AtomicBool,
     /// Whether an old copy was found while the node was already running. That can happen if the bucket was
     /// unavailable at the start, or if the whole machine was reverted to an earlier state while it ran.
     is_outdated: watch::Sender<bool>,
@@ -103,6 +115,7 @@ impl Generation {
             readiness,
             written: AtomicU64::new(0),
             is_compared,
+            has_skipped: AtomicBool::new(false),
             is_outdated,
         }
     }
@@ -147,7 +160,8 @@ impl Generation {
 
     /// Replaces the old copies by empty folders, and raises the generation. A group accepts a new folder only if
     /// its generation is higher than that of each earlier replacement. The other nodes may have missed one, so the
-    /// generation is read from the bucket, and saved there before a folder gets it.
+    /// generation is read from the bucket, and saved there before a folder gets it. A damaged object counts as a
+    /// generation far above `expected`.
     async fn replace_old_copies(
         &self,
         known: Vec<(ReplicaFolder, Option<u64>)>,
@@ -157,7 +171,7 @@ impl Generation {
         let found =
             known.iter().filter(|(_, generation)| is_old(*generation, Some(expected))).cloned().collect();
         write(found, KNOWN_OLD).await?;
-        let witnessed = self.await_bucket(|| self.witnessed_if_owned()).await;
+        let witnessed = self.await_bucket(|| self.witnessed_or_above(expected)).await;
         let expected = witnessed.map_or(expected, |witnessed| witnessed.max(expected));
         let next = next_generation(&known, Some(expected));
         let (old, current): (Vec<_>, Vec<_>) =
@@ -199,15 +213,20 @@ impl Generation {
     }
 
     /// Returns the worker that raises the generation at intervals. If the folders could not be compared with the
-    /// bucket at the start, this comparison is made before the generation is first raised.
-    pub(crate) fn worker(self: Arc<Self>) -> Worker {
-        Worker::calling("generation", GENERATION_INTERVAL, self, |generation, _| {
-            Box::pin(async move { Ok(generation.try_to_raise().await) })
+    /// bucket at the start, this comparison is made before the generation is first raised. A damaged object
+    /// is written again once the voters of all `groups` have confirmed this node's data.
+    pub(crate) fn worker(self: Arc<Self>, groups: Vec<Arc<Group>>) -> Worker {
+        Worker::calling("generation", GENERATION_INTERVAL, (self, groups), |(generation, groups), _| {
+            Box::pin(async move { Ok(generation.try_to_raise(groups).await) })
         })
     }
 
-    async fn try_to_raise(&self) -> Outcome {
-        if let Err(error) = self.raise().await {
+    async fn try_to_raise(&self, groups: &[Arc<Group>]) -> Outcome {
+        let mut raised = self.raise().await;
+        if matches!(raised, Err(Error::Corrupt(_))) && is_confirmed(groups).await {
+            raised = self.rewrite_damaged().await;
+        }
+        if let Err(error) = raised {
             tracing::debug!(%error, "cannot raise the generation of this node's data, trying again later");
         }
         match self.is_compared.load(Ordering::Acquire) {
@@ -237,6 +256,24 @@ impl Generation {
 
     async fn raise(&self) -> Result<()> {
         let witnessed = self.witnessed_if_owned().await?;
+        self.raise_above(witnessed, 0).await
+    }
+
+    /// Like [`Self::raise`], with the generation that the other nodes remember in place of a damaged object.
+    async fn rewrite_damaged(&self) -> Result<()> {
+        ensure_damaged(&self.bucket, self.identity).await?;
+        let is_above = self.is_compared.load(Ordering::Acquire) || self.has_skipped.load(Ordering::Acquire);
+        self.raise_above(self.stated.remembered(), if is_above { 0 } else { UNKNOWN_GENERATIONS }).await?;
+        if !*self.is_outdated.borrow() {
+            // Meaning: the bucket or shared folder has damaged a small object, and the node has repaired it.
+            // Remedy: nothing, unless it repeats.
+            tracing::warn!("damaged object with the generation of this node's data written again");
+        }
+        Ok(())
+    }
+
+    /// Raises the generation by `skipped` more than usual, unless `witnessed` reveals an old copy.
+    async fn raise_above(&self, witnessed: Option<u64>, skipped: u64) -> Result<()> {
         let folders = self.folders.clone();
         let written = Some(self.written.load(Ordering::Acquire)).filter(|written| *written > 0);
         let known = blocking(move || generations(&folders, written)).await?;
@@ -250,7 +287,9 @@ impl Generation {
         }
         // Otherwise a start without the bucket could take current folders for an old copy.
         let next = next_generation(&known, witnessed.max(self.stated.remembered()));
+        let next = next.saturating_add(skipped).min(ReplicaFolder::CURRENT - 1);
         write(known, next).await?;
+        self.has_skipped.fetch_or(skipped > 0, Ordering::AcqRel);
         self.note_written(next);
         self.witness(next).await?;
         self.is_compared.store(true, Ordering::Release);
@@ -274,6 +313,17 @@ impl Generation {
         Ok(witnessed)
     }
 
+    /// Like [`Self::witnessed_if_owned`], but returns a generation far above `known` for a damaged object.
+    async fn witnessed_or_above(&self, known: u64) -> Result<Option<u64>> {
+        match self.witnessed_if_owned().await {
+            Err(Error::Corrupt(_)) => {
+                ensure_damaged(&self.bucket, self.identity).await?;
+                Ok(Some(known.saturating_add(UNKNOWN_GENERATIONS)))
+            }
+            read => read,
+        }
+    }
+
     async fn witness(&self, generation: u64) -> Result<()> {
         self.bucket.set_generation(self.identity.cluster.0, self.identity.node.0, generation).await
     }
@@ -281,14 +331,51 @@ impl Generation {
 
 /// Keeps lost nodes from taking part in a group if they start again. Adds `SKIPPED_GENERATIONS` to each
 /// node's generation in the bucket. The generation in the node's folders is then lower, so they count as old
-/// copies.
+/// copies. Tries all nodes, and then returns the first error.
 pub(crate) async fn give_up(bucket: &Bucket, lost: &[Identity]) -> Result<()> {
     ensure_owned(bucket).await?;
-    for Identity { cluster, node } in lost {
-        let known = bucket.generation(cluster.0, node.0).await?.unwrap_or(0);
-        bucket.set_generation(cluster.0, node.0, known.saturating_add(SKIPPED_GENERATIONS)).await?;
+    let marks: Vec<_> = lost.iter().map(|identity| mark_lost(bucket, *identity)).collect();
+    futures::future::join_all(marks).await.into_iter().collect()
+}
+
+async fn mark_lost(bucket: &Bucket, identity: Identity) -> Result<()> {
+    let Identity { cluster, node } = identity;
+    let known = match bucket.generation(cluster.0, node.0).await {
+        Err(Error::Corrupt(_)) => {
+            ensure_damaged(bucket, identity).await?;
+            UNREACHED_GENERATION
+        }
+        read => read?.unwrap_or(0),
+    };
+    bucket.set_generation(cluster.0, node.0, known.saturating_add(SKIPPED_GENERATIONS)).await
+}
+
+/// Returns whether each group has a quorum, and this node's replica has all that the quorum has committed. A
+/// group's only voter cannot confirm itself.
+async fn is_confirmed(groups: &[Arc<Group>]) -> bool {
+    for group in groups {
+        let database = Database::new(group.clone());
+        let mut transaction = database.begin();
+        let asked = tokio::time::timeout(STORES_ANSWER_TIMEOUT, transaction.read_version()).await;
+        let Ok(Ok(committed)) = asked else { return false };
+        let status = group.status();
+        let has_other_voter =
+            status.members.iter().any(|member| member.is_voter && member.node != status.node);
+        let is_current = group.takes_part() && has_other_voter && status.version >= committed;
+        if group.is_member() && !is_current {
+            return false;
+        }
     }
-    Ok(())
+    true
+}
+
+/// Fails unless the node's object is damaged in the bucket itself. One that was damaged in transit must stay,
+/// because it may reveal an old copy, or mark a lost node.
+async fn ensure_damaged(bucket: &Bucket, identity: Identity) -> Result<()> {
+    if bucket.is_generation_damaged(identity.cluster.0, identity.node.0).await? {
+        return Ok(());
+    }
+    Err(Error::Unavailable(format!("cannot read the generation of node {} reliably", identity.node).into()))
 }
 
 /// Fails if the bucket has no ownership marker. If the bucket is a shared folder, a missing marker can mean
@@ -338,7 +425,7 @@ mod tests {
 
     use sterna_storage_bodies::BodyStore;
     use sterna_storage_raft::cluster::ClusterId;
-    use sterna_storage_raft::{Group, GroupConfig, NodeId};
+    use sterna_storage_raft::{GroupConfig, NodeId};
 
     use super::*;
     use crate::lifecycle::offline::NoTransport;
@@ -394,8 +481,14 @@ mod tests {
             group.incarnation()
         }
 
-        /// Makes reads of the bucket's generation fail, until it is written again.
+        /// Makes reads of the bucket's generation fail, until it is written again. The marker is damaged too, as
+        /// behind a proxy that damages everything.
         fn break_bucket(&self) {
+            self.damage_object();
+            std::fs::write(self.folder.path().join("bodies/cluster"), "x").expect("writes");
+        }
+
+        fn damage_object(&self) {
             let files = std::fs::read_dir(self.folder.path().join("bodies")).expect("lists");
             let mut paths = files.flatten().map(|file| file.path());
             let path = paths.find(|path| path.to_string_lossy().ends_with("-3")).expect("a generation");
@@ -568,6 +661,62 @@ mod tests {
         let generation = data.start();
         generation.begin(async { remind(&generation, 500) }).await.expect("begins");
         assert_eq!(data.old_copies(), [false, false]);
+    }
+
+    #[tokio::test]
+    async fn damaged_object_stays_without_confirmation() {
+        let data = Data::new().await;
+        data.start().raise().await.expect("raises");
+        data.damage_object();
+        let generation = data.start();
+        generation.begin(ready(())).await.expect("begins");
+        let group = Group::open(data.groups[1].clone(), Arc::new(NoTransport)).await.expect("opens");
+        let groups = [Arc::new(group)];
+        let _ = generation.try_to_raise(&groups).await;
+        groups[0].close().await;
+        generation.end().await;
+        generation.witnessed().await.expect_err("still damaged");
+    }
+
+    #[tokio::test]
+    async fn rewritten_object_exceeds_lost_generation() {
+        let data = Data::new().await;
+        data.start().raise().await.expect("raises");
+        // The folders are an old copy that no node reveals, and that has caught up.
+        data.start().witness(500_000).await.expect("writes");
+        data.damage_object();
+        let generation = data.start();
+        generation.rewrite_damaged().await.expect("writes");
+        let first = data.witnessed().await.expect("written");
+        assert!(first > 500_000, "{first}");
+        data.damage_object();
+        generation.rewrite_damaged().await.expect("writes");
+        assert_eq!(data.witnessed().await, Some(first + 1));
+    }
+
+    #[tokio::test]
+    async fn revealed_copy_leaves_damaged_object() {
+        let data = Data::new().await;
+        data.start().raise().await.expect("raises");
+        data.damage_object();
+        let generation = data.start();
+        remind(&generation, 2);
+        generation.rewrite_damaged().await.expect("compares");
+        assert!(*generation.is_outdated.borrow());
+        generation.witnessed().await.expect_err("still damaged");
+    }
+
+    #[tokio::test]
+    async fn damage_in_transit_overwrites_nothing() {
+        let data = Data::new().await;
+        let generation = data.start();
+        generation.raise().await.expect("raises");
+        generation.rewrite_damaged().await.expect_err("the second read is sound");
+        assert_eq!(data.witnessed().await, Some(1));
+        data.break_bucket();
+        generation.rewrite_damaged().await.expect_err("the marker is damaged too");
+        mark_lost(&data.bucket, generation.identity).await.expect_err("the marker is damaged too");
+        generation.witnessed().await.expect_err("not written");
     }
 
     #[tokio::test]

@@ -14,7 +14,6 @@ use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
-use crate::copies::generation::Generation;
 use crate::copies::old_copies;
 use crate::copies::standby::STANDBY_CHECK_INTERVAL;
 use crate::formation::key_deposit::keep_deposited;
@@ -40,7 +39,7 @@ impl ClusterNode {
         let lifetime = certificate_lifetime(self.site.is_frontend);
         let renewal = Renewal { roster, live: self.live.clone(), folder, lifetime };
         let mut workers = vec![renewal.worker(), self.frontends_worker()];
-        workers.extend(self.generation.clone().map(Generation::worker));
+        workers.extend(self.generation.clone().map(|generation| generation.worker(self.groups())));
         workers.extend((!self.site.is_frontend).then(|| self.standby_registration()));
         workers
     }

@@ -20,16 +20,28 @@ const START: &str = "sterna generation ";
 
 #[boxed]
 impl Bucket {
-    /// Returns the generation of a node's data, or `None` if the bucket has none.
+    /// Returns the generation of a node's data, or `None` if the bucket has none. Fails with `Corrupt` if what
+    /// arrives is no generation.
     pub async fn generation(&self, cluster: [u8; 16], node: u64) -> Result<Option<u64>> {
         let client = ObjectClient::new(self.clone(), RETRY_TIMEOUT, None);
         let name = name(cluster, node);
         let Some(text) = client.text(&name).await? else { return Ok(None) };
-        let number =
-            std::str::from_utf8(&text).ok().and_then(|text| text.strip_prefix(START)?.trim().parse().ok());
         let unknown =
-            || Error::Invalid(format!("{} holds an object {name:?} of unknown format", self.name()).into());
-        number.map(Some).ok_or_else(unknown)
+            || Error::Corrupt(format!("{} holds an object {name:?} of unknown format", self.name()).into());
+        number_in(&text).map(Some).ok_or_else(unknown)
+    }
+
+    /// Returns whether the object with a node's generation is damaged in the bucket, and not just on its way
+    /// here: it arrives twice with the same damage, and the ownership marker arrives intact in between. Fails if the
+    /// marker is damaged too.
+    pub async fn is_generation_damaged(&self, cluster: [u8; 16], node: u64) -> Result<bool> {
+        let client = ObjectClient::new(self.clone(), RETRY_TIMEOUT, None);
+        let name = name(cluster, node);
+        let first = client.text(&name).await?;
+        if first.as_deref().is_none_or(|text| number_in(text).is_some()) || self.owner().await?.is_none() {
+            return Ok(false);
+        }
+        Ok(client.text(&name).await? == first)
     }
 
     /// Saves the generation of a node's data. Before saving the first generation, the caller must check that
@@ -42,6 +54,10 @@ impl Bucket {
         let put = client.retried(0, || client.store().put(&path, text.clone().into())).await;
         put.map(drop).map_err(sorted_write)
     }
+}
+
+fn number_in(text: &[u8]) -> Option<u64> {
+    std::str::from_utf8(text).ok()?.strip_prefix(START)?.trim().parse().ok()
 }
 
 /// Returns the object's name. The name contains the cluster's id, because a starting node uses the object
