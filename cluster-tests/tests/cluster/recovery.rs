@@ -116,16 +116,6 @@ fn damage_generation(cluster: &TestCluster, node: u64) -> (PathBuf, u64) {
     (object, before)
 }
 
-/// Stops the third node, and gives it an old copy that the other nodes can reveal.
-fn put_back_old_copy(cluster: &mut TestCluster) {
-    cluster.nodes[2].kill();
-    let copy = DataCopy::of(&cluster.nodes[2]);
-    cluster.nodes[2].run();
-    deliver(&cluster.nodes[2], "ann", "before");
-    cluster.nodes[2].kill();
-    copy.put_back(&cluster.nodes[2]);
-}
-
 #[test]
 fn current_node_rewrites_damaged_generation() {
     let mut cluster = TestCluster::start(&["ann"]);
@@ -136,17 +126,6 @@ fn current_node_rewrites_damaged_generation() {
     cluster.nodes[2].kill();
     cluster.nodes[2].run();
     assert!(!cluster.nodes[2].log().contains("moved aside"), "{}", cluster.nodes[2].log());
-}
-
-#[test]
-fn old_copy_with_damaged_generation_is_replaced() {
-    let mut cluster = TestCluster::start(&["ann"]);
-    put_back_old_copy(&mut cluster);
-    let (object, before) = damage_generation(&cluster, 3);
-    cluster.nodes[2].run();
-    assert!(cluster.nodes[2].log().contains("data found and moved aside"), "{}", cluster.nodes[2].log());
-    assert!(stored_generation(&object) > Some(before));
-    assert_has(&cluster.nodes[2], "ann", &["before".into()]);
 }
 
 #[test]
@@ -162,18 +141,6 @@ fn recovery_marks_nodes_despite_damaged_generation() {
             node.log().contains("data found and moved aside").then_some(())
         });
     }
-}
-
-#[test]
-fn sigterm_ends_wait_for_bucket() {
-    let mut cluster = TestCluster::start(&["ann"]);
-    put_back_old_copy(&mut cluster);
-    // With a damaged ownership marker too, the shared folder counts as unavailable.
-    damage_generation(&cluster, 3);
-    std::fs::write(cluster.shared_folder().join("cluster"), "x").expect("writes");
-    cluster.nodes[2].launch();
-    wait_for("the node to wait", || cluster.nodes[2].log().contains("waiting for the bucket").then_some(()));
-    cluster.nodes[2].stop();
 }
 
 #[test]

@@ -707,6 +707,34 @@ mod tests {
     }
 
     #[tokio::test]
+    async fn revealed_copy_is_replaced_despite_damaged_object() {
+        let data = Data::new().await;
+        let [_, folder] = data.folders();
+        for _ in 0..5 {
+            data.start().raise().await.expect("raises");
+        }
+        folder.set_generation(1).expect("writes");
+        data.start().begin(ready(())).await.expect("begins");
+        let last = data.mail_incarnation().await;
+        let remembered = data.witnessed().await.expect("written");
+
+        folder.restore_old_copy().expect("puts back");
+        folder.set_generation(1).expect("writes");
+        data.start().witness(500_000).await.expect("writes");
+        data.damage_object();
+        let generation = data.start();
+        remind(&generation, remembered);
+        tokio::select! {
+            begun = generation.begin(ready(())) => begun.expect("begins"),
+            () = generation.readiness.wait_blocked() => panic!("waits for the bucket"),
+        }
+        assert_eq!(data.old_copies(), [true, true], "the lost number may have revealed both");
+        assert!(data.witnessed().await > Some(500_000));
+        let next = data.mail_incarnation().await;
+        assert!((1..=1 << 48).contains(&next.wrapping_sub(last)), "{next} after {last}");
+    }
+
+    #[tokio::test]
     async fn damage_in_transit_overwrites_nothing() {
         let data = Data::new().await;
         let generation = data.start();
