@@ -891,6 +891,28 @@ mod tests {
     }
 
     #[tokio::test]
+    async fn notes_of_accounts_are_read_together() {
+        let (south, _) = Region::with_account().await;
+        for number in 0..40 {
+            south.add_account(&format!("user{number}")).await;
+        }
+        let engine = MemoryEngine::new();
+        let north = south.promoted(true).await.copy_into(engine.clone()).await;
+        let transactions = Arc::new(AtomicI64::new(0));
+        let counter = transactions.clone();
+        let engine = InterceptedEngine::new(engine, move |call| {
+            counter.fetch_add(i64::from(call == EngineCall::ReadVersion), Ordering::SeqCst);
+            Box::pin(async { Ok(()) })
+        });
+        let loss = north.mail.next_recorded_loss(0).await.expect("reads").expect("a loss");
+        let baseline = Baseline::open(&Database::new(engine), loss).await.expect("reads").expect("complete");
+        let directory = DirectoryMerger { directory: &north.directory, former: &south.database };
+        let reduced = ReducedAcls { mail: &north.mail, directory: &directory, baseline: &baseline };
+        assert!(reduced.lines().await.expect("reads").is_empty());
+        assert!(transactions.load(Ordering::SeqCst) < 10, "{transactions:?}");
+    }
+
+    #[tokio::test]
     async fn folder_discarded_here_gets_no_older_message() {
         let name = |text: &str| text.parse::<MailboxName>().expect("a name");
         for discarded in ["Trash/X", "Junk/X"] {
