@@ -203,6 +203,13 @@ impl Baseline {
         self.digests(&note_identity(key)).await
     }
 
+    /// Returns the [notes](Self::note) under `keys`, in their order. Reads them in one transaction.
+    pub async fn notes(&self, keys: &[Bytes]) -> Result<Vec<BTreeSet<u64>>> {
+        let keys: Vec<_> = keys.iter().map(|key| digests_key(self.loss, &note_identity(key))).collect();
+        let values = self.config.begin().get_many(&keys, true).await?;
+        Ok(values.into_iter().map(|value| decode(&value.unwrap_or_default())).collect())
+    }
+
     /// Adds numbers to a note. A note keeps what a report must name although no later comparison shows it.
     pub async fn extend_note(&self, key: &[u8], numbers: &BTreeSet<u64>) -> Result<()> {
         if numbers.is_empty() {

@@ -19,6 +19,9 @@ use crate::mailstore::sharing::last_acls::{applied, note_merged_acl};
 use crate::mailstore::sharing::rights::Rights;
 use crate::mailstore::sharing::tables::{ACL_REVISIONS, ACLS, Right};
 
+/// Accounts for which one transaction reads the notes. Few accounts have one.
+const NOTES_BATCH: usize = 256;
+
 /// How rights are ended. The report names the result of all but the first.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Method {
@@ -161,12 +164,20 @@ impl ReducedAcls<'_> {
     #[boxed]
     pub(crate) async fn lines(&self) -> Result<Vec<Unmerged>> {
         let mut lines = Vec::new();
-        for (account, domain) in self.mail.retained_accounts().await? {
-            for id in self.baseline.note(&ACL_REVISIONS.key(account)).await? {
-                let list = MailboxKey { account, mailbox: MailboxId(id) };
-                let Some(object) = self.describe(list).await? else { continue };
-                for grantee in self.grantees(list, domain).await? {
-                    lines.push(Unmerged::change(&object, format!("reduced for {grantee} as a precaution")));
+        let accounts = self.mail.retained_accounts().await?;
+        for batch in accounts.chunks(NOTES_BATCH) {
+            let keys: Vec<_> = batch.iter().map(|(account, _)| ACL_REVISIONS.key(*account)).collect();
+            let notes = self.baseline.notes(&keys).await?;
+            for (&(account, domain), ids) in batch.iter().zip(notes) {
+                for id in ids {
+                    let list = MailboxKey { account, mailbox: MailboxId(id) };
+                    let Some(object) = self.describe(list).await? else { continue };
+                    for grantee in self.grantees(list, domain).await? {
+                        lines.push(Unmerged::change(
+                            &object,
+                            format!("reduced for {grantee} as a precaution"),
+                        ));
+                    }
                 }
             }
         }
