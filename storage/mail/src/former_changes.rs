@@ -264,7 +264,7 @@ mod tests {
     use super::*;
     use crate::mailstore::{
         ACL_ENTRIES, AclChange, FlagChange, Grantee, MailStoreConfig, MailboxName, NewMessage, Quota, Rights,
-        RightsChange,
+        RightsChange, StoreFlags,
     };
 
     /// The last version that the promoted region has received.
@@ -410,6 +410,14 @@ mod tests {
             self.mail.expunge(id, inbox, None).await.expect("expunges");
         }
 
+        /// Changes the read marks that `user` has in another account's mailbox.
+        async fn mark(&self, user: AccountId, mailbox: MailboxKey, uids: &UidSet, is_seen: bool) {
+            let seen = Flags::system(&[SystemFlag::Seen]);
+            let change = if is_seen { FlagChange::Add(seen) } else { FlagChange::Remove(seen) };
+            let store = StoreFlags { uids, change: &change, unchanged_since: None, own_seen: Some(user) };
+            self.mail.store_flags_of(mailbox, store).await.expect("stores");
+        }
+
         async fn file(&self, id: AccountId, uids: &UidSet, from: &str, to: &str) {
             let [from, to] = [self.mailbox(id, from).await, self.mailbox(id, to).await];
             self.mail.move_messages(id, from, to, uids).await.expect("moves");
@@ -514,6 +522,43 @@ mod tests {
         }
         let deleted = north.mail.deleted_mail(ann).await.expect("lists");
         assert_eq!(deleted.iter().map(|mailbox| mailbox.messages).sum::<u64>(), 1);
+    }
+
+    #[tokio::test]
+    async fn mark_of_sharee_follows_message_moved_here() {
+        for has_opened_archive in [true, false] {
+            let (south, ann) = Region::with_account().await;
+            let eve = south.add_account("eve").await;
+            south.fill(ann, 3).await;
+            let inbox = MailboxKey { account: ann, mailbox: south.mailbox(ann, "INBOX").await };
+            let archive = MailboxKey { account: ann, mailbox: south.mailbox(ann, "Archive").await };
+            let grant =
+                AclChange { rights: RightsChange::Add(Rights::SEEN), ..granting(Grantee::Account(eve)) };
+            for folder in ["INBOX", "Archive"] {
+                south.share(ann, folder, granting(Grantee::Account(eve))).await;
+                south.share(ann, folder, grant).await;
+            }
+            south.mail.open_with_own_seen(inbox, eve).await.expect("opens");
+            if has_opened_archive {
+                south.mail.open_with_own_seen(archive, eve).await.expect("opens");
+            }
+            let north = south.promoted(true).await;
+            south.mark(eve, inbox, &uids([1, 2]), true).await;
+            // Eve's change of the second mark here stays.
+            north.mark(eve, inbox, &uids([2]), true).await;
+            north.mark(eve, inbox, &uids([2]), false).await;
+            north.file(ann, &UidSet::all(), "INBOX", "Archive").await;
+            let merged_unseen = async || {
+                assert_eq!(north.merge(&south, PROMOTED + 1).await, [""; 0]);
+                north.mail.open_shared(archive, eve, Rights::SEEN).await.expect("opens");
+                north.mail.unseen_by(archive, eve).await.expect("counts")
+            };
+            assert_eq!(merged_unseen().await, Some(2), "opened: {has_opened_archive}");
+            north.mark(eve, archive, &UidSet::all(), false).await;
+            let flag = FlagChange::Add(Flags::system(&[SystemFlag::Flagged]));
+            north.mail.store_flags(ann, archive.mailbox, &UidSet::all(), &flag, None).await.expect("stores");
+            assert_eq!(merged_unseen().await, Some(3), "opened: {has_opened_archive}");
+        }
     }
 
     #[tokio::test]

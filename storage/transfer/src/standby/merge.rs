@@ -1154,6 +1154,28 @@ mod tests {
     }
 
     #[tokio::test]
+    async fn mark_of_sharee_reaches_twin_in_other_folder() {
+        for is_queued in [false, true] {
+            let folder = tempfile::tempdir().expect("a folder");
+            let ([(south, there), (north, here)], [ann, eve]) =
+                delivered_twice(folder.path(), is_queued).await;
+            let inbox = MailboxKey { account: ann.id, mailbox: south.mailbox(&ann, "INBOX").await };
+            let archive = MailboxKey { account: ann.id, mailbox: south.mailbox(&ann, "Archive").await };
+            south.mail.open_with_own_seen(inbox, eve.id).await.expect("opens");
+            let uids = &UidSet::from_iter([there]);
+            let change = &FlagChange::Add(Flags::system(&[SystemFlag::Seen]));
+            let store = StoreFlags { uids, change, unchanged_since: None, own_seen: Some(eve.id) };
+            south.mail.store_flags_of(inbox, store).await.expect("stores");
+            north.mail.open_with_own_seen(archive, eve.id).await.expect("opens");
+            let moved = UidSet::from_iter([here]);
+            north.mail.move_messages(ann.id, inbox.mailbox, archive.mailbox, &moved).await.expect("moves");
+            assert!(north.merge_all(&south, folder.path()).await.unmerged.is_empty());
+            let unseen = north.mail.unseen_by(archive, eve.id).await.expect("counts");
+            assert_eq!(unseen, Some(0), "queued: {is_queued}");
+        }
+    }
+
+    #[tokio::test]
     async fn merge_adds_each_lost_message_once() {
         let folder = tempfile::tempdir().expect("a folder");
         let south = Region::over(Database::new(MemoryEngine::new()), &folder.path().join("south")).await;
