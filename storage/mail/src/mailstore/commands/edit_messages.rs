@@ -202,7 +202,7 @@ impl MailStore {
     }
 
     /// Locks mailboxes in ascending order, so that callers cannot deadlock.
-    pub(super) async fn lock_all(
+    pub(in crate::mailstore) async fn lock_all(
         &self,
         account: AccountId,
         mailboxes: BTreeSet<MailboxId>,

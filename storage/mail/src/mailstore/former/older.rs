@@ -16,7 +16,7 @@ use super::decide::{Mailboxes, Mark, Outcome};
 use super::folders::{discarded, is_in_both, outlasts_deletion, restricted};
 use super::identities::IdentityMerge;
 use super::older_copies::Copies;
-use super::own_seen::merge_own_seen;
+use super::own_seen::{SeenSource, merge_own_seen};
 use crate::mailstore::commands::merged_copies::MarkedChanges;
 use crate::mailstore::records::at_loss::{self, MailboxAtLoss};
 use crate::mailstore::records::import::IMPORTS;
@@ -109,7 +109,8 @@ impl OlderMail<'_> {
             let Some(uids) = self.changed_uids(*mailbox, record, then).await? else { continue };
             if applies && record.deleted.is_none() {
                 // The flags then follow the messages that are moved.
-                merge_own_seen(self.mail, self.former, *mailbox, then).await?;
+                let Self { mail, former, loss, .. } = *self;
+                merge_own_seen(SeenSource { mail, former, loss, mailbox: *mailbox, then }).await?;
             }
             self.add_bodies(*mailbox, &uids, then, &mut bodies).await?;
         }
