@@ -1104,6 +1104,92 @@ mod tests {
         }
     }
 
+    /// Returns the lines of a merge's report.
+    async fn merged_lines(north: &Region, south: &Region, folder: &Path) -> Vec<String> {
+        let lines = north.merge_all(south, folder).await.unmerged;
+        lines.iter().map(|line| format!("{}: {}", line.object, line.change)).collect()
+    }
+
+    /// Returns the line for the message of [`delivered_twice`], which the gap has left in `folder`.
+    fn twin_line(folder: &str) -> String {
+        format!(
+            "message of 2027-01-15 08:00:00 UTC in {folder} of ann@a.example: delivered in both regions, and \
+             not moved, deleted or flagged as in the gap"
+        )
+    }
+
+    #[tokio::test]
+    async fn message_delivered_twice_keeps_snooze_of_gap() {
+        for is_queued in [false, true] {
+            let folder = tempfile::tempdir().expect("a folder");
+            let ([(south, there), (north, _)], [ann, _]) = delivered_twice(folder.path(), is_queued).await;
+            for (region, name) in [(&south, "Snoozed"), (&north, "Later")] {
+                let name: MailboxName = name.parse().expect("a name");
+                region.mail.create_mailbox(ann.id, &name, Some(SpecialUse::Snoozed)).await.expect("created");
+            }
+            let time = ["year-2099", "month-02", "day-01", "hour-08", "minute-00"];
+            let keywords = time.iter().map(|field| format!("$snooze-{field}").parse().expect("an atom"));
+            let flags = Flags { keywords: keywords.collect(), ..Flags::default() };
+            let inbox = south.mailbox(&ann, "INBOX").await;
+            let uids = UidSet::from_iter([there]);
+            let change = FlagChange::Add(flags.clone());
+            south.mail.store_flags(ann.id, inbox, &uids, &change, None).await.expect("stores");
+            let snoozed = south.mailbox(&ann, "Snoozed").await;
+            south.mail.move_messages(ann.id, inbox, snoozed, &uids).await.expect("moves");
+
+            assert_eq!(merged_lines(&north, &south, folder.path()).await, [""; 0]);
+            assert!(north.texts(&ann, "INBOX").await.is_empty(), "queued: {is_queued}");
+            let later = north.mailbox(&ann, "Later").await;
+            let records = north.mail.records(ann.id, later, Uid::MIN..=Uid::MAX);
+            let merged: Vec<Flags> =
+                records.map_ok(|(_, record)| record.flags).try_collect().await.expect("lists");
+            assert_eq!(merged, [flags]);
+            // The user ends the snooze.
+            north.mail.move_messages(ann.id, later, inbox, &UidSet::all()).await.expect("moves");
+            assert_eq!(merged_lines(&north, &south, folder.path()).await, [""; 0]);
+            assert_eq!(north.texts(&ann, "INBOX").await, ["delivered twice"]);
+        }
+    }
+
+    #[tokio::test]
+    async fn message_delivered_twice_is_moved_or_reported() {
+        for (is_queued, is_touched) in [(false, false), (false, true), (true, false), (true, true)] {
+            let folder = tempfile::tempdir().expect("a folder");
+            let ([(south, _), (north, _)], [ann, _]) = delivered_twice(folder.path(), is_queued).await;
+            let inbox = south.mailbox(&ann, "INBOX").await;
+            let trash = south.mailbox(&ann, "Trash").await;
+            south.mail.move_messages(ann.id, inbox, trash, &UidSet::all()).await.expect("moves");
+            if is_touched {
+                let change = FlagChange::Add(Flags::system(&[SystemFlag::Seen]));
+                north.mail.store_flags(ann.id, inbox, &UidSet::all(), &change, None).await.expect("stores");
+            }
+            for _ in 0..2 {
+                let lines = merged_lines(&north, &south, folder.path()).await;
+                assert_eq!(
+                    lines,
+                    Vec::from_iter(is_touched.then(|| twin_line("Trash"))),
+                    "queued: {is_queued}"
+                );
+                assert_eq!(north.texts(&ann, "INBOX").await.len(), usize::from(is_touched));
+                assert_eq!(north.texts(&ann, "Trash").await.len(), usize::from(!is_touched));
+            }
+        }
+    }
+
+    #[tokio::test]
+    async fn deletion_of_message_delivered_twice_is_reported() {
+        for is_queued in [false, true] {
+            let folder = tempfile::tempdir().expect("a folder");
+            let ([(south, there), (north, _)], [ann, _]) = delivered_twice(folder.path(), is_queued).await;
+            south.delete(&ann, south.mailbox(&ann, "INBOX").await, there).await;
+            for _ in 0..2 {
+                let lines = merged_lines(&north, &south, folder.path()).await;
+                assert_eq!(lines, [twin_line("INBOX")], "queued: {is_queued}");
+                assert_eq!(north.texts(&ann, "INBOX").await, ["delivered twice"]);
+            }
+        }
+    }
+
     #[tokio::test]
     async fn keyword_limit_does_not_drop_system_flags() {
         let folder = tempfile::tempdir().expect("a folder");
@@ -1118,7 +1204,9 @@ mod tests {
             let change = FlagChange::Add(flags);
             region.mail.store_flags(ann.id, inbox, &uids, &change, None).await.expect("stores");
         }
-        north.merge_all(&south, folder.path()).await;
+        for _ in 0..2 {
+            assert_eq!(merged_lines(&north, &south, folder.path()).await, [twin_line("INBOX")]);
+        }
         let merged = north.mail.record_with_expunged(ann.id, inbox, here).await.expect("reads");
         assert_eq!(merged.flags, Flags { system: flagged.system, ..full });
     }

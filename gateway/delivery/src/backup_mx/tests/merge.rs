@@ -5,11 +5,11 @@ use std::collections::HashMap;
 use futures::TryStreamExt as _;
 use sterna_storage_directory::{Account, NewAccount, NewDomain};
 use sterna_storage_kv::{KeyRange, RangeOptions, Transaction};
-use sterna_storage_mail::mailstore::{NewMessage, Quota};
+use sterna_storage_mail::mailstore::{FlagChange, NewMessage, Quota};
 use sterna_storage_mail::queue::Entry;
 use sterna_storage_transfer::migrate::InstallationDatabases;
 use sterna_storage_transfer::standby::{DerivedBody, FormerPrimary, Receipt};
-use sterna_storage_types::{BodyId, Flags, Uid};
+use sterna_storage_types::{BodyId, Flags, SystemFlag, Uid, UidSet};
 
 use super::*;
 use crate::deliver::filing::{FiledCopy, Filing, HeaderChange};
@@ -196,6 +196,32 @@ async fn lost_hand_over_arrives_once_in_each_order() {
             );
         }
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn delivery_during_merge_gets_flags_of_gap() {
+    let sites = Sites::new().await;
+    let held = sites.hold(QueueId::new(Timestamp::now()), TEXT).await;
+    hand_over(&held, TEXT, &sites.south).await;
+    sites.deliver_queued(&sites.south).await;
+    let account = sites.ann.id;
+    let there = sites.south.stores().mail;
+    let inbox = there.mailbox_id(account, &"INBOX".parse().expect("a name")).await.expect("exists");
+    let change = FlagChange::Add(Flags::system(&[SystemFlag::Flagged]));
+    there.store_flags(account, inbox, &UidSet::all(), &change, None).await.expect("stores");
+    let overtake = |_: u64| {
+        let steps = async {
+            hand_over(&held, TEXT, &sites.north).await;
+            sites.deliver_queued(&sites.north).await;
+        };
+        tokio::task::block_in_place(|| tokio::runtime::Handle::current().block_on(steps));
+    };
+    sites.merge(&overtake).await;
+    let here = sites.north.stores().mail;
+    let records = here.records(account, inbox, Uid::MIN..=Uid::MAX);
+    let flagged = records.map_ok(|(_, record)| record.flags.contains(SystemFlag::Flagged));
+    let flagged: Vec<bool> = flagged.try_collect().await.expect("lists");
+    assert_eq!(flagged, [true]);
 }
 
 #[tokio::test]
