@@ -101,6 +101,7 @@ pub use former::origin::{CopyOrigin, Separation};
 pub use former::read::{RetainedCopy, RetainedMailbox};
 pub(crate) use former::reduced_acls::ReducedAcls;
 pub(crate) use former::settings::{SETTING_RANGES, SettingsMerger};
+pub use former::twin::MergedTwin;
 pub use former::withheld::OpenRecalls;
 pub use import_step::{Applied, Difference, FolderStatus, Follow, FollowedFolder, Link, LinkName, LinkRole};
 pub use import_step::{ImportAction, ImportAnswer, ImportStep, Offer, Place, Presence, TextHashes};

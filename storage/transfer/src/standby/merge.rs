@@ -12,7 +12,7 @@ use futures::{StreamExt, TryStreamExt, stream};
 use sterna_storage_bodies::BodyStore;
 use sterna_storage_kv::Database;
 use sterna_storage_mail::mailstore::{
-    BodyRef, BodySource, CopyOrigin, ImportOutcome, MailStore, Mailbox, MailboxName, MergedCopy,
+    BodyRef, BodySource, CopyOrigin, ImportOutcome, MailStore, Mailbox, MailboxName, MergedCopy, MergedTwin,
     MessageMetadata, NewMessage, Quota, RetainedCopy, RetainedMailbox, SpecialUse, WithheldMessage,
 };
 use sterna_storage_types::{
@@ -61,6 +61,8 @@ pub struct MergedMailbox {
     pub disputed: u64,
     /// The unshared mailbox that has taken the messages, because the one with their name has further readers here.
     pub substitute: Option<MailboxName>,
+    /// The dates of the messages that both regions have delivered, and that lack a change of the former region.
+    pub unapplied: Vec<Timestamp>,
 }
 
 /// A mailbox of the former primary region, while it is merged.
@@ -134,6 +136,7 @@ impl AccountMerge<'_> {
                 failed: 0,
                 disputed: 0,
                 substitute: None,
+                unapplied: Vec::new(),
             };
             let invitations = invitations.clone();
             let is_discarded = discarded.contains(&old.mailbox.id);
@@ -193,13 +196,13 @@ impl AccountMerge<'_> {
             if self.is_dry_run || new.is_empty() {
                 mailbox.merged.new += new.len() as u64;
             } else {
-                Box::pin(self.add(&new, mailbox)).await?;
+                Box::pin(self.add(&new, mailbox, twins)).await?;
             }
         }
     }
 
     /// Returns the copies in `batch` that this installation does not have and never had. Repeats the restores of
-    /// older messages, and adds their flags to messages that have arrived in both regions.
+    /// older messages, and the changes of messages that have arrived in both regions.
     async fn unknown(
         &self,
         batch: Vec<RetainedCopy>,
@@ -223,25 +226,20 @@ impl AccountMerge<'_> {
             if imported[at].is_some() {
                 // The copy that an earlier merge has added must not be mistaken for the twin of another one.
                 twins.take(&copy.record).await?;
+                if imported[at] == Some(MergedTwin::UNAPPLIED) {
+                    mailbox.merged.unapplied.push(copy.record.internal_date);
+                }
                 continue;
             }
             match origins[at] {
                 CopyOrigin::New => match twins.take(&copy.record).await? {
-                    Some(body) => {
-                        if copy.hidden.is_none() && !self.is_dry_run {
-                            self.mail.add_merged_flags(account, body, &copy.record.flags, ids[at]).await?;
-                        }
-                        matched.push(ids[at]);
-                    }
+                    Some(body) => matched.extend(self.merge_twin(&copy, body, mailbox).await?),
                     None => unknown.push(copy),
                 },
-                _ if copy.hidden.is_some() || self.is_dry_run => {}
                 CopyOrigin::Delivered => {
-                    self.mail
-                        .add_merged_flags(account, copy.record.body, &copy.record.flags, ids[at])
-                        .await?;
-                    matched.push(ids[at]);
+                    matched.extend(self.merge_twin(&copy, copy.record.body, mailbox).await?);
                 }
+                _ if copy.hidden.is_some() || self.is_dry_run => {}
                 CopyOrigin::Restored(from, uid) => {
                     let to = self.target(mailbox).await?;
                     match self.mail.restore(from, &[uid], to, Quota::default()).await {
@@ -262,6 +260,45 @@ impl AccountMerge<'_> {
         Ok(unknown)
     }
 
+    /// Applies the changes of a copy to its twin, the message here with `body`. Returns the copy's id if it must be
+    /// marked as merged.
+    async fn merge_twin(
+        &self,
+        copy: &RetainedCopy,
+        body: BodyId,
+        mailbox: &mut MailboxMerge,
+    ) -> Result<Option<ImportId>> {
+        if self.is_dry_run {
+            return Ok(None);
+        }
+        let account = mailbox.account;
+        let special_use = mailbox.old.mailbox.special_use;
+        let mut target = self.snooze_target(mailbox).await?;
+        if target.is_none() {
+            let present = self.mail.mailboxes(account).await?;
+            let same = present.iter().find(|own| mailbox.is_same(own) && own.special_use == special_use);
+            target = same.map(|own| own.id);
+        }
+        let id = merge_id(&copy.record);
+        let is_in_snoozed = special_use == Some(SpecialUse::Snoozed);
+        let twin =
+            MergedTwin { copy, id, account, domain: mailbox.domain, body, mailbox: target, is_in_snoozed };
+        if self.mail.merge_twin(&self.former.mail, twin).await? {
+            mailbox.merged.unapplied.push(copy.record.internal_date);
+            return Ok(None);
+        }
+        Ok(Some(id))
+    }
+
+    /// Returns the mailbox for snoozed mail, if the former mailbox is one too, and may give it its messages.
+    async fn snooze_target(&self, mailbox: &MailboxMerge) -> Result<Option<MailboxId>> {
+        let old = &mailbox.old;
+        if old.mailbox.special_use != Some(SpecialUse::Snoozed) || old.deleted.is_some() {
+            return Ok(None);
+        }
+        self.mail.snooze_target(mailbox.account, &self.former.database, old.account, &old.mailbox.name).await
+    }
+
     /// Returns the mailbox with the same id and UIDVALIDITY as the former one, even if it has another name now.
     /// If there is none, returns the mailbox with the same name, and creates it if necessary. The messages of a
     /// deleted mailbox are hidden, so INBOX takes them in place of a new mailbox. Snoozed messages go to the mailbox for
@@ -270,15 +307,12 @@ impl AccountMerge<'_> {
         if let Some(target) = mailbox.target {
             return Ok(target);
         }
+        if let Some(target) = self.snooze_target(mailbox).await? {
+            mailbox.target = Some(target);
+            return Ok(target);
+        }
         let account = mailbox.account;
         let old = &mailbox.old.mailbox;
-        if old.special_use == Some(SpecialUse::Snoozed) && mailbox.old.deleted.is_none() {
-            let former = &self.former.database;
-            mailbox.target = self.mail.snooze_target(account, former, mailbox.old.account, &old.name).await?;
-            if let Some(target) = mailbox.target {
-                return Ok(target);
-            }
-        }
         let present = self.mail.mailboxes(account).await?;
         let target = if let Some(same) = present.iter().find(|own| mailbox.is_same(own)) {
             same.id
@@ -291,12 +325,18 @@ impl AccountMerge<'_> {
         Ok(target)
     }
 
-    async fn add(&self, copies: &[RetainedCopy], mailbox: &mut MailboxMerge) -> Result<()> {
+    async fn add(
+        &self,
+        copies: &[RetainedCopy],
+        mailbox: &mut MailboxMerge,
+        twins: &mut Twins<'_>,
+    ) -> Result<()> {
         let account = mailbox.account;
         let target = MailboxKey { account, mailbox: self.target(mailbox).await? };
         let bodies = self.new_bodies(copies, mailbox.domain).await?;
         let merged = &mut mailbox.merged;
         let mut prepared = Vec::with_capacity(copies.len());
+        let mut sources = Vec::with_capacity(copies.len());
         for copy in copies {
             let one = match bodies[&copy.record.body].clone() {
                 Ok(body) => self.prepare(copy, body, account).await,
@@ -305,6 +345,7 @@ impl AccountMerge<'_> {
             match one {
                 Ok(one) => {
                     let invitation = mailbox.invitations.get(&copy.record.body).cloned();
+                    sources.push((copy, one.fingerprint));
                     prepared.push(MergedCopy { invitation, ..one });
                 }
                 Err(error) if is_damage(&error) => {
@@ -317,10 +358,15 @@ impl AccountMerge<'_> {
                 Err(error) => return Err(error),
             }
         }
-        for outcome in self.mail.add_merged(target, &prepared).await? {
+        let outcomes = self.mail.add_merged(target, &prepared).await?;
+        let mut existing = Vec::new();
+        for (outcome, source) in outcomes.into_iter().zip(sources) {
             match outcome {
                 Ok(ImportOutcome::Stored) => merged.new += 1,
-                Ok(ImportOutcome::Existed | ImportOutcome::TextNeeded) => merged.known += 1,
+                Ok(ImportOutcome::Existed | ImportOutcome::TextNeeded) => {
+                    merged.known += 1;
+                    existing.push(source);
+                }
                 Err(error) => {
                     // Meaning: a merge leaves the message out, and counts it as failed.
                     // Remedy: see `error`, and the report of the merge.
@@ -331,6 +377,17 @@ impl AccountMerge<'_> {
                     merged.failed += 1;
                 }
             }
+        }
+        // The queue has delivered these here, maybe after the search for twins.
+        let mut matched = Vec::new();
+        for (copy, fingerprint) in existing {
+            let Some(fingerprint) = fingerprint else { continue };
+            let Some(body) = self.mail.first_body(fingerprint).await? else { continue };
+            twins.bodies.entry(copy.record.body).or_insert(body);
+            matched.extend(self.merge_twin(copy, body, mailbox).await?);
+        }
+        if !matched.is_empty() {
+            self.mail.mark_merged(account, &matched).await?;
         }
         Ok(())
     }

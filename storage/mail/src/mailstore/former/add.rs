@@ -1,17 +1,12 @@
 //! Stores the copies of a former primary region with their marks, each once. Closed accounts get them too.
 
 use bytes::Bytes;
-use sterna_storage_kv::merge::compare::unless_permanent;
 use sterna_storage_kv::record::Record as _;
 use sterna_storage_kv::{DataFormat, Transaction, idempotency};
 use sterna_storage_types::{
-    AccountId, BodyId, DomainId, Error, Flags, ImportId, MailboxKey, OperationId, QueueId, Result, Timestamp,
-    boxed,
+    AccountId, BodyId, DomainId, Error, ImportId, MailboxKey, OperationId, QueueId, Result, Timestamp, boxed,
 };
 
-use super::decide::{undeleted, unite};
-use super::older_copies::Copies;
-use crate::mailstore::commands::merged_copies::MarkedChanges;
 use crate::mailstore::first_copy::FirstCopy;
 use crate::mailstore::records::import::{IMPORTS, ImportRecord};
 use crate::mailstore::records::invitation::INVITATION_NOTES;
@@ -23,9 +18,6 @@ use crate::mailstore::withheld::hidden::Hidden;
 use crate::mailstore::withheld::listing::{WithheldKind, WithheldMessage};
 use crate::mailstore::write::mailbox_edit::MailboxEdit;
 use crate::mailstore::{Delivered, ImportOutcome, MailStore, NewMessage};
-
-/// Attempts to add flags to a message. Each one fails only if the message changes during it.
-const FLAG_ATTEMPTS: usize = 5;
 
 /// A copy of the former primary region, ready to be stored.
 #[derive(Debug, Clone)]
@@ -50,7 +42,8 @@ pub struct MergedCopy {
 
 #[boxed]
 impl MailStore {
-    /// Stores the copies that were not stored before. No quota applies. Returns a result for each copy.
+    /// Stores the copies that were not stored before. No quota applies. Returns a result for each copy. One
+    /// that the queue has delivered here counts as existing, and gets no mark: it needs [`Self::merge_twin`].
     pub async fn add_merged(
         &self,
         mailbox: MailboxKey,
@@ -113,7 +106,6 @@ impl MailStore {
             .as_ref()
             .is_some_and(|first| first.source.is_some() && Some(first.body) != *former_first_body)
         {
-            tx.set(key, ImportRecord::new(*id).encode());
             return Ok(Ok(ImportOutcome::Existed));
         }
         if let Err(error) = message.check() {
@@ -146,48 +138,6 @@ impl MailStore {
         }
         tx.set(key, ImportRecord::new(*id).encode());
         Ok(Ok(ImportOutcome::Stored))
-    }
-
-    /// Adds the flags of the former region's copy `id`, except for `\Deleted`, to the account's messages with `body`,
-    /// which have arrived here too. A commit that adds any also marks that copy as merged. If the keywords
-    /// exceed a limit, only the system flags are added.
-    pub async fn add_merged_flags(
-        &self,
-        account: AccountId,
-        body: BodyId,
-        flags: &Flags,
-        id: ImportId,
-    ) -> Result<()> {
-        let mut flags = undeleted(flags);
-        let mut attempt = 1;
-        while flags != Flags::default() {
-            match self.try_add_merged_flags(account, body, &flags, id).await {
-                // A user has changed a copy or deleted its mailbox since it was read.
-                Err(Error::Changed(_) | Error::NotFound(_)) if attempt < FLAG_ATTEMPTS => attempt += 1,
-                Err(error @ Error::TooLarge(_)) if !flags.keywords.is_empty() => {
-                    unless_permanent(Err(error))?;
-                    flags.keywords.clear();
-                }
-                added => return unless_permanent(added),
-            }
-        }
-        Ok(())
-    }
-
-    async fn try_add_merged_flags(
-        &self,
-        account: AccountId,
-        body: BodyId,
-        flags: &Flags,
-        id: ImportId,
-    ) -> Result<()> {
-        let here = Copies::read(self, &self.inner.db, account, body).await?;
-        let (changes, _) = unite(&here, std::slice::from_ref(flags));
-        if changes.present.iter().all(|(own, wanted)| wanted.as_ref() == Some(&own.flags)) {
-            return Ok(());
-        }
-        let batch = [MarkedChanges { changes, id, before: None, after: id }];
-        Box::pin(self.change_merged_copies(account, &batch)).await
     }
 
     /// Records that the account needs no copies with these ids.

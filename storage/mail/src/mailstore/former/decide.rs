@@ -92,7 +92,7 @@ pub(super) fn undeleted(flags: &Flags) -> Flags {
 }
 
 /// Keeps the snooze of `one`: the keywords of two times would state a third.
-fn united(one: &Flags, other: &Flags) -> Flags {
+pub(super) fn united(one: &Flags, other: &Flags) -> Flags {
     let added = other.keywords.iter().filter(|keyword| !is_time_keyword(keyword));
     let keywords = one.keywords.iter().chain(added).cloned().collect();
     Flags { system: one.system.union(other.system), keywords }

@@ -2,7 +2,7 @@
 //! `former` is the mail store of that region or its database, which is only read.
 //!
 //! Reading order for new mail: `read` (all copies that a store retains), `origin` (which copies are new), `target` (their
-//! mailbox), `add` (stores them), `withheld` (recalls and quarantine).
+//! mailbox), `add` (stores them), `twin` (mail that both regions have delivered), `withheld` (recalls and quarantine).
 //! For what both regions had: `reduced_acls`, `copied_acls`, `folders`, `settings`, `identities`, then
 //! `older_copies` (a message in one region), `decide` (what becomes of it), `older` (all of an account), `own_seen`.
 
@@ -19,4 +19,5 @@ pub(in crate::mailstore) mod read;
 pub(in crate::mailstore) mod reduced_acls;
 pub(in crate::mailstore) mod settings;
 mod target;
+pub(in crate::mailstore) mod twin;
 pub(in crate::mailstore) mod withheld;
