@@ -1161,20 +1161,6 @@ mod tests {
         }
     }
 
-    /// Returns the lines of a merge's report.
-    async fn merged_lines(north: &Region, south: &Region, folder: &Path) -> Vec<String> {
-        let lines = north.merge_all(south, folder).await.unmerged;
-        lines.iter().map(|line| format!("{}: {}", line.object, line.change)).collect()
-    }
-
-    /// Returns the line for the message of [`delivered_twice`], which the gap has left in `folder`.
-    fn twin_line(folder: &str) -> String {
-        format!(
-            "message of 2027-01-15 08:00:00 UTC in {folder} of ann@a.example: delivered in both regions, and \
-             not moved, deleted or flagged as in the gap"
-        )
-    }
-
     #[tokio::test]
     async fn message_delivered_twice_keeps_snooze_of_gap() {
         for is_queued in [false, true] {
@@ -1194,7 +1180,7 @@ mod tests {
             let snoozed = south.mailbox(&ann, "Snoozed").await;
             south.mail.move_messages(ann.id, inbox, snoozed, &uids).await.expect("moves");
 
-            assert_eq!(merged_lines(&north, &south, folder.path()).await, [""; 0]);
+            assert_eq!(north.merge_all(&south, folder.path()).await.unmerged, []);
             assert!(north.texts(&ann, "INBOX").await.is_empty(), "queued: {is_queued}");
             let later = north.mailbox(&ann, "Later").await;
             let records = north.mail.records(ann.id, later, Uid::MIN..=Uid::MAX);
@@ -1203,13 +1189,13 @@ mod tests {
             assert_eq!(merged, [flags]);
             // The user ends the snooze.
             north.mail.move_messages(ann.id, later, inbox, &UidSet::all()).await.expect("moves");
-            assert_eq!(merged_lines(&north, &south, folder.path()).await, [""; 0]);
+            assert_eq!(north.merge_all(&south, folder.path()).await.unmerged, []);
             assert_eq!(north.texts(&ann, "INBOX").await, ["delivered twice"]);
         }
     }
 
     #[tokio::test]
-    async fn message_delivered_twice_is_moved_or_reported() {
+    async fn message_delivered_twice_is_moved_if_untouched() {
         for (is_queued, is_touched) in [(false, false), (false, true), (true, false), (true, true)] {
             let folder = tempfile::tempdir().expect("a folder");
             let ([(south, _), (north, _)], [ann, _]) = delivered_twice(folder.path(), is_queued).await;
@@ -1221,12 +1207,7 @@ mod tests {
                 north.mail.store_flags(ann.id, inbox, &UidSet::all(), &change, None).await.expect("stores");
             }
             for _ in 0..2 {
-                let lines = merged_lines(&north, &south, folder.path()).await;
-                assert_eq!(
-                    lines,
-                    Vec::from_iter(is_touched.then(|| twin_line("Trash"))),
-                    "queued: {is_queued}"
-                );
+                assert_eq!(north.merge_all(&south, folder.path()).await.unmerged, [], "queued: {is_queued}");
                 assert_eq!(north.texts(&ann, "INBOX").await.len(), usize::from(is_touched));
                 assert_eq!(north.texts(&ann, "Trash").await.len(), usize::from(!is_touched));
             }
@@ -1234,14 +1215,13 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn deletion_of_message_delivered_twice_is_reported() {
+    async fn deletion_of_twin_needs_no_confirmation() {
         for is_queued in [false, true] {
             let folder = tempfile::tempdir().expect("a folder");
             let ([(south, there), (north, _)], [ann, _]) = delivered_twice(folder.path(), is_queued).await;
             south.delete(&ann, south.mailbox(&ann, "INBOX").await, there).await;
             for _ in 0..2 {
-                let lines = merged_lines(&north, &south, folder.path()).await;
-                assert_eq!(lines, [twin_line("INBOX")], "queued: {is_queued}");
+                assert_eq!(north.merge_all(&south, folder.path()).await.unmerged, [], "queued: {is_queued}");
                 assert_eq!(north.texts(&ann, "INBOX").await, ["delivered twice"]);
             }
         }
@@ -1261,9 +1241,7 @@ mod tests {
             let change = FlagChange::Add(flags);
             region.mail.store_flags(ann.id, inbox, &uids, &change, None).await.expect("stores");
         }
-        for _ in 0..2 {
-            assert_eq!(merged_lines(&north, &south, folder.path()).await, [twin_line("INBOX")]);
-        }
+        assert_eq!(north.merge_all(&south, folder.path()).await.unmerged, []);
         let merged = north.mail.record_with_expunged(ann.id, inbox, here).await.expect("reads");
         assert_eq!(merged.flags, Flags { system: flagged.system, ..full });
     }
