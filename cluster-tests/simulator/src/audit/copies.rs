@@ -93,7 +93,7 @@ impl Audit<'_> {
     }
 
     /// Returns whether a user's change of a message must be in force. A merge applies that of a gap if both regions had
-    /// the message. One that has arrived in the gap may have been handed over again, and that copy stays as it is.
+    /// the message. One that has arrived in the gap may have been handed over again, and that copy may lack the change.
     fn is_in_force(&self, message: &Message, edit: Attempt) -> bool {
         let is_older = message.seen.is_some_and(|seen| self.history.is_firm(seen));
         self.history.is_firm(edit) || is_older && self.history.survives_merges(edit)

@@ -61,8 +61,6 @@ pub struct MergedMailbox {
     pub disputed: u64,
     /// The unshared mailbox that has taken the messages, because the one with their name has further readers here.
     pub substitute: Option<MailboxName>,
-    /// The dates of the messages that both regions have delivered, and that lack a change of the former region.
-    pub unapplied: Vec<Timestamp>,
 }
 
 /// A mailbox of the former primary region, while it is merged.
@@ -136,7 +134,6 @@ impl AccountMerge<'_> {
                 failed: 0,
                 disputed: 0,
                 substitute: None,
-                unapplied: Vec::new(),
             };
             let invitations = invitations.clone();
             let is_discarded = discarded.contains(&old.mailbox.id);
@@ -226,20 +223,21 @@ impl AccountMerge<'_> {
             if imported[at].is_some() {
                 // The copy that an earlier merge has added must not be mistaken for the twin of another one.
                 twins.take(&copy.record).await?;
-                if imported[at] == Some(MergedTwin::UNAPPLIED) {
-                    mailbox.merged.unapplied.push(copy.record.internal_date);
-                }
                 continue;
             }
             match origins[at] {
                 CopyOrigin::New => match twins.take(&copy.record).await? {
-                    Some(body) => matched.extend(self.merge_twin(&copy, body, mailbox).await?),
+                    Some(body) => {
+                        self.merge_twin(&copy, body, mailbox).await?;
+                        matched.push(ids[at]);
+                    }
                     None => unknown.push(copy),
                 },
-                CopyOrigin::Delivered => {
-                    matched.extend(self.merge_twin(&copy, copy.record.body, mailbox).await?);
-                }
                 _ if copy.hidden.is_some() || self.is_dry_run => {}
+                CopyOrigin::Delivered => {
+                    self.merge_twin(&copy, copy.record.body, mailbox).await?;
+                    matched.push(ids[at]);
+                }
                 CopyOrigin::Restored(from, uid) => {
                     let to = self.target(mailbox).await?;
                     match self.mail.restore(from, &[uid], to, Quota::default()).await {
@@ -260,16 +258,11 @@ impl AccountMerge<'_> {
         Ok(unknown)
     }
 
-    /// Applies the changes of a copy to its twin, the message here with `body`. Returns the copy's id if it must be
-    /// marked as merged.
-    async fn merge_twin(
-        &self,
-        copy: &RetainedCopy,
-        body: BodyId,
-        mailbox: &mut MailboxMerge,
-    ) -> Result<Option<ImportId>> {
-        if self.is_dry_run {
-            return Ok(None);
+    /// Applies the changes of a shown copy to its twin, the message here with `body`. The caller must then mark the
+    /// copy as merged.
+    async fn merge_twin(&self, copy: &RetainedCopy, body: BodyId, mailbox: &MailboxMerge) -> Result<()> {
+        if self.is_dry_run || copy.hidden.is_some() {
+            return Ok(());
         }
         let account = mailbox.account;
         let special_use = mailbox.old.mailbox.special_use;
@@ -279,15 +272,16 @@ impl AccountMerge<'_> {
             let same = present.iter().find(|own| mailbox.is_same(own) && own.special_use == special_use);
             target = same.map(|own| own.id);
         }
-        let id = merge_id(&copy.record);
-        let is_in_snoozed = special_use == Some(SpecialUse::Snoozed);
-        let twin =
-            MergedTwin { copy, id, account, domain: mailbox.domain, body, mailbox: target, is_in_snoozed };
-        if self.mail.merge_twin(&self.former.mail, twin).await? {
-            mailbox.merged.unapplied.push(copy.record.internal_date);
-            return Ok(None);
-        }
-        Ok(Some(id))
+        let twin = MergedTwin {
+            record: &copy.record,
+            id: merge_id(&copy.record),
+            account,
+            domain: mailbox.domain,
+            body,
+            mailbox: target,
+            is_in_snoozed: special_use == Some(SpecialUse::Snoozed),
+        };
+        self.mail.merge_twin(&self.former.mail, twin).await
     }
 
     /// Returns the mailbox for snoozed mail, if the former mailbox is one too, and may give it its messages.
@@ -381,10 +375,13 @@ impl AccountMerge<'_> {
         // The queue has delivered these here, maybe after the search for twins.
         let mut matched = Vec::new();
         for (copy, fingerprint) in existing {
-            let Some(fingerprint) = fingerprint else { continue };
-            let Some(body) = self.mail.first_body(fingerprint).await? else { continue };
-            twins.bodies.entry(copy.record.body).or_insert(body);
-            matched.extend(self.merge_twin(copy, body, mailbox).await?);
+            if let Some(fingerprint) = fingerprint
+                && let Some(body) = self.mail.first_body(fingerprint).await?
+            {
+                twins.bodies.entry(copy.record.body).or_insert(body);
+                self.merge_twin(copy, body, mailbox).await?;
+            }
+            matched.push(merge_id(&copy.record));
         }
         if !matched.is_empty() {
             self.mail.mark_merged(account, &matched).await?;
