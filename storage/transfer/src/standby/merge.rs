@@ -12,7 +12,7 @@ use futures::{StreamExt, TryStreamExt, stream};
 use sterna_storage_bodies::BodyStore;
 use sterna_storage_kv::Database;
 use sterna_storage_mail::mailstore::{
-    BodyRef, BodySource, CopyOrigin, ImportOutcome, MailStore, Mailbox, MailboxName, MergedCopy,
+    BodyRef, BodySource, CopyOrigin, ImportOutcome, MailStore, Mailbox, MailboxName, MergedCopy, MergedTwin,
     MessageMetadata, NewMessage, Quota, RetainedCopy, RetainedMailbox, SpecialUse, WithheldMessage,
 };
 use sterna_storage_types::{
@@ -193,13 +193,13 @@ impl AccountMerge<'_> {
             if self.is_dry_run || new.is_empty() {
                 mailbox.merged.new += new.len() as u64;
             } else {
-                Box::pin(self.add(&new, mailbox)).await?;
+                Box::pin(self.add(&new, mailbox, twins)).await?;
             }
         }
     }
 
     /// Returns the copies in `batch` that this installation does not have and never had. Repeats the restores of
-    /// older messages, and adds their flags to messages that have arrived in both regions.
+    /// older messages, and the changes of messages that have arrived in both regions.
     async fn unknown(
         &self,
         batch: Vec<RetainedCopy>,
@@ -228,18 +228,14 @@ impl AccountMerge<'_> {
             match origins[at] {
                 CopyOrigin::New => match twins.take(&copy.record).await? {
                     Some(body) => {
-                        if copy.hidden.is_none() && !self.is_dry_run {
-                            self.mail.add_merged_flags(account, body, &copy.record.flags, ids[at]).await?;
-                        }
+                        self.merge_twin(&copy, body, mailbox).await?;
                         matched.push(ids[at]);
                     }
                     None => unknown.push(copy),
                 },
                 _ if copy.hidden.is_some() || self.is_dry_run => {}
                 CopyOrigin::Delivered => {
-                    self.mail
-                        .add_merged_flags(account, copy.record.body, &copy.record.flags, ids[at])
-                        .await?;
+                    self.merge_twin(&copy, copy.record.body, mailbox).await?;
                     matched.push(ids[at]);
                 }
                 CopyOrigin::Restored(from, uid) => {
@@ -262,6 +258,41 @@ impl AccountMerge<'_> {
         Ok(unknown)
     }
 
+    /// Applies the changes of a shown copy to its twin, the message here with `body`. The caller must then mark the
+    /// copy as merged.
+    async fn merge_twin(&self, copy: &RetainedCopy, body: BodyId, mailbox: &MailboxMerge) -> Result<()> {
+        if self.is_dry_run || copy.hidden.is_some() {
+            return Ok(());
+        }
+        let account = mailbox.account;
+        let special_use = mailbox.old.mailbox.special_use;
+        let mut target = self.snooze_target(mailbox).await?;
+        if target.is_none() {
+            let present = self.mail.mailboxes(account).await?;
+            let same = present.iter().find(|own| mailbox.is_same(own) && own.special_use == special_use);
+            target = same.map(|own| own.id);
+        }
+        let twin = MergedTwin {
+            record: &copy.record,
+            id: merge_id(&copy.record),
+            account,
+            domain: mailbox.domain,
+            body,
+            mailbox: target,
+            is_in_snoozed: special_use == Some(SpecialUse::Snoozed),
+        };
+        self.mail.merge_twin(&self.former.mail, twin).await
+    }
+
+    /// Returns the mailbox for snoozed mail, if the former mailbox is one too, and may give it its messages.
+    async fn snooze_target(&self, mailbox: &MailboxMerge) -> Result<Option<MailboxId>> {
+        let old = &mailbox.old;
+        if old.mailbox.special_use != Some(SpecialUse::Snoozed) || old.deleted.is_some() {
+            return Ok(None);
+        }
+        self.mail.snooze_target(mailbox.account, &self.former.database, old.account, &old.mailbox.name).await
+    }
+
     /// Returns the mailbox with the same id and UIDVALIDITY as the former one, even if it has another name now.
     /// If there is none, returns the mailbox with the same name, and creates it if necessary. The messages of a
     /// deleted mailbox are hidden, so INBOX takes them in place of a new mailbox. Snoozed messages go to the mailbox for
@@ -270,15 +301,12 @@ impl AccountMerge<'_> {
         if let Some(target) = mailbox.target {
             return Ok(target);
         }
+        if let Some(target) = self.snooze_target(mailbox).await? {
+            mailbox.target = Some(target);
+            return Ok(target);
+        }
         let account = mailbox.account;
         let old = &mailbox.old.mailbox;
-        if old.special_use == Some(SpecialUse::Snoozed) && mailbox.old.deleted.is_none() {
-            let former = &self.former.database;
-            mailbox.target = self.mail.snooze_target(account, former, mailbox.old.account, &old.name).await?;
-            if let Some(target) = mailbox.target {
-                return Ok(target);
-            }
-        }
         let present = self.mail.mailboxes(account).await?;
         let target = if let Some(same) = present.iter().find(|own| mailbox.is_same(own)) {
             same.id
@@ -291,12 +319,18 @@ impl AccountMerge<'_> {
         Ok(target)
     }
 
-    async fn add(&self, copies: &[RetainedCopy], mailbox: &mut MailboxMerge) -> Result<()> {
+    async fn add(
+        &self,
+        copies: &[RetainedCopy],
+        mailbox: &mut MailboxMerge,
+        twins: &mut Twins<'_>,
+    ) -> Result<()> {
         let account = mailbox.account;
         let target = MailboxKey { account, mailbox: self.target(mailbox).await? };
         let bodies = self.new_bodies(copies, mailbox.domain).await?;
         let merged = &mut mailbox.merged;
         let mut prepared = Vec::with_capacity(copies.len());
+        let mut sources = Vec::with_capacity(copies.len());
         for copy in copies {
             let one = match bodies[&copy.record.body].clone() {
                 Ok(body) => self.prepare(copy, body, account).await,
@@ -305,6 +339,7 @@ impl AccountMerge<'_> {
             match one {
                 Ok(one) => {
                     let invitation = mailbox.invitations.get(&copy.record.body).cloned();
+                    sources.push((copy, one.fingerprint));
                     prepared.push(MergedCopy { invitation, ..one });
                 }
                 Err(error) if is_damage(&error) => {
@@ -317,10 +352,15 @@ impl AccountMerge<'_> {
                 Err(error) => return Err(error),
             }
         }
-        for outcome in self.mail.add_merged(target, &prepared).await? {
+        let outcomes = self.mail.add_merged(target, &prepared).await?;
+        let mut existing = Vec::new();
+        for (outcome, source) in outcomes.into_iter().zip(sources) {
             match outcome {
                 Ok(ImportOutcome::Stored) => merged.new += 1,
-                Ok(ImportOutcome::Existed | ImportOutcome::TextNeeded) => merged.known += 1,
+                Ok(ImportOutcome::Existed | ImportOutcome::TextNeeded) => {
+                    merged.known += 1;
+                    existing.push(source);
+                }
                 Err(error) => {
                     // Meaning: a merge leaves the message out, and counts it as failed.
                     // Remedy: see `error`, and the report of the merge.
@@ -331,6 +371,20 @@ impl AccountMerge<'_> {
                     merged.failed += 1;
                 }
             }
+        }
+        // The queue has delivered these here, maybe after the search for twins.
+        let mut matched = Vec::new();
+        for (copy, fingerprint) in existing {
+            if let Some(fingerprint) = fingerprint
+                && let Some(body) = self.mail.first_body(fingerprint).await?
+            {
+                twins.bodies.entry(copy.record.body).or_insert(body);
+                self.merge_twin(copy, body, mailbox).await?;
+            }
+            matched.push(merge_id(&copy.record));
+        }
+        if !matched.is_empty() {
+            self.mail.mark_merged(account, &matched).await?;
         }
         Ok(())
     }
@@ -1105,6 +1159,72 @@ mod tests {
     }
 
     #[tokio::test]
+    async fn message_delivered_twice_keeps_snooze_of_gap() {
+        for is_queued in [false, true] {
+            let folder = tempfile::tempdir().expect("a folder");
+            let ([(south, there), (north, _)], [ann, _]) = delivered_twice(folder.path(), is_queued).await;
+            for (region, name) in [(&south, "Snoozed"), (&north, "Later")] {
+                let name: MailboxName = name.parse().expect("a name");
+                region.mail.create_mailbox(ann.id, &name, Some(SpecialUse::Snoozed)).await.expect("created");
+            }
+            let time = ["year-2099", "month-02", "day-01", "hour-08", "minute-00"];
+            let keywords = time.iter().map(|field| format!("$snooze-{field}").parse().expect("an atom"));
+            let flags = Flags { keywords: keywords.collect(), ..Flags::default() };
+            let inbox = south.mailbox(&ann, "INBOX").await;
+            let uids = UidSet::from_iter([there]);
+            let change = FlagChange::Add(flags.clone());
+            south.mail.store_flags(ann.id, inbox, &uids, &change, None).await.expect("stores");
+            let snoozed = south.mailbox(&ann, "Snoozed").await;
+            south.mail.move_messages(ann.id, inbox, snoozed, &uids).await.expect("moves");
+
+            assert_eq!(north.merge_all(&south, folder.path()).await.unmerged, []);
+            assert!(north.texts(&ann, "INBOX").await.is_empty(), "queued: {is_queued}");
+            let later = north.mailbox(&ann, "Later").await;
+            let records = north.mail.records(ann.id, later, Uid::MIN..=Uid::MAX);
+            let merged: Vec<Flags> =
+                records.map_ok(|(_, record)| record.flags).try_collect().await.expect("lists");
+            assert_eq!(merged, [flags]);
+            // The user ends the snooze.
+            north.mail.move_messages(ann.id, later, inbox, &UidSet::all()).await.expect("moves");
+            assert_eq!(north.merge_all(&south, folder.path()).await.unmerged, []);
+            assert_eq!(north.texts(&ann, "INBOX").await, ["delivered twice"]);
+        }
+    }
+
+    #[tokio::test]
+    async fn message_delivered_twice_is_moved_if_untouched() {
+        for (is_queued, is_touched) in [(false, false), (false, true), (true, false), (true, true)] {
+            let folder = tempfile::tempdir().expect("a folder");
+            let ([(south, _), (north, _)], [ann, _]) = delivered_twice(folder.path(), is_queued).await;
+            let inbox = south.mailbox(&ann, "INBOX").await;
+            let trash = south.mailbox(&ann, "Trash").await;
+            south.mail.move_messages(ann.id, inbox, trash, &UidSet::all()).await.expect("moves");
+            if is_touched {
+                let change = FlagChange::Add(Flags::system(&[SystemFlag::Seen]));
+                north.mail.store_flags(ann.id, inbox, &UidSet::all(), &change, None).await.expect("stores");
+            }
+            for _ in 0..2 {
+                assert_eq!(north.merge_all(&south, folder.path()).await.unmerged, [], "queued: {is_queued}");
+                assert_eq!(north.texts(&ann, "INBOX").await.len(), usize::from(is_touched));
+                assert_eq!(north.texts(&ann, "Trash").await.len(), usize::from(!is_touched));
+            }
+        }
+    }
+
+    #[tokio::test]
+    async fn deletion_of_twin_needs_no_confirmation() {
+        for is_queued in [false, true] {
+            let folder = tempfile::tempdir().expect("a folder");
+            let ([(south, there), (north, _)], [ann, _]) = delivered_twice(folder.path(), is_queued).await;
+            south.delete(&ann, south.mailbox(&ann, "INBOX").await, there).await;
+            for _ in 0..2 {
+                assert_eq!(north.merge_all(&south, folder.path()).await.unmerged, [], "queued: {is_queued}");
+                assert_eq!(north.texts(&ann, "INBOX").await, ["delivered twice"]);
+            }
+        }
+    }
+
+    #[tokio::test]
     async fn keyword_limit_does_not_drop_system_flags() {
         let folder = tempfile::tempdir().expect("a folder");
         let ([(south, there), (north, here)], [ann, _]) = delivered_twice(folder.path(), true).await;
@@ -1118,7 +1238,7 @@ mod tests {
             let change = FlagChange::Add(flags);
             region.mail.store_flags(ann.id, inbox, &uids, &change, None).await.expect("stores");
         }
-        north.merge_all(&south, folder.path()).await;
+        assert_eq!(north.merge_all(&south, folder.path()).await.unmerged, []);
         let merged = north.mail.record_with_expunged(ann.id, inbox, here).await.expect("reads");
         assert_eq!(merged.flags, Flags { system: flagged.system, ..full });
     }
@@ -1150,6 +1270,28 @@ mod tests {
             assert_eq!(merged_unseen().await, Some(0), "queued: {is_queued}, copied: {is_copied}");
             change(&north, here, FlagChange::Remove(Flags::system(&[SystemFlag::Seen]))).await;
             assert_eq!(merged_unseen().await, Some(1), "queued: {is_queued}, copied: {is_copied}");
+        }
+    }
+
+    #[tokio::test]
+    async fn mark_of_sharee_reaches_twin_in_other_folder() {
+        for is_queued in [false, true] {
+            let folder = tempfile::tempdir().expect("a folder");
+            let ([(south, there), (north, here)], [ann, eve]) =
+                delivered_twice(folder.path(), is_queued).await;
+            let inbox = MailboxKey { account: ann.id, mailbox: south.mailbox(&ann, "INBOX").await };
+            let archive = MailboxKey { account: ann.id, mailbox: south.mailbox(&ann, "Archive").await };
+            south.mail.open_with_own_seen(inbox, eve.id).await.expect("opens");
+            let uids = &UidSet::from_iter([there]);
+            let change = &FlagChange::Add(Flags::system(&[SystemFlag::Seen]));
+            let store = StoreFlags { uids, change, unchanged_since: None, own_seen: Some(eve.id) };
+            south.mail.store_flags_of(inbox, store).await.expect("stores");
+            north.mail.open_with_own_seen(archive, eve.id).await.expect("opens");
+            let moved = UidSet::from_iter([here]);
+            north.mail.move_messages(ann.id, inbox.mailbox, archive.mailbox, &moved).await.expect("moves");
+            assert!(north.merge_all(&south, folder.path()).await.unmerged.is_empty());
+            let unseen = north.mail.unseen_by(archive, eve.id).await.expect("counts");
+            assert_eq!(unseen, Some(0), "queued: {is_queued}");
         }
     }
 
