@@ -103,6 +103,36 @@ fn spamassassin_learns_from_moves() {
 }
 
 #[test]
+fn guest_in_one_folder_trains_no_spamassassin() {
+    require!(needs::program("spamd"));
+    let filter = MailFilter::spamd();
+    let names = NameServer::start();
+    let settings = format!("[filters.learning]\nspamd = \"{}\"\n", filter.address());
+    let server = server(&names, &["ann", "eve"], &settings);
+    assert!(send(&server, "The figures of the quarter are ready.").starts_with("250"));
+    assert!(send(&server, "Buy pills, cheap pills, the best pills for you.").starts_with("250"));
+    wait_for_header(&server, "INBOX", 2, "Subject: x");
+    let mut ann = mail::log_in(&server, "ann");
+    let share = format!("SETACL Work {} lrswikte", address("eve"));
+    for command in ["CREATE Work", &share, "SELECT INBOX", "UID MOVE 1 Work"] {
+        mail::command(&mut ann, command);
+    }
+    let mut eve = mail::log_in(&server, "eve");
+    let [work, spam] = ["", "/Spam"].map(|rest| format!("\"Other Users/{}/Work{rest}\"", address("ann")));
+    for command in [format!("CREATE {spam}"), format!("SELECT {work}"), format!("MOVE 1 {spam}")] {
+        mail::command(&mut eve, &command);
+    }
+
+    // The lessons of an account are taught in order, so that of Eve would come before the second one of Ann.
+    mail::command(&mut ann, "UID MOVE 2 Junk");
+    wait_for("spamd to learn spam", || (filter.learned().0 > 0).then_some(()));
+    mail::command(&mut ann, "SELECT Junk");
+    mail::command(&mut ann, "MOVE 1 INBOX");
+    wait_for("spamd to learn ham", || (filter.learned().1 > 0).then_some(()));
+    assert_eq!(filter.learned(), (0, 1));
+}
+
+#[test]
 fn clamav_finds_malware() {
     require!(needs::program("clamd"));
     let filter = MailFilter::clamd();
