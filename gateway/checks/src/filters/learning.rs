@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use sterna_storage_auxiliary::spam::PENDING_MOVES;
+use sterna_storage_directory::Directory;
 use sterna_storage_mail::mailstore::MailStore;
 use sterna_storage_types::{AccountId, BodyId, Cache, Result, boxed};
 use tokio::sync::mpsc;
@@ -16,7 +17,7 @@ use tokio::time::timeout;
 use super::config::{FilterAddress, LearningConfig};
 use super::exchange::{RequestEnd, exchange, invalid};
 use crate::spam::Intake;
-use crate::spam::actions::{UserAction, lessons};
+use crate::spam::actions::{UserAction, lessons, trusted};
 use crate::spam::folders::Folders;
 use crate::spam::reports::{self, Report};
 
@@ -42,17 +43,25 @@ enum Class {
     Ham,
 }
 
+/// What a user has done with the messages of an account in one command.
+struct Command {
+    account: AccountId,
+    user: AccountId,
+    actions: Vec<UserAction>,
+}
+
 /// Handle that reports users' actions to the built-in spam filter and to [`Lessons`]. Cheap to clone.
 #[derive(Clone)]
 pub struct FilterTrainer {
     built_in: Option<Intake>,
-    actions: Option<mpsc::Sender<(AccountId, Vec<UserAction>)>>,
+    actions: Option<mpsc::Sender<Command>>,
 }
 
 /// Reads reported messages and sends them to the filters.
 pub struct Lessons {
-    actions: mpsc::Receiver<(AccountId, Vec<UserAction>)>,
+    actions: mpsc::Receiver<Command>,
     mail: MailStore,
+    directory: Directory,
     config: Arc<LearningConfig>,
     taught: Cache<(AccountId, BodyId), Class>,
 }
@@ -62,6 +71,7 @@ impl FilterTrainer {
     pub fn new(
         config: &LearningConfig,
         mail: MailStore,
+        directory: Directory,
         built_in: Option<Intake>,
     ) -> (Self, Option<Lessons>) {
         if *config == LearningConfig::default() {
@@ -71,7 +81,7 @@ impl FilterTrainer {
         let taught = Cache::new(REMEMBERED_LESSONS);
         (
             Self { built_in, actions: Some(sender) },
-            Some(Lessons { actions, mail, config: Arc::new(config.clone()), taught }),
+            Some(Lessons { actions, mail, directory, config: Arc::new(config.clone()), taught }),
         )
     }
 
@@ -92,7 +102,8 @@ impl FilterTrainer {
             intake.acted(account, user, &last);
         }
         if let Some(queue) = &self.actions {
-            let _ = queue.try_send((account, last.split_off(last.len().saturating_sub(LEARNED_MESSAGES))));
+            let actions = last.split_off(last.len().saturating_sub(LEARNED_MESSAGES));
+            let _ = queue.try_send(Command { account, user, actions });
         }
     }
 }
@@ -104,9 +115,9 @@ impl Lessons {
         let mut commands = Vec::new();
         while self.actions.recv_many(&mut commands, LEARNING_MOVES).await > 0 {
             // An import uploads its messages one by one. They are examined together.
-            let mut accounts: BTreeMap<AccountId, Vec<UserAction>> = BTreeMap::new();
-            for (account, actions) in commands.drain(..) {
-                accounts.entry(account).or_default().extend(actions);
+            let mut accounts: BTreeMap<AccountId, Vec<(AccountId, UserAction)>> = BTreeMap::new();
+            for Command { account, user, actions } in commands.drain(..) {
+                accounts.entry(account).or_default().extend(actions.into_iter().map(|action| (user, action)));
             }
             for (account, actions) in accounts {
                 if let Err(error) = self.teach(account, &actions).await {
@@ -119,9 +130,10 @@ impl Lessons {
         }
     }
 
-    async fn teach(&self, account: AccountId, actions: &[UserAction]) -> Result<()> {
+    async fn teach(&self, account: AccountId, actions: &[(AccountId, UserAction)]) -> Result<()> {
+        let Some(owner) = self.directory.account(account).await? else { return Ok(()) };
         let folders = Folders::new(self.mail.mailboxes(account).await?);
-        let all = lessons(actions, &folders);
+        let all = lessons(&trusted(actions, &owner, &folders), &folders);
         for some in all.chunks(PENDING_MOVES) {
             let found = Box::pin(reports::find(&self.mail, account, &folders, some)).await?;
             for Report { record, is_junk, is_certain } in found {

@@ -1,7 +1,8 @@
 //! What users do with messages, and what that says about them.
 
 use sterna_storage_auxiliary::spam::{Evidence, MovedMessage};
-use sterna_storage_types::{Flags, MailboxId, SystemFlag, Uid};
+use sterna_storage_directory::Account;
+use sterna_storage_types::{AccountId, Flags, MailboxId, SystemFlag, Uid};
 
 use super::folder_names::FolderKind;
 use super::folders::Folders;
@@ -93,6 +94,24 @@ pub struct UserAction {
     pub mailbox: MailboxId,
     /// Its UID there.
     pub uid: Uid,
+}
+
+/// Returns the actions from which filters may learn. Each comes with its user.
+///
+/// A guest in one folder of a person can create a subfolder of any name, and fill it. So only a guest that may use Junk
+/// itself is trusted.
+pub(crate) fn trusted<'a>(
+    actions: impl IntoIterator<Item = &'a (AccountId, UserAction)>,
+    account: &Account,
+    folders: &Folders,
+) -> Vec<UserAction> {
+    let uses_junk = |action: &UserAction| match action.act {
+        Act::MovedFrom(source) => folders.is_stated_junk(source) || folders.is_stated_junk(action.mailbox),
+        _ => false,
+    };
+    let actions = actions.into_iter();
+    let kept = actions.filter(|(user, action)| *user == account.id || account.shared || uses_junk(action));
+    kept.map(|(_, action)| *action).collect()
 }
 
 /// Returns what the actions say about their messages, in the same order. Most say nothing.

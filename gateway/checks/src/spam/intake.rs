@@ -16,7 +16,7 @@ use sterna_storage_kv::shards::{Outcome, Shards, Work, Worker};
 use sterna_storage_mail::mailstore::MailStore;
 use sterna_storage_types::{AccountId, Address, Cache, Error, Result, Timestamp, boxed};
 
-use super::actions::{Act, UserAction, lessons};
+use super::actions::{UserAction, lessons, trusted};
 use super::example::{LIMITS, Label, example, seconds};
 use super::folder_names::FolderKind;
 use super::folders::Folders;
@@ -194,21 +194,7 @@ impl Intake {
             return Ok(());
         }
         let folders = Folders::new(mail.mailboxes(account).await?);
-        // A guest in one folder of a person can create a subfolder of any name, and fill it. So only a guest that may
-        // use Junk itself trains that person's filter.
-        let mut actions = Vec::new();
-        for (user, action) in &batch.actions {
-            let uses_junk = match action.act {
-                Act::MovedFrom(source) => {
-                    folders.is_stated_junk(source) || folders.is_stated_junk(action.mailbox)
-                }
-                _ => false,
-            };
-            if *user == account || found.shared || uses_junk {
-                actions.push(*action);
-            }
-        }
-        let mut moved = lessons(&actions, &folders);
+        let mut moved = lessons(&trusted(&batch.actions, &found, &folders), &folders);
         if moved.iter().any(is_good_upload) && !has_had_junk(mail, account, &folders).await? {
             moved.retain(|lesson| !is_good_upload(lesson));
         }

@@ -33,8 +33,12 @@ pub(super) fn bind(
     };
     let stores = &context.stores;
     let tls = context.tls.for_protocols(&["imap"]);
-    let (trainer, lessons) =
-        FilterTrainer::new(&config.filters.learning, stores.mail.clone(), context.intake.clone());
+    let (trainer, lessons) = FilterTrainer::new(
+        &config.filters.learning,
+        stores.mail.clone(),
+        stores.directory.clone(),
+        context.intake.clone(),
+    );
     if let Some(lessons) = lessons {
         context.drain.spawn_until_shutdown(lessons.run());
     }
