@@ -61,6 +61,8 @@ pub struct MergedMailbox {
     pub disputed: u64,
     /// The unshared mailbox that has taken the messages, because the one with their name has further readers here.
     pub substitute: Option<MailboxName>,
+    /// The dates of the messages that both regions have delivered, and that lack their snooze or keywords here.
+    pub incomplete: Vec<Timestamp>,
 }
 
 /// A mailbox of the former primary region, while it is merged.
@@ -134,6 +136,7 @@ impl AccountMerge<'_> {
                 failed: 0,
                 disputed: 0,
                 substitute: None,
+                incomplete: Vec::new(),
             };
             let invitations = invitations.clone();
             let is_discarded = discarded.contains(&old.mailbox.id);
@@ -223,20 +226,19 @@ impl AccountMerge<'_> {
             if imported[at].is_some() {
                 // The copy that an earlier merge has added must not be mistaken for the twin of another one.
                 twins.take(&copy.record).await?;
+                if imported[at] == Some(MergedTwin::INCOMPLETE) {
+                    mailbox.merged.incomplete.push(copy.record.internal_date);
+                }
                 continue;
             }
             match origins[at] {
                 CopyOrigin::New => match twins.take(&copy.record).await? {
-                    Some(body) => {
-                        self.merge_twin(&copy, body, mailbox).await?;
-                        matched.push(ids[at]);
-                    }
+                    Some(body) => matched.extend(self.merge_twin(&copy, body, mailbox).await?),
                     None => unknown.push(copy),
                 },
                 _ if copy.hidden.is_some() || self.is_dry_run => {}
                 CopyOrigin::Delivered => {
-                    self.merge_twin(&copy, copy.record.body, mailbox).await?;
-                    matched.push(ids[at]);
+                    matched.extend(self.merge_twin(&copy, copy.record.body, mailbox).await?);
                 }
                 CopyOrigin::Restored(from, uid) => {
                     let to = self.target(mailbox).await?;
@@ -258,11 +260,17 @@ impl AccountMerge<'_> {
         Ok(unknown)
     }
 
-    /// Applies the changes of a shown copy to its twin, the message here with `body`. The caller must then mark the
-    /// copy as merged.
-    async fn merge_twin(&self, copy: &RetainedCopy, body: BodyId, mailbox: &MailboxMerge) -> Result<()> {
+    /// Applies the changes of a shown copy to its twin, the message here with `body`. Returns the copy's id if the
+    /// caller must mark it as merged.
+    async fn merge_twin(
+        &self,
+        copy: &RetainedCopy,
+        body: BodyId,
+        mailbox: &mut MailboxMerge,
+    ) -> Result<Option<ImportId>> {
+        let id = merge_id(&copy.record);
         if self.is_dry_run || copy.hidden.is_some() {
-            return Ok(());
+            return Ok(Some(id));
         }
         let account = mailbox.account;
         let special_use = mailbox.old.mailbox.special_use;
@@ -274,14 +282,18 @@ impl AccountMerge<'_> {
         }
         let twin = MergedTwin {
             record: &copy.record,
-            id: merge_id(&copy.record),
+            id,
             account,
             domain: mailbox.domain,
             body,
             mailbox: target,
             is_in_snoozed: special_use == Some(SpecialUse::Snoozed),
         };
-        self.mail.merge_twin(&self.former.mail, twin).await
+        if self.mail.merge_twin(&self.former.mail, twin).await? {
+            mailbox.merged.incomplete.push(copy.record.internal_date);
+            return Ok(None);
+        }
+        Ok(Some(id))
     }
 
     /// Returns the mailbox for snoozed mail, if the former mailbox is one too, and may give it its messages.
@@ -379,9 +391,10 @@ impl AccountMerge<'_> {
                 && let Some(body) = self.mail.first_body(fingerprint).await?
             {
                 twins.bodies.entry(copy.record.body).or_insert(body);
-                self.merge_twin(copy, body, mailbox).await?;
+                matched.extend(self.merge_twin(copy, body, mailbox).await?);
+            } else {
+                matched.push(merge_id(&copy.record));
             }
-            matched.push(merge_id(&copy.record));
         }
         if !matched.is_empty() {
             self.mail.mark_merged(account, &matched).await?;
@@ -1158,24 +1171,61 @@ mod tests {
         }
     }
 
+    /// Returns the lines of a merge's report.
+    async fn merged_lines(north: &Region, south: &Region, folder: &Path) -> Vec<String> {
+        let lines = north.merge_all(south, folder).await.unmerged;
+        lines.iter().map(|line| format!("{}: {}", line.object, line.change)).collect()
+    }
+
+    /// Returns the line for the message of [`delivered_twice`], which the gap has left in `folder`.
+    fn twin_line(folder: &str) -> String {
+        format!(
+            "message of 2027-01-15 08:00:00 UTC in {folder} of ann@a.example: delivered in both regions, and \
+             lacks the snooze or keywords of the gap"
+        )
+    }
+
+    /// Gives both regions a mailbox for snoozed mail, and snoozes a message in the south. Returns its flags.
+    async fn snooze_in_gap(north: &Region, south: &Region, ann: &Account, there: Uid) -> Flags {
+        for (region, name) in [(south, "Snoozed"), (north, "Later")] {
+            let name: MailboxName = name.parse().expect("a name");
+            region.mail.create_mailbox(ann.id, &name, Some(SpecialUse::Snoozed)).await.expect("created");
+        }
+        let time = ["year-2099", "month-02", "day-01", "hour-08", "minute-00"];
+        let keywords = time.iter().map(|field| format!("$snooze-{field}").parse().expect("an atom"));
+        let flags = Flags { keywords: keywords.collect(), ..Flags::default() };
+        let inbox = south.mailbox(ann, "INBOX").await;
+        let uids = UidSet::from_iter([there]);
+        let change = FlagChange::Add(flags.clone());
+        south.mail.store_flags(ann.id, inbox, &uids, &change, None).await.expect("stores");
+        let snoozed = south.mailbox(ann, "Snoozed").await;
+        south.mail.move_messages(ann.id, inbox, snoozed, &uids).await.expect("moves");
+        flags
+    }
+
+    #[tokio::test]
+    async fn snooze_of_twin_that_was_moved_here_is_reported() {
+        for is_queued in [false, true] {
+            let folder = tempfile::tempdir().expect("a folder");
+            let ([(south, there), (north, _)], [ann, _]) = delivered_twice(folder.path(), is_queued).await;
+            snooze_in_gap(&north, &south, &ann, there).await;
+            let inbox = north.mailbox(&ann, "INBOX").await;
+            let trash = north.mailbox(&ann, "Trash").await;
+            north.mail.move_messages(ann.id, inbox, trash, &UidSet::all()).await.expect("moves");
+            for _ in 0..2 {
+                assert_eq!(merged_lines(&north, &south, folder.path()).await, [twin_line("Snoozed")]);
+                assert_eq!(north.texts(&ann, "Trash").await, ["delivered twice"]);
+            }
+        }
+    }
+
     #[tokio::test]
     async fn message_delivered_twice_keeps_snooze_of_gap() {
         for is_queued in [false, true] {
             let folder = tempfile::tempdir().expect("a folder");
             let ([(south, there), (north, _)], [ann, _]) = delivered_twice(folder.path(), is_queued).await;
-            for (region, name) in [(&south, "Snoozed"), (&north, "Later")] {
-                let name: MailboxName = name.parse().expect("a name");
-                region.mail.create_mailbox(ann.id, &name, Some(SpecialUse::Snoozed)).await.expect("created");
-            }
-            let time = ["year-2099", "month-02", "day-01", "hour-08", "minute-00"];
-            let keywords = time.iter().map(|field| format!("$snooze-{field}").parse().expect("an atom"));
-            let flags = Flags { keywords: keywords.collect(), ..Flags::default() };
+            let flags = snooze_in_gap(&north, &south, &ann, there).await;
             let inbox = south.mailbox(&ann, "INBOX").await;
-            let uids = UidSet::from_iter([there]);
-            let change = FlagChange::Add(flags.clone());
-            south.mail.store_flags(ann.id, inbox, &uids, &change, None).await.expect("stores");
-            let snoozed = south.mailbox(&ann, "Snoozed").await;
-            south.mail.move_messages(ann.id, inbox, snoozed, &uids).await.expect("moves");
 
             assert_eq!(north.merge_all(&south, folder.path()).await.unmerged, []);
             assert!(north.texts(&ann, "INBOX").await.is_empty(), "queued: {is_queued}");
@@ -1238,7 +1288,9 @@ mod tests {
             let change = FlagChange::Add(flags);
             region.mail.store_flags(ann.id, inbox, &uids, &change, None).await.expect("stores");
         }
-        assert_eq!(north.merge_all(&south, folder.path()).await.unmerged, []);
+        for _ in 0..2 {
+            assert_eq!(merged_lines(&north, &south, folder.path()).await, [twin_line("INBOX")]);
+        }
         let merged = north.mail.record_with_expunged(ann.id, inbox, here).await.expect("reads");
         assert_eq!(merged.flags, Flags { system: flagged.system, ..full });
     }

@@ -6,8 +6,9 @@ use std::collections::HashMap;
 use sterna_storage_directory::{Directory, Linked};
 use sterna_storage_kv::merge::Unmerged;
 use sterna_storage_kv::merge::compare::unless_permanent;
-use sterna_storage_mail::mailstore::MailStore;
-use sterna_storage_types::{AccountId, Address, DomainId, Result, boxed};
+use sterna_storage_mail::mailstore::{MailStore, MailboxName};
+use sterna_storage_types::calendar::{DateTime, Day};
+use sterna_storage_types::{AccountId, Address, DomainId, Result, Timestamp, boxed};
 
 use super::former::FormerPrimary;
 use super::merge::{AccountMerge, MergedMailbox};
@@ -24,7 +25,7 @@ pub struct MergedAccounts {
     /// not merged.
     pub missing: Vec<(Address, u64)>,
     /// Accounts that are deleted or have lost their address to another, so that their messages are not merged. Also
-    /// accounts with disputed messages, and mailboxes with a substitute.
+    /// accounts with disputed messages, mailboxes with a substitute, and twins that lack their snooze or keywords.
     pub unmerged: Vec<Unmerged>,
 }
 
@@ -71,7 +72,10 @@ impl AccountMerge<'_> {
                                       and stays withheld or deleted here";
                         merged.unmerged.push(Unmerged::change(&address, change));
                     }
-                    for MergedMailbox { name, substitute, .. } in &mailboxes {
+                    for MergedMailbox { name, substitute, incomplete, .. } in &mailboxes {
+                        merged
+                            .unmerged
+                            .extend(incomplete.iter().map(|date| twin_line(&address, name, *date)));
                         if let Some(substitute) = substitute {
                             let change =
                                 format!("would have further readers here: its new mail is in {substitute}");
@@ -92,6 +96,14 @@ impl AccountMerge<'_> {
         }
         Ok(merged)
     }
+}
+
+/// Names a message that both regions have delivered by its date, and by its mailbox in the former region.
+fn twin_line(address: &Address, mailbox: &MailboxName, date: Timestamp) -> Unmerged {
+    let DateTime { day: Day { year, month, day }, hour, minute, second } = DateTime::from_timestamp(date);
+    let date = format!("{year:04}-{month:02}-{day:02} {hour:02}:{minute:02}:{second:02} UTC");
+    let change = "delivered in both regions, and lacks the snooze or keywords of the gap";
+    Unmerged::change(format!("message of {date} in {mailbox} of {address}"), change)
 }
 
 /// What this installation has in place of an account of the former primary region.

@@ -1,6 +1,6 @@
 //! Gives a message that both regions have delivered the flags, the snooze and the mailbox that it has got in the former
-//! primary region. Deletes no message. Reports nothing: such messages are common, and a report would make an ordinary
-//! failover wait for the operator.
+//! primary region. Deletes no message. Only a lost snooze or lost keywords are reported: deletions and moves are common,
+//! and their report would make an ordinary failover wait for the operator.
 
 use sterna_storage_kv::merge::compare::unless_permanent;
 use sterna_storage_types::{
@@ -38,8 +38,19 @@ pub struct MergedTwin<'a> {
 }
 
 impl MergedTwin<'_> {
+    /// The content of the mark of a copy that has lost its snooze or keywords. Each repetition of a merge reports it.
+    pub const INCOMPLETE: ImportId = ImportId([0; 16]);
+
     fn is_snoozed(&self) -> bool {
         self.is_in_snoozed && return_time(&self.record.flags).is_some()
+    }
+
+    /// Returns whether the copy is snoozed, and the message is shown here without a time for its return.
+    fn lacks_snooze(&self, here: &Copies, there: &Copies) -> bool {
+        self.is_snoozed()
+            && !there.is_withheld()
+            && !here.shown.is_empty()
+            && here.shown.iter().all(|own| return_time(&own.flags).is_none())
     }
 
     /// Returns the move to the copy's mailbox, if each region has one copy, and the one here was never moved. Only a
@@ -67,10 +78,11 @@ impl MergedTwin<'_> {
 impl MailStore {
     /// Applies what `former` has done with a message that has arrived here too, except for `\Deleted`. At a limit,
     /// only adds the system flags. A commit that changes the message [marks](Self::mark_merged) the copy too.
-    pub async fn merge_twin(&self, former: &Self, twin: MergedTwin<'_>) -> Result<()> {
+    /// Returns whether the snooze or the keywords are lost. The caller must mark the copy unless they are.
+    pub async fn merge_twin(&self, former: &Self, twin: MergedTwin<'_>) -> Result<bool> {
         let there = Copies::read(former, &former.inner.db, twin.record.account, twin.record.body).await?;
         if there.gone.is_empty() && undeleted(&twin.record.flags) == Flags::default() {
-            return Ok(());
+            return Ok(false);
         }
         let mut is_at_limit = false;
         let mut attempt = 1;
@@ -82,32 +94,37 @@ impl MailStore {
                     unless_permanent(Err(error))?;
                     is_at_limit = true;
                 }
-                merged => return unless_permanent(merged),
+                Err(error) => return unless_permanent(Err(error)).map(|()| true),
+                Ok(is_incomplete) => return Ok(is_incomplete),
             }
         }
     }
 
-    async fn try_merge_twin(&self, twin: MergedTwin<'_>, there: &Copies, is_at_limit: bool) -> Result<()> {
+    async fn try_merge_twin(&self, twin: MergedTwin<'_>, there: &Copies, is_at_limit: bool) -> Result<bool> {
         let MergedTwin { record, id, account, domain, body, .. } = twin;
         let mark = IMPORTS.at(account, id).get_snapshot(&mut self.inner.db.begin()).await?;
-        if mark.is_some() {
-            return Ok(());
+        if let Some(mark) = mark {
+            return Ok(mark.content == MergedTwin::INCOMPLETE);
         }
         let here = Copies::read(self, &self.inner.db, account, body).await?;
         let mut moved = twin.moved(&here, there).filter(|_| !is_at_limit);
+        let mut loses_snooze = moved.is_none() && twin.lacks_snooze(&here, there);
         // The folder of another node may have supplied the message, in a later state.
-        if moved.is_some() && self.merged_body(record.body, domain).await? == Some(body) {
+        if (moved.is_some() || loses_snooze) && self.merged_body(record.body, domain).await? == Some(body) {
             moved = None;
+            loses_snooze = false;
         }
+        let is_incomplete = is_at_limit || loses_snooze;
         let mut flags = undeleted(&record.flags);
         if is_at_limit {
             flags.keywords.clear();
         }
         let changes = moved.unwrap_or_else(|| unite(&here, &[flags]).0);
-        if changes.present.iter().all(|(own, wanted)| wanted.as_ref() == Some(&own.flags)) {
-            return Ok(());
+        if is_incomplete || changes.present.iter().any(|(own, wanted)| wanted.as_ref() != Some(&own.flags)) {
+            let after = if is_incomplete { MergedTwin::INCOMPLETE } else { id };
+            let batch = [MarkedChanges { changes, id, before: None, after }];
+            Box::pin(self.change_merged_copies(account, &batch)).await?;
         }
-        let batch = [MarkedChanges { changes, id, before: None, after: id }];
-        Box::pin(self.change_merged_copies(account, &batch)).await
+        Ok(is_incomplete)
     }
 }
