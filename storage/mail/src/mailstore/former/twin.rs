@@ -4,7 +4,7 @@
 
 use sterna_storage_kv::merge::compare::unless_permanent;
 use sterna_storage_types::{
-    AccountId, BodyId, DomainId, Error, Flags, ImportId, MailboxId, Result, SystemFlag, boxed,
+    AccountId, BodyId, DomainId, Error, Flags, ImportId, MailboxId, Result, SystemFlag, Timestamp, boxed,
 };
 
 use super::decide::{undeleted, unite, united};
@@ -45,9 +45,15 @@ impl MergedTwin<'_> {
         self.is_in_snoozed && return_time(&self.record.flags).is_some()
     }
 
-    /// Returns whether the copy is snoozed, and the message is shown here without a time for its return.
+    /// The time of a snooze consists of keywords too.
+    fn has_keywords(&self) -> bool {
+        !self.record.flags.keywords.is_empty()
+    }
+
+    /// Returns whether the copy is still snoozed, and the message is shown here without a time for its return.
     fn lacks_snooze(&self, here: &Copies, there: &Copies) -> bool {
-        self.is_snoozed()
+        self.is_in_snoozed
+            && return_time(&self.record.flags).is_some_and(|time| time > Timestamp::now())
             && !there.is_withheld()
             && !here.shown.is_empty()
             && here.shown.iter().all(|own| return_time(&own.flags).is_none())
@@ -94,7 +100,7 @@ impl MailStore {
                     unless_permanent(Err(error))?;
                     is_at_limit = true;
                 }
-                Err(error) => return unless_permanent(Err(error)).map(|()| true),
+                Err(error) => return unless_permanent(Err(error)).map(|()| twin.has_keywords()),
                 Ok(is_incomplete) => return Ok(is_incomplete),
             }
         }
@@ -114,7 +120,7 @@ impl MailStore {
             moved = None;
             loses_snooze = false;
         }
-        let is_incomplete = is_at_limit || loses_snooze;
+        let is_incomplete = (is_at_limit && twin.has_keywords()) || loses_snooze;
         let mut flags = undeleted(&record.flags);
         if is_at_limit {
             flags.keywords.clear();
