@@ -3,9 +3,10 @@
 import fcntl
 import json
 import subprocess
+import time
 from collections.abc import Iterator
 from contextlib import contextmanager
-from dataclasses import asdict, dataclass, field
+from dataclasses import asdict, dataclass, field, replace
 from pathlib import Path
 
 from .model import PAGE, RECORD, Result
@@ -78,7 +79,7 @@ def as_json(results: dict[str, Result]) -> str:
 
 @dataclass
 class State:
-    """The file of results in `folder`. Several calls may use it at once. The clone's record supplies the parts that it lacks."""
+    """The file of results in `folder`. Several calls may use it at once. The clone's record supplements it."""
 
     folder: Path
     checkout: Checkout
@@ -91,8 +92,11 @@ class State:
         self.file = self.folder / "results.json"
 
     def saved(self) -> dict[str, Result]:
-        recorded = read(self.checkout.folder / RECORD) if self.uses_record else {}
-        return recorded | read(self.file)
+        """Returns a result for each part. If the record has another one, prefers the one that holds, and then the later one."""
+        results = read(self.checkout.folder / RECORD) if self.uses_record else {}
+        for name, own in read(self.file).items():
+            results[name] = max(own, results.get(name, own), key=lambda result: (self.holds(result), result.ended))
+        return results
 
     def valid(self) -> dict[str, Result]:
         """Returns the results that hold for the present commit and program."""
@@ -136,4 +140,4 @@ class State:
         with self.editing() as results:
             for name in results.keys() & names:
                 before = results[name]
-                results[name] = Result(reason="to be repeated", commit=before.commit, program=before.program, failures=before.failures)
+                results[name] = replace(before, outcome="not run", reason="to be repeated", rows={}, ended=time.time())

@@ -145,6 +145,19 @@ class Resuming(unittest.TestCase):
         shutil.rmtree(self.folder / "state")
         self.assertEqual(self.call(), "abc")
 
+    def test_recorded_results_replace_void_and_earlier_ones(self) -> None:
+        self.errors = {"a": Failed("lost")}
+        self.call()
+        other = State(self.folder / "other", Checkout(self.clone), self.program)
+        Schedule(other, "short", 1).run(self.parts)
+        other.write_record()
+        self.assertEqual(self.call(), "")
+        self.program = "second program"
+        self.assertEqual(self.state().valid(), {})
+        self.state().keep()
+        self.state().forget(["c"])
+        self.assertEqual(self.call(), "c")
+
 
 def git(folder: Path, *arguments: str) -> None:
     settings = ("-c", "user.name=Ann", "-c", "user.email=ann@example.test", "-c", "commit.gpgsign=false")
