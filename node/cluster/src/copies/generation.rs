@@ -671,7 +671,7 @@ mod tests {
         let generation = data.start();
         generation.begin(ready(())).await.expect("begins");
         let group = Group::open(data.groups[1].clone(), Arc::new(NoTransport)).await.expect("opens");
-        let groups = [Arc::new(group)];
+        let groups = [group];
         let _ = generation.try_to_raise(&groups).await;
         groups[0].close().await;
         generation.end().await;
