@@ -268,6 +268,10 @@ const WALL_CLOCK: &[(&str, &str)] = &[
     ),
     ("gateway/delivery/src/backup_mx/former_queue.rs", "converts that time to the store's clock"),
     ("storage/mail/src/mailstore/former/add.rs", "SAVEDATE"),
+    (
+        "storage/mail/src/mailstore/former/twin.rs",
+        "whether a snooze, which a user has set to a date, has ended",
+    ),
     ("gateway/delivery/src/backup_mx/primary.rs", "the day in a return path"),
     ("node/server/src/background/mailbox_upkeep.rs", "the lag of the store's clock, to compare SAVEDATE"),
     ("gateway/delivery/src/reports/send.rs", "the date of a report"),
