@@ -95,7 +95,11 @@ class State:
         """Returns a result for each part. If the record has another one, prefers the one that holds, and then the later one."""
         results = read(self.checkout.folder / RECORD) if self.uses_record else {}
         for name, own in read(self.file).items():
-            results[name] = max(own, results.get(name, own), key=lambda result: (self.holds(result), result.ended))
+            both = (own, results.get(name, own))
+            results[name] = max(both, key=lambda result: (self.holds(result), result.ended))
+            # A pass on one machine must not hide a failure on the other.
+            if all(map(self.holds, both)):
+                results[name].failures = max(result.failures for result in both)
         return results
 
     def valid(self) -> dict[str, Result]:

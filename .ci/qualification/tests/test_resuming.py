@@ -152,6 +152,7 @@ class Resuming(unittest.TestCase):
         Schedule(other, "short", 1).run(self.parts)
         other.write_record()
         self.assertEqual(self.call(), "")
+        self.assertIn("Passed only when repeated with the same code: `a`.", str(self.table()))
         self.program = "second program"
         self.assertEqual(self.state().valid(), {})
         self.state().keep()
