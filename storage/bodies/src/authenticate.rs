@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeSet, HashSet};
 
+use bytes::Bytes;
 use sterna_storage_types::{BodyId, CompactSort, Error, Result, boxed};
 
 use crate::config::BODIES_BATCH;
@@ -110,6 +111,13 @@ impl BodyStore {
         rate: &TransferRate,
     ) -> Result<ObjectHealth> {
         Ok(self.authenticate_window(&mut ObjectWindow::new(objects, name, octets, rate)).await?.0)
+    }
+
+    /// Like [`Self::authenticate`], for an object that was read already.
+    pub async fn authenticate_content(&self, name: ObjectName, content: Bytes) -> Result<ObjectHealth> {
+        let unlimited = TransferRate::default();
+        let mut window = ObjectWindow::with_content(&*self.inner.objects, name, content, &unlimited);
+        Ok(self.authenticate_window(&mut window).await?.0)
     }
 
     /// Like [`Self::authenticate`], and also returns the entries by which the bodies were read.

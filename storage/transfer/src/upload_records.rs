@@ -29,6 +29,11 @@ impl UploadRecords {
         run.await
     }
 
+    /// Returns the id of an object's recorded upload.
+    pub(crate) async fn id_of(&self, name: ObjectName) -> Result<Option<Bytes>> {
+        self.db.run(async |tx| tx.get(&self.key(name)).await).await
+    }
+
     /// Deletes the record of an upload that is complete or aborted.
     pub(crate) async fn forget(&self, name: ObjectName) -> Result<()> {
         let run = self.db.run_idempotent(async |tx| {

@@ -69,6 +69,18 @@ impl Bucket {
         Self { store, prefix, meter, remote: Some(remote), shared_folder: None, checksums: None }
     }
 
+    /// Wraps a store that stands in for a remote service. `multipart` takes its uploads in parts.
+    #[cfg(any(test, feature = "testing"))]
+    pub fn stand_in(store: Arc<dyn ObjectStore>, multipart: Arc<dyn MultipartStore>) -> Self {
+        let remote = RemoteBucket {
+            name: "stand-in".into(),
+            multipart,
+            timeout: Duration::from_secs(60),
+            requests: 16,
+        };
+        Self { remote: Some(remote), ..Self::from(store) }
+    }
+
     /// Creates a bucket from a folder that other nodes use too. `name` is its display name. The folder gets
     /// the cluster's ownership marker.
     pub fn shared_folder(folder: Arc<dyn ObjectStore>, name: String) -> Self {

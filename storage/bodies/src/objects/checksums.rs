@@ -5,6 +5,8 @@ use std::sync::{Arc, OnceLock};
 
 use object_store::aws::{AmazonS3, AmazonS3Builder, Checksum};
 
+use super::error::demands_checksum;
+
 /// A second client of a bucket, which sends checksums. It is created when the service first asks for one.
 pub(super) struct ChecksumClient {
     builder: AmazonS3Builder,
@@ -24,12 +26,8 @@ impl ChecksumClient {
 
     /// Creates the client if the error asks for a checksum. The retry of the request then uses it.
     pub(super) fn notice(&self, error: &object_store::Error) {
-        let object_store::Error::Generic { source, .. } = error else { return };
-        // Amazon's error code is only `InvalidRequest`, so the message must tell.
-        let text = source.to_string().to_ascii_lowercase();
-        let signs = ["content-md5", "contentmd5", "x-amz-checksum", "object lock"];
         if self.store().is_none()
-            && signs.iter().any(|sign| text.contains(sign))
+            && demands_checksum(error)
             && let Ok(store) = self.builder.clone().build()
         {
             self.store.get_or_init(|| Arc::new(store));

@@ -1,6 +1,6 @@
 //! Sends requests to the object store. Each request has a timeout and counts towards a limit of concurrent
 //! requests. After a fault, a request is retried until the retry timeout expires. Object names are never
-//! reused, so correctness never depends on conditional requests.
+//! reused, so only the copy of a damaged object needs a conditional request.
 
 use std::ops::Range;
 use std::sync::atomic::{AtomicBool, Ordering};

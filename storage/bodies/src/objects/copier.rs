@@ -12,6 +12,7 @@ use object_store::PutPayload;
 use sterna_storage_types::{Error, Result, boxed};
 
 use super::client::ObjectClient;
+use super::conditional::ObjectVersion;
 use super::transfer_rate::TransferRate;
 use crate::records::object_name::ObjectName;
 
@@ -40,6 +41,15 @@ pub enum Presence {
     InSource(u64),
     /// Both lack it.
     Nowhere,
+}
+
+/// What the authentication has found of the content that is written.
+#[derive(Debug, Clone)]
+pub enum Integrity {
+    /// It may replace any copy.
+    Sound,
+    /// It is written only while the target has this version, or none. So even a late request replaces no sound copy.
+    Damaged(Option<ObjectVersion>),
 }
 
 /// Copies objects between two buckets.
@@ -87,14 +97,35 @@ impl ObjectCopier {
         record_upload: impl Fn(Bytes) -> F,
     ) -> CopyResult<blake3::Hash> {
         let hash = self.write(name, octets, record_upload).await?;
-        match self.hash_of_start(CopySide::Target, name, octets).await {
-            Ok(read) if read == hash => Ok(hash),
-            Ok(_) | Err((_, Error::NotFound(_))) => {
-                let text = format!("the copy of {} differs from the source when read back", name.path());
-                Err((CopySide::Target, Error::Corrupt(text.into())))
+        compare(name, hash, self.hash_of_start(CopySide::Target, name, octets).await).map(|()| hash)
+    }
+
+    /// Reads an object of length `octets` from the source with one request.
+    pub async fn read_whole(&self, name: ObjectName, octets: u64) -> CopyResult<Bytes> {
+        self.read(CopySide::Source, name, 0..octets).await
+    }
+
+    /// Writes content that was authenticated and has this hash, and reads it back. Fails with `Corrupt` if the copy
+    /// differs. Returns whether the content was written.
+    pub async fn write_authenticated(
+        &self,
+        name: ObjectName,
+        content: Bytes,
+        hash: blake3::Hash,
+        integrity: Integrity,
+    ) -> CopyResult<bool> {
+        let octets = content.len() as u64;
+        let put = match integrity {
+            Integrity::Sound => self.target.put(name, content.into()).await.map(|()| true),
+            Integrity::Damaged(replaced) => {
+                self.target.put_unless_changed(name, content.into(), replaced).await
             }
-            Err(error) => Err(error),
+        };
+        if !put.map_err(|error| (CopySide::Target, error))? {
+            return Ok(false);
         }
+        let read = self.read(CopySide::Target, name, 0..octets).await;
+        compare(name, hash, read.map(|copy| blake3::hash(&copy))).map(|()| true)
     }
 
     /// Like [`Self::copy`], for a caller that reads the copy back by itself.
@@ -120,7 +151,7 @@ impl ObjectCopier {
     }
 
     async fn copy_whole(&self, name: ObjectName, octets: u64) -> CopyResult<blake3::Hash> {
-        let whole = self.read(CopySide::Source, name, 0..octets).await?;
+        let whole = self.read_whole(name, octets).await?;
         let hash = blake3::hash(&whole);
         let put = self.target.put(name, PutPayload::from(whole)).await;
         put.map(|()| hash).map_err(|error| (CopySide::Target, error))
@@ -181,6 +212,18 @@ impl ObjectCopier {
             CopySide::Source => &self.source,
             CopySide::Target => &self.target,
         }
+    }
+}
+
+/// Fails unless the hash of a copy that was read back is `hash`.
+fn compare(name: ObjectName, hash: blake3::Hash, read: CopyResult<blake3::Hash>) -> CopyResult<()> {
+    match read {
+        Ok(read) if read == hash => Ok(()),
+        Ok(_) | Err((_, Error::NotFound(_))) => {
+            let text = format!("the copy of {} differs from the source when read back", name.path());
+            Err((CopySide::Target, Error::Corrupt(text.into())))
+        }
+        Err(error) => Err(error),
     }
 }
 

@@ -41,6 +41,29 @@ pub(super) fn is_retryable(error: &E) -> bool {
         && lasting_refusal(error).is_none()
 }
 
+/// Returns whether the service has refused a write because it has no checksum.
+pub(super) fn demands_checksum(error: &E) -> bool {
+    let E::Generic { source, .. } = error else { return false };
+    // Amazon's error code is only `InvalidRequest`, so the message must tell.
+    let text = source.to_string().to_ascii_lowercase();
+    ["content-md5", "contentmd5", "x-amz-checksum", "object lock"].iter().any(|sign| text.contains(sign))
+}
+
+/// Returns whether a conditional write has failed because the service lacks such writes. Services say so in many ways,
+/// so this includes each status 400 without another known cause.
+pub(super) fn lacks_conditions(error: &E) -> bool {
+    const OTHER_CAUSES: [&str; 4] =
+        ["RequestTimeout", "IncompleteBody", "BadDigest", "XAmzContentSHA256Mismatch"];
+    // `object_store` sends no conditional write for an object without a version.
+    const CERTAIN: [&str; 3] = ["status code: 501", "ETag required", "Version required"];
+    let text = error.to_string();
+    let has_other_cause =
+        has_code(error, &OTHER_CAUSES) || has_code(error, &TOKEN) || demands_checksum(error);
+    matches!(error, E::NotImplemented { .. } | E::NotSupported { .. })
+        || CERTAIN.iter().any(|sign| text.contains(sign))
+        || (text.contains("status code: 400") && !has_other_cause)
+}
+
 /// Returns whether the service has answered with one of these error codes.
 fn has_code(error: &E, codes: &[&str]) -> bool {
     let text = error.to_string();
@@ -174,6 +197,20 @@ pub(super) fn in_one_line(error: &E) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn temporary_faults_keep_the_condition_of_a_write() {
+        for (answer, expected) in [
+            ("501 Not Implemented: <Code>NotImplemented</Code>", true),
+            ("400 Bad Request: <Code>InvalidArgument</Code>", true),
+            ("400 Bad Request: <Code>RequestTimeout</Code>", false),
+            ("400 Bad Request: <Code>ExpiredToken</Code>", false),
+            ("503 Service Unavailable: <Code>SlowDown</Code>", false),
+        ] {
+            let error = E::Generic { store: "S3", source: format!("non-2xx status code: {answer}").into() };
+            assert_eq!(lacks_conditions(&error), expected, "{answer}");
+        }
+    }
 
     #[test]
     fn refused_deletion_on_azure_is_not_retried() {

@@ -2,9 +2,9 @@
 //!
 //! Reading order: `Bucket` (where it is stored), `BucketConfig` and
 //! credentials (how a bucket is reached), `ObjectClient` (requests with retries) with its circuit breaker and
-//! errors, its fallback during a restore, listings, multipart uploads, objects with caller-chosen names,
-//! the copier between buckets, the checks of a bucket's owner, features and writers, request metrics, and the
-//! local folder that can serve as a bucket.
+//! errors, its fallback during a restore, listings, multipart uploads, conditional writes, objects with
+//! caller-chosen names, the copier between buckets, the checks of a bucket's owner, features and writers, request
+//! metrics, and the local folder that can serve as a bucket.
 
 mod bucket;
 pub(crate) mod capabilities;
@@ -12,6 +12,7 @@ mod checksums;
 mod circuit_breaker;
 mod client;
 mod completion;
+mod conditional;
 mod config;
 mod connect;
 pub(crate) mod copier;
@@ -39,12 +40,13 @@ mod transfer_rate;
 
 pub use bucket::Bucket;
 pub use capabilities::{BucketReport, ConditionalPut};
+pub use conditional::ObjectVersion;
 pub use config::{BucketConfig, BucketKind, Credentials};
 pub use metrics::{RequestKind, RequestMetrics, RequestTotals};
 
 pub(crate) use circuit_breaker::Failures;
 pub use client::ObjectClient;
-pub use copier::{CopyResult, CopySide, ObjectCopier, Presence};
+pub use copier::{CopyResult, CopySide, Integrity, ObjectCopier, Presence};
 pub use expected_owner::BucketOwnerId;
 pub use expected_owner::ExpectedOwner;
 pub use expected_owner::set_owner;

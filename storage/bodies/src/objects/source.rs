@@ -46,6 +46,17 @@ impl<'a> ObjectWindow<'a> {
         Self { source, rate, name, octets, ahead_octets: WINDOW_OCTETS, start: 0, held: Bytes::new() }
     }
 
+    /// Opens an object whose whole content is known, so that no read needs a request.
+    pub(crate) fn with_content(
+        source: &'a dyn ObjectSource,
+        name: ObjectName,
+        content: Bytes,
+        rate: &'a TransferRate,
+    ) -> Self {
+        let octets = content.len() as u64;
+        Self { held: content, ..Self::new(source, name, octets, rate) }
+    }
+
     /// Makes each request read only the range that is asked for.
     pub(crate) fn without_read_ahead(self) -> Self {
         Self { ahead_octets: 0, ..self }

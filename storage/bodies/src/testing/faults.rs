@@ -13,7 +13,7 @@ use futures::stream::{self, BoxStream};
 use futures::{StreamExt, TryStreamExt};
 use object_store::path::Path;
 use object_store::{
-    CopyOptions, Error, GetOptions, GetResult, ListResult, MultipartUpload, ObjectMeta, ObjectStore,
+    CopyOptions, Error, GetOptions, GetResult, ListResult, MultipartUpload, ObjectMeta, ObjectStore, PutMode,
     PutMultipartOptions, PutOptions, PutPayload, PutResult, Result, UploadPart,
 };
 use parking_lot::Mutex;
@@ -37,6 +37,10 @@ pub struct Switch {
     pub kept: Mutex<Option<Path>>,
     /// The next listing comes in descending order, and fails after this many objects.
     pub torn: Mutex<Option<usize>>,
+    /// Conditional writes fail, as on a service that lacks them.
+    pub refuses_conditions: AtomicBool,
+    /// If set, it collects the writes of whole objects, so that a test can repeat them later.
+    pub writes: Mutex<Option<Vec<(Path, PutPayload, PutOptions)>>>,
     /// Lengths of all parts that were sent.
     pub sent: Mutex<Vec<usize>>,
     /// How long a read takes.
@@ -125,6 +129,15 @@ impl Switch {
 impl ObjectStore for Faulty {
     async fn put_opts(&self, location: &Path, payload: PutPayload, opts: PutOptions) -> Result<PutResult> {
         self.check(location)?;
+        if opts.mode != PutMode::Overwrite && self.switch.refuses_conditions.load(Ordering::SeqCst) {
+            return Err(Error::Generic {
+                store: "faulty",
+                source: "status code: 501 Not Implemented".into(),
+            });
+        }
+        if let Some(writes) = &mut *self.switch.writes.lock() {
+            writes.push((location.clone(), payload.clone(), opts.clone()));
+        }
         self.switch.travel(location, 80).await;
         self.inner.put_opts(location, payload, opts).await
     }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use sterna_storage_bodies::objects::{
-    CopyResult, CopySide, ObjectClient, ObjectCopier, Presence, TransferRate,
+    CopyResult, CopySide, Integrity, ObjectClient, ObjectCopier, ObjectVersion, Presence, TransferRate,
 };
 use sterna_storage_bodies::{BodyStore, ObjectHealth, ObjectName};
 use sterna_storage_kv::Database;
@@ -117,8 +117,7 @@ impl RecordedCopier {
         let _memory = self.window.reserve(held_octets).await;
         let copy = match presence {
             Ok(Presence::Nowhere) => return Ok(CopyOutcome::Missing(None)),
-            // Nothing can be overwritten, so it suffices to authenticate the source through its copy.
-            Ok(Presence::InSource(octets)) => Ok(self.write(name, octets, keys).await?),
+            Ok(Presence::InSource(octets)) => Ok(self.write(name, octets, None, keys).await?),
             Ok(Presence::InTarget(_)) => self.health(CopySide::Target, name, keys).await,
             Err((CopySide::Target, error)) => Err(self.at_target(error)),
             Err(at_source) => return Err(at_source),
@@ -142,12 +141,15 @@ impl RecordedCopier {
                 || damage.bodies.len() >= lacked.len()
                 || !damage.bodies.iter().all(|body| lacked.contains(body))
         };
-        let octets = match copy.filter(has_more) {
-            Some(copy) => copy.octets,
-            None => self.replace(name, source, keys).await?.octets,
+        let copy = match copy.filter(has_more) {
+            Some(copy) => copy,
+            None => self.overwrite(name, source, keys).await?.ok_or_else(|| changed_meanwhile(name))?,
         };
+        if let Some(repaired) = entry_if_sound(&copy) {
+            return Ok(CopyOutcome::Sound(repaired));
+        }
         let what = damage.what.clone();
-        Ok(CopyOutcome::Damaged { source_octets: source.octets, octets, what })
+        Ok(CopyOutcome::Damaged { source_octets: source.octets, octets: copy.octets, what })
     }
 
     /// Authenticates an object. Returns `None` if it is missing.
@@ -166,14 +168,47 @@ impl RecordedCopier {
         }
     }
 
-    /// Writes a copy and reads it back. Returns `None` if the source does not have so many octets.
+    /// Writes a copy, and returns what the target has afterwards. Damaged content replaces only the version `replaced`.
+    /// Returns `None` if the source does not have so many octets.
     async fn write(
+        &self,
+        name: ObjectName,
+        octets: u64,
+        replaced: Option<ObjectVersion>,
+        keys: &BodyStore,
+    ) -> CopyResult<Option<ObjectHealth>> {
+        if octets > BACKUP_WHOLE_OCTETS {
+            return self.write_parts(name, octets, keys).await;
+        }
+        let at_target = |error| (CopySide::Target, self.at_target(error));
+        let content = match self.copier.read_whole(name, octets).await {
+            Err((_, error)) if is_damage(&error) => return Ok(None),
+            content => content?,
+        };
+        let health = keys.authenticate_content(name, content.clone()).await.map_err(at_target)?;
+        let integrity = if health.damage.is_some() { Integrity::Damaged(replaced) } else { Integrity::Sound };
+        let written = self.copier.write_authenticated(name, content, health.hash, integrity).await;
+        if !written.map_err(|(_, error)| at_target(error))? {
+            let copy =
+                self.health(CopySide::Target, name, keys).await.map_err(|error| (CopySide::Target, error))?;
+            return copy.ok_or_else(|| changed_meanwhile(name)).map(Some);
+        }
+        self.written_octets.fetch_add(octets, Ordering::Relaxed);
+        Ok(Some(health))
+    }
+
+    /// Like [`Self::write`], for an object that is too long to be authenticated before it is written.
+    async fn write_parts(
         &self,
         name: ObjectName,
         octets: u64,
         keys: &BodyStore,
     ) -> CopyResult<Option<ObjectHealth>> {
         let at_target = |error| (CopySide::Target, self.at_target(error));
+        // An earlier upload may have damaged content, and the request that completes it may still arrive.
+        if let Some(id) = self.uploads.id_of(name).await.map_err(|error| (CopySide::Target, error))? {
+            self.copier.target.abort_parts(name, &id).await.map_err(at_target)?;
+        }
         let record = |id| self.uploads.record(name, id);
         let hash = match self.copier.write(name, octets, record).await {
             Ok(hash) => hash,
@@ -182,9 +217,7 @@ impl RecordedCopier {
             Err(at_source) => return Err(at_source),
         };
         self.written_octets.fetch_add(octets, Ordering::Relaxed);
-        if octets > BACKUP_WHOLE_OCTETS {
-            self.uploads.forget(name).await.map_err(|error| (CopySide::Target, error))?;
-        }
+        self.uploads.forget(name).await.map_err(|error| (CopySide::Target, error))?;
         match keys.authenticate_written(&self.copier.target, name, octets, &self.copier.rate).await {
             Ok(copy) if copy.hash == hash => Ok(Some(copy)),
             Ok(_) | Err(Error::NotFound(_)) => {
@@ -195,19 +228,34 @@ impl RecordedCopier {
         }
     }
 
-    /// Copies an object whose source was authenticated before.
+    /// Like [`Self::write`], for a source that was authenticated before.
+    async fn overwrite(
+        &self,
+        name: ObjectName,
+        source: &ObjectHealth,
+        keys: &BodyStore,
+    ) -> CopyResult<Option<ObjectHealth>> {
+        let replaced =
+            if source.damage.is_some() { self.copier.target.version(name).await } else { Ok(None) };
+        let replaced = replaced.map_err(|error| (CopySide::Target, self.at_target(error)))?;
+        // This may be the version of a repaired copy. The source is read afterwards, so it is sound too, unless only its
+        // beginning is read.
+        if replaced.as_ref().is_some_and(|copy| copy.octets > source.octets) {
+            return Err(changed_meanwhile(name));
+        }
+        self.write(name, source.octets, replaced, keys).await
+    }
+
+    /// Like [`Self::overwrite`], and fails unless the copy equals that source.
     async fn replace(
         &self,
         name: ObjectName,
         source: &ObjectHealth,
         keys: &BodyStore,
     ) -> CopyResult<CopiedObject> {
-        match self.write(name, source.octets, keys).await? {
+        match self.overwrite(name, source, keys).await? {
             Some(copy) if copy.hash == source.hash => Ok(entry(&copy)),
-            _ => {
-                let text = format!("object {} changed while it was copied", name.path());
-                Err((CopySide::Source, Error::Unavailable(text.into())))
-            }
+            _ => Err(changed_meanwhile(name)),
         }
     }
 
@@ -283,6 +331,11 @@ fn entry(health: &ObjectHealth) -> CopiedObject {
 
 fn entry_if_sound(health: &ObjectHealth) -> Option<CopiedObject> {
     health.damage.is_none().then(|| entry(health))
+}
+
+fn changed_meanwhile(name: ObjectName) -> (CopySide, Error) {
+    let text = format!("object {} changed while it was copied", name.path());
+    (CopySide::Source, Error::Unavailable(text.into()))
 }
 
 /// Adds the target's name to an error.

@@ -7,14 +7,12 @@ use std::sync::Arc;
 
 use futures::stream::FuturesUnordered;
 use futures::{StreamExt, TryStreamExt, stream};
-use object_store::ObjectStore;
-use object_store::memory::InMemory;
-use sterna_storage_bodies::objects::{ObjectClient, ObjectCopier, Presence, TransferRate};
+use sterna_storage_bodies::objects::{Integrity, ObjectClient, ObjectCopier, Presence, TransferRate};
 use sterna_storage_bodies::{ObjectHealth, ObjectName};
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::shards::{Duty, Shard, ShardSet};
 use sterna_storage_kv::{Database, Watch};
-use sterna_storage_types::{Error, Result, boxed};
+use sterna_storage_types::{Result, boxed};
 
 use super::copy_window::CopyWindow;
 use super::foreign_message::is_damage;
@@ -169,19 +167,17 @@ impl BackupTaskWorker {
         octets: u64,
         rate: &TransferRate,
     ) -> Result<Option<ObjectHealth>> {
-        let memory: Arc<dyn ObjectStore> = Arc::new(InMemory::new());
-        let memory = ObjectClient::new(memory.into(), BRIEF_RETRIES, None);
-        let unlimited = TransferRate::default();
-        let no_parts = |_| std::future::ready(Err(Error::Closed));
-        let read = copier(&self.originals, &memory, rate).write(name, octets, no_parts).await;
-        read.map_err(|(_, error)| error)?;
-        let health = self.source.bodies.authenticate_written(&memory, name, octets, &unlimited).await?;
+        let copier = copier(&self.originals, &self.target.objects, rate);
+        let content = copier.read_whole(name, octets).await.map_err(|(_, error)| error)?;
+        let health = self.source.bodies.authenticate_content(name, content.clone()).await?;
         if health.damage.is_some() {
             return Ok(None);
         }
-        rate.wait_for(octets).await;
-        let copied = copier(&memory, &self.target.objects, &unlimited).copy(name, octets, no_parts).await;
-        Ok((copied.map_err(|(_, error)| error)? == health.hash).then_some(health))
+        copier
+            .write_authenticated(name, content, health.hash, Integrity::Sound)
+            .await
+            .map_err(|(_, error)| error)?;
+        Ok(Some(health))
     }
 }
 

@@ -24,6 +24,7 @@ use sterna_storage_types::{
 };
 use tempfile::TempDir;
 
+mod delayed_writes;
 mod faults;
 mod inexact;
 mod many_objects;
