@@ -16,8 +16,10 @@ use super::state::{State, Tally};
 /// A separate disk, mounted at its own folder until it is dropped.
 pub struct Disk {
     state: Arc<Mutex<State>>,
+    /// Unmounts the disk when it is dropped, before the folder is removed. Its thread is not joined: a mount namespace
+    /// that was created meanwhile, such as a pod's, keeps the mount and the thread until that removal.
+    _session: BackgroundSession,
     folder: tempfile::TempDir,
-    session: Option<BackgroundSession>,
 }
 
 impl Disk {
@@ -28,7 +30,7 @@ impl Disk {
         let mut config = fuser::Config::default();
         config.mount_options = vec![MountOption::FSName("sterna-faulty-disk".into()), MountOption::NoAtime];
         let session = fuser::spawn_mount(Server(state.clone()), folder.path(), &config)?;
-        Ok(Self { state, folder, session: Some(session) })
+        Ok(Self { state, _session: session, folder })
     }
 
     /// Returns the mount point. Only child processes may access it. The test's own process serves the FUSE
@@ -111,15 +113,5 @@ impl Drop for Frozen<'_> {
     fn drop(&mut self) {
         let held = self.0.state.lock().held.take();
         held.into_iter().flatten().for_each(|request| request());
-    }
-}
-
-impl Drop for Disk {
-    fn drop(&mut self) {
-        if let Some(session) = self.session.take() {
-            // Unmounting fails only if a program still uses the disk. In that case the test has already
-            // failed and reported why.
-            let _ = session.umount_and_join();
-        }
     }
 }

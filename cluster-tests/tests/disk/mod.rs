@@ -13,3 +13,4 @@ mod replica_comparison;
 mod salvage;
 mod scrub;
 mod small_files;
+mod unmounting;
