@@ -211,6 +211,21 @@ pub(super) async fn delete_unneeded(target: &BackupTarget) -> Result<Needed> {
     Ok(needed)
 }
 
+/// Like [`delete_unneeded`], but only for the body objects with a finding, which ends with them. Lists no objects.
+pub(super) async fn delete_unneeded_damage(target: &BackupTarget, db: &Database) -> Result<()> {
+    let findings = Findings::new(db, Place::Backup);
+    let names = Vec::from_iter(findings.paths().await?.iter().filter_map(ObjectName::from_path));
+    if names.is_empty() {
+        return Ok(());
+    }
+    let needed = Needed::read(target).await?;
+    for name in Box::pin(needed.unneeded_objects(names)).await? {
+        target.objects.delete(name).await?;
+        findings.resolve(&name.path()).await;
+    }
+    Ok(())
+}
+
 async fn delete_blobs(target: &BackupTarget, folder: &str, needed: &Needed) -> Result<()> {
     let needed = needed.blobs().await?;
     let unneeded = target.objects.list_in_fixed_memory(folder).try_filter(|(path, _)| {

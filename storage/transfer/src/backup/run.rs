@@ -14,7 +14,7 @@ use sterna_storage_types::{Error, Result, Timestamp, boxed};
 
 use super::copied_objects::CopiedObjects;
 use super::domain_keys::repair_keys;
-use super::expiry::{delete_unneeded, expire, expire_ahead};
+use super::expiry::{delete_unneeded, delete_unneeded_damage, expire, expire_ahead};
 use super::findings::Findings;
 use super::keep_rule::KeepRule;
 use super::marker_repair::repair_marker;
@@ -120,8 +120,11 @@ impl BackupRun<'_> {
         let summary = self.complete(&mut copier, last).await?.ok_or(Error::Closed)?;
         BackupState::succeeded(db, summary, began_in_store, target.name()).await?;
         let mut needed = expire(target, db, &self.source.bodies, self.keep).await.map(|()| None);
-        if needed.is_ok() && copier.has_listed {
-            needed = delete_unneeded(target).await.map(Some);
+        if needed.is_ok() {
+            needed = match copier.has_listed {
+                true => delete_unneeded(target).await.map(Some),
+                false => delete_unneeded_damage(target, db).await.map(|()| None),
+            };
         }
         let needed = needed.inspect_err(log_failed_expiry).unwrap_or_default();
         if let Err(error) = target.resolve_findings(db, needed.as_ref()).await {

@@ -31,6 +31,39 @@ impl Installation {
 }
 
 #[tokio::test]
+async fn damaged_object_goes_with_last_backup_that_needs_it() {
+    let home = Installation::new().await;
+    let ann = home.account("ann@a.example").await;
+    let source = home.source();
+    let run = BackupRun {
+        source: &source,
+        target: &home.target,
+        octets_per_second: None,
+        keep: KeepRule { last: 3, ..KEEP_ALL },
+        is_new_target: false,
+        is_scheduled: true,
+        progress: &|_| {},
+    };
+    // With this much metadata, backups add only their changes.
+    let mut tx = home.db.begin();
+    (0..10_000).for_each(|number| tx.set(free_key(number), "first value"));
+    tx.commit().await.expect("commits");
+    home.append_long(ann).await;
+    run.run().await.expect("a backup");
+    let copy = home.only_file("backup/bodies");
+    flip_bit(&copy, 1000);
+    home.mail.delete_account(ann.0).await.expect("deleted");
+    home.mail.run_due_tasks(Timestamp::now().plus(Duration::from_secs(60))).await.expect("purged");
+    home.bodies.run_gc().await.expect("collected");
+    assert_eq!(home.problems(false).await.len(), 1);
+    // The second of these backups removes the marker, so the third does not list the target.
+    for is_needed in [true, true, false] {
+        run.run().await.expect("a backup");
+        assert_eq!((copy.exists(), home.findings(Place::Backup).await.len()), (is_needed, is_needed.into()));
+    }
+}
+
+#[tokio::test]
 async fn backup_outlasts_later_one_with_another_loss() {
     let home = Installation::new().await;
     let ann = home.account("ann@a.example").await;
