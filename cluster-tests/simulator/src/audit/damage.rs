@@ -86,18 +86,28 @@ fn outcome(it: &Installation, damage: &DamagedObject) -> Option<&'static str> {
 
 /// Waits until no object is damaged, and the record of damage is empty.
 pub(super) async fn check_repaired(it: &Installation, node: &Node) -> Result<()> {
-    let is_sound = async || check_objects(it, &[]).and(check_record(it, node).await);
+    let is_sound = async || check_objects(it, |_| false).and(check_record(it, node).await);
     let Err(error) = it.retry(REPAIR_TIMEOUT, is_sound).await else { return Ok(()) };
-    if it.history.borrow().losses.is_empty() {
+    let has_losses = !it.history.borrow().losses.is_empty();
+    let has_switched = it.history.borrow().had(Duration::ZERO, Duration::MAX, |kind| kind == Kind::Switch);
+    if !has_losses && !has_switched {
         return Err(error);
     }
-    // After a promotion or a restore, objects can leak. Nothing reads or deletes those.
+    // After a promotion or a restore, objects can leak, and after a switch those of the former primary region.
+    // Nothing reads or deletes those.
     check_record(it, node).await?;
+    let mut leaks = standby_leftovers(it);
+    if !has_losses {
+        return check_objects(it, |copy| {
+            it.places().get(1) == Some(&copy.place) && leaks.contains(&copy.key)
+        });
+    }
     let verified = it.call(node, "POST /bodies/verify", Value::Null).await?;
     let problems = verified["problems"].as_array().into_iter().flatten().filter_map(Value::as_str);
-    let leftovers = standby_leftovers(it);
-    let leaks = problems.filter(|problem| is_leak(problem)).chain(leftovers.iter().map(String::as_str));
-    check_objects(it, &leaks.collect::<Vec<_>>())
+    leaks.extend(problems.filter(|problem| is_leak(problem)).map(str::to_owned));
+    check_objects(it, |copy| {
+        copy.key.split('/').next_back().is_some_and(|name| leaks.iter().any(|leak| leak.contains(name)))
+    })
 }
 
 /// Returns the keys that the primary region has deleted and the standby's bucket still has. `bodies verify` does not
@@ -120,10 +130,8 @@ pub(super) fn is_leak(problem: &str) -> bool {
     problem.contains("Unreferenced") || problem.contains("Orphan")
 }
 
-fn check_objects(it: &Installation, leaks: &[&str]) -> Result<()> {
+fn check_objects(it: &Installation, has_leaked: impl Fn(&Replica) -> bool) -> Result<()> {
     let history = it.history.borrow();
-    let has_leaked =
-        |key: &str| leaks.iter().any(|leak| key.split('/').next_back().is_some_and(|it| leak.contains(it)));
     let describe = |damage: &DamagedObject| {
         let state = if damage.damaged.is_some() { "damaged" } else { "missing" };
         let now = |copy: &Replica| {
@@ -143,7 +151,7 @@ fn check_objects(it: &Installation, leaks: &[&str]) -> Result<()> {
             copies.join(", ")
         )
     };
-    let open = history.damaged.iter().filter(|it| it.ended.is_none() && !has_leaked(&it.replica.key));
+    let open = history.damaged.iter().filter(|it| it.ended.is_none() && !has_leaked(&it.replica));
     let open: Vec<_> = open.map(describe).collect();
     ensure!(open.is_empty(), open.join("; "));
     Ok(())
