@@ -9,6 +9,7 @@ mod full_voter;
 mod metadata_scrub;
 mod missing_volume;
 pub(crate) mod power_loss;
+mod removal;
 mod replica_comparison;
 mod salvage;
 mod scrub;

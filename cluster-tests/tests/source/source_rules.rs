@@ -313,18 +313,41 @@ const WALL_CLOCK: &[(&str, &str)] = &[
     ("node/cluster/src/", "certificates, tokens"),
 ];
 
-#[test]
-fn wall_clock_is_read_only_where_listed() {
-    let words = ["Timestamp::now", "SystemTime::now", "Utc::now"];
+/// Returns the files of the product that contain one of these words outside their tests.
+fn product_files_with(words: &[&str]) -> Vec<String> {
     let is_test =
         |path: &str| !path.contains("/src/") || path.contains("/tests/") || path.ends_with("tests.rs");
     let found = sources(&["storage", "gateway", "node"]).into_iter().filter(|(path, text)| {
         let code = text.split("#[cfg(test)]\nmod tests").next().expect("at least one part");
         !is_test(path) && words.iter().any(|word| code.contains(word))
     });
-    let found: Vec<String> = found.map(|(path, _)| path).collect();
+    found.map(|(path, _)| path).collect()
+}
+
+#[test]
+fn wall_clock_is_read_only_where_listed() {
+    let found = product_files_with(&["Timestamp::now", "SystemTime::now", "Utc::now"]);
     let unknown = found.iter().filter(|path| !WALL_CLOCK.iter().any(|(known, _)| path.starts_with(known)));
     offenders(unknown.map(|path| format!("{path}: reads the wall clock and is not listed in WALL_CLOCK")));
     let idle = WALL_CLOCK.iter().filter(|(known, _)| !found.iter().any(|path| path.starts_with(known)));
     offenders(idle.map(|(known, _)| format!("{known}: no longer reads the wall clock")));
+}
+
+/// A crash can leave any part of a folder that is removed in place. Other files use `durable_fs::remove_folder`.
+#[test]
+fn folders_are_removed_in_place_only_where_listed() {
+    let mut found = product_files_with(&["remove_dir_all"]);
+    found.sort();
+    let listed = [
+        // No start accepts the folder of an unfinished salvage.
+        "node/server/src/salvage.rs",
+        // The demo's temporary folder.
+        "node/src/demo/environment.rs",
+        // These two rename a folder first.
+        "storage/kv/src/durable_fs.rs",
+        "storage/raft/src/storage/replica_folder.rs",
+        // A start opens only the current tree.
+        "storage/raft/src/storage/trees.rs",
+    ];
+    assert_eq!(found, listed);
 }

@@ -53,6 +53,15 @@ pub fn make_folder(path: &Path) -> io::Result<()> {
     durable_fs::create_folder(path)
 }
 
+/// Removes the remains of folders whose removal was interrupted.
+pub fn finish_removals(data: &Path) {
+    if let Err(error) = durable_fs::finish_removals(data) {
+        // Meaning: unused folders named `.removing-…` stay in the data folder.
+        // Remedy: see `error`, or delete them.
+        tracing::warn!(%error, "cannot delete the remains of a removed folder");
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

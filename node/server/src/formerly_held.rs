@@ -6,6 +6,7 @@ use std::time::Duration;
 use sterna_gateway_delivery::backup_mx::{BackupMx, HoldingStore, Primary};
 use sterna_node_cluster::merge::region_merge::CLEANUP_BATCH;
 use sterna_node_config::Config;
+use sterna_storage_kv::durable_fs;
 use sterna_storage_mail::queue::Queue;
 use sterna_storage_types::{Error, Result};
 use tokio::sync::watch;
@@ -55,7 +56,7 @@ pub(super) async fn hand_over(
         for_api.send_replace(None);
         drop(answering);
         mx.store().database().close().await;
-        if is_empty && let Err(error) = tokio::fs::remove_dir_all(&folder).await {
+        if is_empty && let Err(error) = durable_fs::remove_folder_async(&folder).await {
             // Meaning: an unused folder stays.
             // Remedy: delete `folder`.
             tracing::warn!(%error, folder = %folder.display(), "cannot delete the empty holding store");

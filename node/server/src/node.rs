@@ -115,6 +115,7 @@ impl Node {
         let data = &config.server.data;
         data_folder::make_folder(data)
             .with_context(|| format!("creating the data folder {}", data.display()))?;
+        data_folder::finish_removals(data);
         sterna_node_cluster::damage::restore_node_files(data);
         let tls = tls_files::load_or_create(config)?;
         let cluster = match config.cluster.listen.is_empty() {

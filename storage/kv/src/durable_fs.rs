@@ -1,6 +1,7 @@
-//! Creates folders and replaces files so that they survive a power loss, and locks folders. Other code that creates
-//! a file must itself sync the folder that contains the file.
+//! Creates and removes folders and replaces files so that a power loss leaves them whole, and locks folders. Other
+//! code that creates a file must itself sync the folder that contains the file.
 
+use std::ffi::OsString;
 use std::fs::{self, File};
 use std::io::{self, Write};
 use std::os::unix::fs::OpenOptionsExt;
@@ -9,6 +10,9 @@ use std::path::Path;
 use rustix::fs::{FallocateFlags, StatVfs};
 use rustix::io::Errno;
 use sterna_storage_types::{Error, Result};
+
+/// Precedes the name of a folder while it is removed.
+const REMOVING: &str = ".removing-";
 
 /// Creates a folder with its missing parents, durably. If the folder already exists, its parent is synced
 /// anyway, because the process that created the folder may have been killed before syncing.
@@ -25,6 +29,45 @@ pub fn create_folder(path: &Path) -> io::Result<()> {
         _ => {}
     }
     sync_folder(parent(path))
+}
+
+/// Removes a folder with its content, if it exists. After a crash or an error the folder is either whole or gone: it
+/// is renamed first. [`finish_removals`] removes what is left under the other name.
+pub fn remove_folder(path: &Path) -> io::Result<()> {
+    let mut name = OsString::from(REMOVING);
+    name.push(path.file_name().ok_or(io::ErrorKind::InvalidInput)?);
+    let aside = parent(path).join(name);
+    remove_remains(&aside)?;
+    match fs::rename(path, &aside) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
+        renamed => renamed.and_then(|()| remove_remains(&aside)),
+    }
+}
+
+/// Calls [`remove_folder`] on a thread that may block.
+pub async fn remove_folder_async(path: &Path) -> io::Result<()> {
+    let path = path.to_owned();
+    tokio::task::spawn_blocking(move || remove_folder(&path)).await?
+}
+
+/// Removes what interrupted calls of [`remove_folder`] have left in a folder.
+pub fn finish_removals(parent: &Path) -> io::Result<()> {
+    for entry in fs::read_dir(parent)? {
+        let entry = entry?;
+        if entry.file_name().as_encoded_bytes().starts_with(REMOVING.as_bytes()) {
+            remove_remains(&entry.path())?;
+        }
+    }
+    Ok(())
+}
+
+fn remove_remains(folder: &Path) -> io::Result<()> {
+    if !folder.try_exists()? {
+        return Ok(());
+    }
+    // The new name must be durable before any file is gone.
+    sync_folder(parent(folder))?;
+    fs::remove_dir_all(folder)
 }
 
 /// Syncs a folder, so that the names in it are durable.

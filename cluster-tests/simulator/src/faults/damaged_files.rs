@@ -100,6 +100,7 @@ impl Strike {
             let random = &mut self.random.borrow_mut();
             let is_sound = |path: &Path| {
                 !UNREAD.iter().any(|end| path.to_string_lossy().ends_with(end))
+                    && !path.to_string_lossy().starts_with(".removing-")
                     && !awaits_spare(&data.join(path))
                     && damages.iter().all(|damage| group_of(&damage.path) != group_of(path))
             };

@@ -20,6 +20,7 @@
 
 mod keys;
 mod mail;
+mod removal;
 mod speech;
 
 use std::process::ExitCode;
@@ -57,7 +58,7 @@ impl Task {
 
 fn main() -> ExitCode {
     let Some((workload, task)) = read_arguments() else {
-        say("damage arguments: folder seed life keys|mail commits honest|liar");
+        say("damage arguments: folder seed life keys|mail|removal commits honest|liar");
         return ExitCode::FAILURE;
     };
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build();
@@ -65,6 +66,7 @@ fn main() -> ExitCode {
     let outcome = runtime.block_on(async {
         match workload.as_str() {
             "keys" => keys::run(task).await,
+            "removal" => removal::run(&task),
             _ => mail::run(task).await,
         }
     });

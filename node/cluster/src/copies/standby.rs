@@ -13,7 +13,7 @@ use sterna_gateway_net::log_rate_limit::LogRateLimit;
 use sterna_node_config::{Config, body_storage};
 use sterna_storage_bodies::Bucket;
 use sterna_storage_bodies::objects::ObjectClient;
-use sterna_storage_kv::{Database, LocalConfig, LocalEngine, LocalReplica, read_replica};
+use sterna_storage_kv::{Database, LocalConfig, LocalEngine, LocalReplica, durable_fs, read_replica};
 use sterna_storage_raft::cluster::Regions;
 use sterna_storage_raft::{Channel, Group, NodeId, RequestHandler, Role, Transport};
 use sterna_storage_transfer::standby::{
@@ -103,7 +103,7 @@ pub(crate) fn has_unused_copy(config: &Config, regions: &Regions) -> bool {
 /// Deletes the records of copied bodies from the data folder. No copy may be running.
 pub(crate) fn delete_records(data: &Path) {
     for folder in RECORDS_FOLDERS.map(|name| data.join(name)).into_iter().filter(|folder| folder.exists()) {
-        if let Err(error) = std::fs::remove_dir_all(folder) {
+        if let Err(error) = durable_fs::remove_folder(&folder) {
             // Meaning: unused files stay in the data folder.
             // Remedy: see `error`.
             tracing::warn!(%error, "cannot delete the records of copied bodies");

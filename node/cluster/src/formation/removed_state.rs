@@ -30,7 +30,7 @@ pub(super) fn leave_behind_with(data: &Path, files: &[&str]) -> anyhow::Result<(
     let own = ClusterFolder::below(data).credentials()?.context("the data folder belongs to no node")?;
     let aside = set_aside(data, own.facts.identity, files)?;
     if own.facts.is_frontend() {
-        fs::remove_dir_all(&aside).with_context(|| format!("deleting {}", aside.display()))?;
+        durable_fs::remove_folder(&aside).with_context(|| format!("deleting {}", aside.display()))?;
         tracing::info!("this frontend had left the cluster, joining anew");
     } else {
         // Meaning: the node was replaced while it was off.

@@ -8,7 +8,7 @@ use std::time::Duration;
 use anyhow::Context as _;
 use sterna_node_config::Config;
 use sterna_storage_kv::merge::{MergeReports, UnfinishedMerge, Unmerged};
-use sterna_storage_kv::read_replica;
+use sterna_storage_kv::{durable_fs, read_replica};
 use sterna_storage_raft::NodeId;
 use sterna_storage_raft::ReplicaFolder;
 use sterna_storage_types::{Address, Result, boxed};
@@ -214,8 +214,7 @@ impl OwnPast {
 
     async fn delete(&self, data: &Path, former_node: u64) -> anyhow::Result<()> {
         self.reports.withdraw(former_node).await?;
-        ClusterFolder::below(data).delete_returning()?;
-        tokio::fs::remove_dir_all(data).await?;
+        durable_fs::remove_folder_async(data).await?;
         // Meaning: the regions [change their roles](docs/operate/failover.md#switch-the-primary-region).
         tracing::info!("this node's former state is merged and deleted");
         Ok(())
