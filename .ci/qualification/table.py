@@ -40,7 +40,7 @@ class Table:
         results = {part.name: self.results.get(part.name, Result()) for part in self.parts}
         return {name: result for name, result in results.items() if result.outcome != "not run" or result.rows}
 
-    def origin(self, label: str, value_of: Callable[[Result], str]) -> list[str]:
+    def origin(self, label: str, value_of: Callable[[Result], str], rest: str = "the other parts") -> list[str]:
         """Returns a line with the values of one property. Each value but the most frequent one names its parts."""
         groups: dict[str, list[str]] = {}
         for name, result in self.ran().items():
@@ -50,7 +50,7 @@ class Table:
             return []
         *rare, usual = sorted(groups, key=lambda value: len(groups[value]))
         values = [f"{value} for {', '.join(groups[value])}" for value in rare]
-        return [f"{label}: {'; '.join([*values, f'{usual} for the other parts'] if rare else [usual])}."]
+        return [f"{label}: {'; '.join([*values, f'{usual} for {rest}'] if rare else [usual])}."]
 
     def notes(self) -> list[str]:
         ran = self.ran()
@@ -60,7 +60,7 @@ class Table:
         minutes = sum(result.seconds for result in ran.values()) / 60
         notes = self.origin("Commit", lambda result: result.commit[:8])
         notes += self.origin("Program", lambda result: result.program)
-        notes += self.origin("Database", lambda result: result.database)
+        notes += self.origin("Database", lambda result: result.database, "the other parts on FoundationDB")
         notes += [f"Date: {days[0]}{f' to {days[-1]}' if days[1:] else ''}. Minutes of all parts, without builds: {minutes:.0f}."]
         notes += self.origin("Seed", lambda result: str(result.seed))
         if lengths := [f"`{name}` {describe(result.amounts)}" for name, result in ran.items() if result.amounts]:
