@@ -144,7 +144,8 @@ impl Store {
             starts.pop();
             for at in starts {
                 let index = u64::from_le_bytes(*octets[at + 8..].first_chunk().expect("a header"));
-                if index <= last_purged {
+                // Index 0 is a sync marker, which follows any pause of the writer. Zeros there would be further damage.
+                if (1..=last_purged).contains(&index) {
                     octets[at..at + 32].fill(0);
                 }
             }
