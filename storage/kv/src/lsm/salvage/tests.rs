@@ -85,6 +85,8 @@ impl Store {
         }
         let state = state_of(&database).await;
         database.close().await;
+        // Tables that a compaction has replaced may be deleted only now.
+        drop(database);
         Self { files: files_of(folder.path()), folder, state, backup }
     }
 
