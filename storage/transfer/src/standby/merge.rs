@@ -61,7 +61,8 @@ pub struct MergedMailbox {
     pub disputed: u64,
     /// The unshared mailbox that has taken the messages, because the one with their name has further readers here.
     pub substitute: Option<MailboxName>,
-    /// The dates of the messages that both regions have delivered, and that lack their snooze or keywords here.
+    /// The dates of the messages that both regions have delivered, and that lack their snooze, their keywords
+    /// or their rescue from Trash or Junk here.
     pub incomplete: Vec<Timestamp>,
 }
 
@@ -1117,6 +1118,15 @@ mod tests {
     /// Returns the old and the new primary region, each with one copy of a message in Ann's inbox. A queued message has
     /// one body in both regions, and a repeated hand-over has two. Also returns Ann and Eve.
     async fn delivered_twice(folder: &Path, is_queued: bool) -> ([(Region, Uid); 2], [Account; 2]) {
+        delivered_twice_to("INBOX", folder, is_queued).await
+    }
+
+    /// Like [`delivered_twice`], for the mailbox with this name.
+    async fn delivered_twice_to(
+        name: &str,
+        folder: &Path,
+        is_queued: bool,
+    ) -> ([(Region, Uid); 2], [Account; 2]) {
         let text = "delivered twice";
         let south = Region::over(Database::new(MemoryEngine::new()), folder).await;
         let ann = south.create_ann().await;
@@ -1127,7 +1137,7 @@ mod tests {
         let held = south.mail.record_with_expunged(eve.id, holder, uid).await.expect("reads");
         let north = Region::over(copy_of(&south.database).await, folder).await;
         north.promote().await;
-        let inbox = south.mailbox(&ann, "INBOX").await;
+        let mailbox = south.mailbox(&ann, name).await;
         let mut uids = Vec::new();
         for region in [&south, &north] {
             if is_queued {
@@ -1138,10 +1148,10 @@ mod tests {
                     flags: Flags::default(),
                     internal_date: held.internal_date,
                 };
-                let added = region.mail.append(ann.id, inbox, vec![message], Quota::default());
+                let added = region.mail.append(ann.id, mailbox, vec![message], Quota::default());
                 uids.push(added.await.expect("appends").uids[0]);
             } else {
-                uids.push(region.add(&ann, inbox, text).await);
+                uids.push(region.add(&ann, mailbox, text).await);
             }
         }
         ([(south, uids[0]), (north, uids[1])], [ann, eve])
@@ -1181,7 +1191,7 @@ mod tests {
     fn twin_line(folder: &str) -> String {
         format!(
             "message of 2027-01-15 08:00:00 UTC in {folder} of ann@a.example: delivered in both regions, and \
-             lacks the snooze or keywords of the gap"
+             lacks the folder, snooze or keywords of the gap"
         )
     }
 
@@ -1257,6 +1267,53 @@ mod tests {
                 assert_eq!(north.merge_all(&south, folder.path()).await.unmerged, [], "queued: {is_queued}");
                 assert_eq!(north.texts(&ann, "INBOX").await.len(), usize::from(is_touched));
                 assert_eq!(north.texts(&ann, "Trash").await.len(), usize::from(!is_touched));
+            }
+        }
+    }
+
+    #[tokio::test]
+    async fn rescue_of_twin_from_junk_is_applied_or_reported() {
+        // Whether the gap copies instead of moving, and to where; whether the message is read here; whether it is reported.
+        let cases = [
+            (false, "INBOX", false, false),
+            (false, "INBOX", true, true),
+            (true, "INBOX", false, true),
+            (false, "Trash", true, false),
+        ];
+        for (is_queued, case) in
+            [false, true].into_iter().flat_map(|is_queued| cases.map(|case| (is_queued, case)))
+        {
+            let (is_copied, name, is_read, is_reported) = case;
+            let folder = tempfile::tempdir().expect("a folder");
+            let ([(south, _), (north, _)], [ann, _]) =
+                delivered_twice_to("Junk", folder.path(), is_queued).await;
+            let junk = south.mailbox(&ann, "Junk").await;
+            let to = south.mailbox(&ann, name).await;
+            let all = UidSet::all();
+            if is_copied {
+                let from = MailboxKey { account: ann.id, mailbox: junk };
+                south.mail.copy(from, to, &all, Quota::default()).await.expect("copies");
+            } else {
+                south.mail.move_messages(ann.id, junk, to, &all).await.expect("moves");
+            }
+            if is_read {
+                let change = FlagChange::Add(Flags::system(&[SystemFlag::Seen]));
+                north.mail.store_flags(ann.id, junk, &all, &change, None).await.expect("stores");
+            }
+            for _ in 0..2 {
+                let lines = merged_lines(&north, &south, folder.path()).await;
+                assert_eq!(
+                    lines,
+                    Vec::from_iter(is_reported.then(|| twin_line(name))),
+                    "{is_queued}, {case:?}"
+                );
+                let is_moved = !is_copied && !is_read;
+                assert_eq!(north.texts(&ann, "Junk").await.is_empty(), is_moved, "{is_queued}, {case:?}");
+                assert_eq!(
+                    north.texts(&ann, name).await.len(),
+                    usize::from(is_moved),
+                    "{is_queued}, {case:?}"
+                );
             }
         }
     }

@@ -25,7 +25,7 @@ pub struct MergedAccounts {
     /// not merged.
     pub missing: Vec<(Address, u64)>,
     /// Accounts that are deleted or have lost their address to another, so that their messages are not merged. Also
-    /// accounts with disputed messages, mailboxes with a substitute, and twins that lack their snooze or keywords.
+    /// accounts with disputed messages, mailboxes with a substitute, and twins that lack their folder, snooze or keywords.
     pub unmerged: Vec<Unmerged>,
 }
 
@@ -102,7 +102,7 @@ impl AccountMerge<'_> {
 fn twin_line(address: &Address, mailbox: &MailboxName, date: Timestamp) -> Unmerged {
     let DateTime { day: Day { year, month, day }, hour, minute, second } = DateTime::from_timestamp(date);
     let date = format!("{year:04}-{month:02}-{day:02} {hour:02}:{minute:02}:{second:02} UTC");
-    let change = "delivered in both regions, and lacks the snooze or keywords of the gap";
+    let change = "delivered in both regions, and lacks the folder, snooze or keywords of the gap";
     Unmerged::change(format!("message of {date} in {mailbox} of {address}"), change)
 }
 

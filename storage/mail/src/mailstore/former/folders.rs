@@ -101,7 +101,7 @@ pub(super) async fn is_in_both(here: &Database, former: &Database, account: Acco
 }
 
 /// Returns whether the name is that of Trash or Junk among `all`, or is below one of them.
-fn expires(all: &[(MailboxId, MailboxRecord)], name: &MailboxName) -> bool {
+pub(super) fn expires(all: &[(MailboxId, MailboxRecord)], name: &MailboxName) -> bool {
     all.iter().any(|(_, record)| {
         matches!(record.special_use, Some(SpecialUse::Trash | SpecialUse::Junk))
             && (*name == record.name || name.is_inferior_to(&record.name))

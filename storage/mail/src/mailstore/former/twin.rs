@@ -1,6 +1,6 @@
 //! Gives a message that both regions have delivered the flags, the snooze and the mailbox that it has got in the former
-//! primary region. Deletes no message. Only a lost snooze or lost keywords are reported: deletions and moves are common,
-//! and their report would make an ordinary failover wait for the operator.
+//! primary region. Deletes no message. Only a lost snooze, lost keywords or a lost rescue from Trash or Junk are reported:
+//! deletions and other moves are common, and their report would make an ordinary failover wait for the operator.
 
 use sterna_storage_kv::merge::compare::unless_permanent;
 use sterna_storage_types::{
@@ -8,10 +8,12 @@ use sterna_storage_types::{
 };
 
 use super::decide::{undeleted, unite, united};
+use super::folders::expires;
 use super::older_copies::Copies;
 use crate::mailstore::commands::merged_copies::{CopyChanges, MarkedChanges};
 use crate::mailstore::message::KEYWORDS_PER_MESSAGE;
 use crate::mailstore::records::import::IMPORTS;
+use crate::mailstore::records::mailbox::all_mailboxes;
 use crate::mailstore::records::snooze::return_time;
 use crate::mailstore::{MailStore, MessageMetadata};
 
@@ -38,7 +40,7 @@ pub struct MergedTwin<'a> {
 }
 
 impl MergedTwin<'_> {
-    /// The content of the mark of a copy that has lost its snooze or keywords. Each repetition of a merge reports it.
+    /// The content of the mark of a copy that has lost its snooze, keywords or rescue. Each repetition of a merge reports it.
     pub const INCOMPLETE: ImportId = ImportId([0; 16]);
 
     fn is_snoozed(&self) -> bool {
@@ -57,6 +59,18 @@ impl MergedTwin<'_> {
             && !there.is_withheld()
             && !here.shown.is_empty()
             && here.shown.iter().all(|own| return_time(&own.flags).is_none())
+    }
+
+    /// Returns the mailbox of the only copy here, if that is still where it was delivered, and the former region has moved
+    /// or copied the message out of that mailbox.
+    fn left_mailbox(&self, here: &Copies, there: &Copies) -> Option<MailboxId> {
+        let [own] = &here.shown[..] else { return None };
+        let gone = there.gone.iter().map(|gone| gone.place().0);
+        let has_left = own.mailbox != self.record.mailbox
+            && gone.chain(there.shown.iter().map(|copy| copy.mailbox)).any(|mailbox| mailbox == own.mailbox);
+        let is_wanted =
+            [&own.flags, &self.record.flags].iter().all(|flags| !flags.contains(SystemFlag::Deleted));
+        (has_left && is_wanted && here.gone.is_empty() && !there.is_withheld()).then_some(own.mailbox)
     }
 
     /// Returns the move to the copy's mailbox, if each region has one copy, and the one here was never moved. Only a
@@ -84,29 +98,41 @@ impl MergedTwin<'_> {
 impl MailStore {
     /// Applies what `former` has done with a message that has arrived here too, except for `\Deleted`. At a limit,
     /// only adds the system flags. A commit that changes the message [marks](Self::mark_merged) the copy too.
-    /// Returns whether the snooze or the keywords are lost. The caller must mark the copy unless they are.
+    /// Returns whether the snooze, the keywords or the rescue are lost. The caller must mark the copy unless they are.
     pub async fn merge_twin(&self, former: &Self, twin: MergedTwin<'_>) -> Result<bool> {
         let there = Copies::read(former, &former.inner.db, twin.record.account, twin.record.body).await?;
-        if there.gone.is_empty() && undeleted(&twin.record.flags) == Flags::default() {
+        if there.gone.is_empty()
+            && there.shown.len() <= 1
+            && undeleted(&twin.record.flags) == Flags::default()
+        {
             return Ok(false);
         }
         let mut is_at_limit = false;
         let mut attempt = 1;
         loop {
-            match self.try_merge_twin(twin, &there, is_at_limit).await {
+            match self.try_merge_twin(former, twin, &there, is_at_limit).await {
                 // A user has changed a copy or deleted its mailbox since it was read.
                 Err(Error::Changed(_) | Error::NotFound(_)) if attempt < TWIN_ATTEMPTS => attempt += 1,
                 Err(error @ Error::TooLarge(_)) if !is_at_limit => {
                     unless_permanent(Err(error))?;
                     is_at_limit = true;
                 }
-                Err(error) => return unless_permanent(Err(error)).map(|()| twin.has_keywords()),
+                Err(error) => {
+                    let is_moved_or_copied = there.gone.len() + there.shown.len() > 1;
+                    return unless_permanent(Err(error)).map(|()| twin.has_keywords() || is_moved_or_copied);
+                }
                 Ok(is_incomplete) => return Ok(is_incomplete),
             }
         }
     }
 
-    async fn try_merge_twin(&self, twin: MergedTwin<'_>, there: &Copies, is_at_limit: bool) -> Result<bool> {
+    async fn try_merge_twin(
+        &self,
+        former: &Self,
+        twin: MergedTwin<'_>,
+        there: &Copies,
+        is_at_limit: bool,
+    ) -> Result<bool> {
         let MergedTwin { record, id, account, domain, body, .. } = twin;
         let mark = IMPORTS.at(account, id).get_snapshot(&mut self.inner.db.begin()).await?;
         if let Some(mark) = mark {
@@ -114,13 +140,14 @@ impl MailStore {
         }
         let here = Copies::read(self, &self.inner.db, account, body).await?;
         let mut moved = twin.moved(&here, there).filter(|_| !is_at_limit);
-        let mut loses_snooze = moved.is_none() && twin.lacks_snooze(&here, there);
+        let mut loses_place = moved.is_none()
+            && (twin.lacks_snooze(&here, there) || self.lacks_rescue(former, twin, &here, there).await?);
         // The folder of another node may have supplied the message, in a later state.
-        if (moved.is_some() || loses_snooze) && self.merged_body(record.body, domain).await? == Some(body) {
+        if (moved.is_some() || loses_place) && self.merged_body(record.body, domain).await? == Some(body) {
             moved = None;
-            loses_snooze = false;
+            loses_place = false;
         }
-        let is_incomplete = (is_at_limit && twin.has_keywords()) || loses_snooze;
+        let is_incomplete = (is_at_limit && twin.has_keywords()) || loses_place;
         let mut flags = undeleted(&record.flags);
         if is_at_limit {
             flags.keywords.clear();
@@ -132,5 +159,24 @@ impl MailStore {
             Box::pin(self.change_merged_copies(account, &batch)).await?;
         }
         Ok(is_incomplete)
+    }
+
+    /// Returns whether the message would expire in Trash or Junk here, although the former region has taken it out.
+    async fn lacks_rescue(
+        &self,
+        former: &Self,
+        twin: MergedTwin<'_>,
+        here: &Copies,
+        there: &Copies,
+    ) -> Result<bool> {
+        let Some(left) = twin.left_mailbox(here, there) else { return Ok(false) };
+        Ok(self.lets_mail_expire(twin.account, left).await?
+            && !former.lets_mail_expire(twin.record.account, twin.record.mailbox).await?)
+    }
+
+    /// Returns whether a mailbox is Trash or Junk, or is below one of them.
+    async fn lets_mail_expire(&self, account: AccountId, mailbox: MailboxId) -> Result<bool> {
+        let all = all_mailboxes(&mut self.inner.db.begin(), account).await?;
+        Ok(all.iter().any(|(id, record)| *id == mailbox && expires(&all, &record.name)))
     }
 }
