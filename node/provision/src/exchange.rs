@@ -7,7 +7,7 @@ use sterna_gateway_login::LdapEntry;
 use sterna_storage_directory::GroupSenders;
 use sterna_storage_types::{Address, DomainName};
 
-use crate::ldap_members::{Membership, normalized};
+use crate::ldap_members::{Counted, Membership, normalized};
 use crate::problem::{Omission, Problem};
 use crate::source::{Entry, ListedSender, SenderRules};
 
@@ -131,7 +131,8 @@ impl<'a> Restrictions<'_, 'a> {
         let group = self.group;
         let needs_login = flag(group, NEEDS_LOGIN);
         let is_moderated = flag(group, IS_MODERATED) == Some(true);
-        let refused = self.senders(dns(group, &REFUSED))?;
+        // In doubt, a sender is refused.
+        let refused = self.senders(dns(group, &REFUSED), Counted::WithPrimary)?;
         let mut rules = SenderRules {
             class: needs_login.map(|needs| if needs { GroupSenders::Domain } else { GroupSenders::Anyone }),
             refuses_too_many: refused.is_none(),
@@ -144,7 +145,7 @@ impl<'a> Restrictions<'_, 'a> {
         if is_moderated {
             self.left_out.push(Omission::Moderated.of(&group.dn, ""));
             if !listed.is_empty() {
-                only = self.senders(listed)?;
+                only = self.senders(listed, Counted::Listed)?;
                 if only.is_none() {
                     return Ok(SenderRules {
                         class: Some(GroupSenders::Named),
@@ -162,7 +163,7 @@ impl<'a> Restrictions<'_, 'a> {
         let (itself, others): (Vec<&str>, Vec<&str>) =
             listed.into_iter().partition(|dn| only.is_none() && normalized(dn) == own);
         rules.class = Some(if itself.is_empty() { GroupSenders::Named } else { GroupSenders::Members });
-        let Some(mut allowed) = self.senders(others)? else {
+        let Some(mut allowed) = self.senders(others, Counted::Listed)? else {
             return Ok(SenderRules { allows_too_many: true, ..rules });
         };
         if let Some(only) = &only {
@@ -175,8 +176,8 @@ impl<'a> Restrictions<'_, 'a> {
     }
 
     /// Returns the senders behind these DNs, or `None` if they are too many.
-    fn senders(&mut self, dns: Vec<&'a str>) -> Result<Option<Vec<ListedSender>>, String> {
-        let Some(members) = self.membership.listed(dns, LISTED_SENDERS)? else {
+    fn senders(&mut self, dns: Vec<&'a str>, counted: Counted) -> Result<Option<Vec<ListedSender>>, String> {
+        let Some(members) = self.membership.listed(dns, counted, LISTED_SENDERS)? else {
             self.left_out.push(Omission::TooManySenders.of(&self.group.dn, LISTED_SENDERS));
             return Ok(None);
         };
@@ -210,7 +211,9 @@ mod tests {
     /// Returns the rules of the group `cn=all`, and the reasons of its omissions, as one line.
     fn rules(values: &[(&str, &str)]) -> String {
         let address = |name: &str| format!("{name}@a.example").parse::<Address>().expect("an address");
-        let users = [found("cn=ann", &[]), found("cn=bob", &[])];
+        // Both have the primary group 7, but in different domains.
+        let users = [("cn=ann", "one\x01\0\0\0"), ("cn=bob", "two\x02\0\0\0")]
+            .map(|(dn, sid)| found(dn, &[("objectSid", sid), ("primaryGroupID", "7")]));
         let entries = ["ann", "bob"].map(|name| Entry {
             id: name.into(),
             address: Some(address(name)),
@@ -220,6 +223,8 @@ mod tests {
             found("cn=all", values),
             found("cn=board", &[("member", "cn=inner"), ("member", "cn=guest")]),
             found("cn=inner", &[("member", "cn=bob"), ("member", "cn=board")]),
+            found("cn=temps", &[("objectSid", "one\x07\0\0\0")]),
+            found("cn=outer", &[("member", "cn=temps")]),
             found("cn=staff", &vec![("member", "cn=ann"); LISTED_SENDERS + 1]),
         ];
         let mut membership = Membership::new(&users, &entries, &groups);
@@ -266,6 +271,13 @@ mod tests {
             let values = [(IS_MODERATED, "TRUE"), (UNMODERATED[0], unmoderated), ("authOrig", "cn=bob")];
             assert_eq!(rules(&values), expected);
         }
+    }
+
+    #[test]
+    fn refused_group_includes_its_primary_members() {
+        assert_eq!(rules(&[("dLMemRejectPerms", "cn=temps")]), "None -ann");
+        assert_eq!(rules(&[("dLMemRejectPerms", "cn=outer")]), "None -ann");
+        assert_eq!(rules(&[("dLMemSubmitPerms", "cn=temps")]), "Some(Named)");
     }
 
     #[test]

@@ -12,7 +12,7 @@ use sterna_storage_directory::DetailsChange;
 use sterna_storage_types::{Address, DomainName};
 
 use crate::exchange::{self, Restrictions};
-use crate::ldap_members::{MEMBER_ATTRIBUTES, Membership, normalized};
+use crate::ldap_members::{MEMBER_ATTRIBUTES, Membership, PRIMARY_GROUP, SID, normalized};
 use crate::problem::{Omission, Problem, Reason};
 use crate::source::{Entry, Wanted};
 
@@ -44,8 +44,8 @@ pub(crate) async fn read(source: &LdapSource) -> Result<Wanted, String> {
 async fn search(source: &LdapSource) -> Result<Wanted, String> {
     let sync = source.sync.clone();
     let domains = source.connection.domains.clone();
-    let of_users = attributes(&sync, &["uid"]);
-    let of_groups = attributes(&sync, &["cn", "memberUid", MEMBER_ATTRIBUTES[0], MEMBER_ATTRIBUTES[1]]);
+    let of_users = attributes(&sync, &["uid", SID, PRIMARY_GROUP]);
+    let of_groups = attributes(&sync, &["cn", SID, "memberUid", MEMBER_ATTRIBUTES[0], MEMBER_ATTRIBUTES[1]]);
     let mut searcher = LdapSearcher::connect(&source.connection, source.reader.as_ref()).await?;
     let users = searcher.search(&sync.user_base, &sync.user_filter, &of_users).await?;
     let groups = match sync.groups {
