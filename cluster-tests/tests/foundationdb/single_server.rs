@@ -28,9 +28,9 @@ fn database_of_earlier_release_opens_and_gets_stripes() {
         let before = (mail::messages(&server, "ann"), mail::numbers(&server, "ann"));
         let prefix = &shared.database.prefix;
         let prepared = format!("move_to = \"foundationdb\"\nnew_prefix = \"{prefix}2\"\nprefix = {prefix:?}");
-        // 0.1 can crash after its shutdown, also on the test double. What counts is the data that it leaves.
+        // On a real FoundationDB, 0.1 crashes after its shutdown. It can also end with a failure on the test double.
         server.terminate();
-        server.wait();
+        assert!(server.wait().success() || TestDatabase::is_real() || binary::first_release() == Some(old));
         server.install(binary::sterna());
         server.reconfigure(&format!("prefix = {prefix:?}"), &prepared);
         server.run();
