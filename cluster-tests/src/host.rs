@@ -3,6 +3,7 @@
 use std::env;
 use std::fs::{self, File};
 use std::net::{Ipv4Addr, TcpListener};
+use std::ops::Range;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicU16, Ordering};
 use std::time::{Duration, Instant};
@@ -12,10 +13,13 @@ use parking_lot::Mutex;
 /// Default timeout. It is long because CI machines are slow and shared.
 pub const TIMEOUT: Duration = Duration::from_secs(60);
 
-/// The tests' ports are below the ephemeral range, so that no client takes one before the server binds it.
+/// The tests' ports are below those of `sterna demo` and the ephemeral range, so that no demo and no client takes one
+/// before the server binds it.
 const FIRST_PORT: u16 = 12_000;
-const BLOCKS: u16 = 200;
+const BLOCKS: u16 = 130;
 const BLOCK_PORTS: u16 = 100;
+/// The ports that [`free_port`] chooses from.
+pub const TEST_PORTS: Range<u16> = FIRST_PORT..FIRST_PORT + BLOCKS * BLOCK_PORTS;
 
 /// Returns a TCP port that is free on loopback. No other test process gets it while this one runs, and this one
 /// gets it again only after thousands of others.

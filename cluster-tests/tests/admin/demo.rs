@@ -102,6 +102,11 @@ fn demo_stops_on_ctrl_c_from_pipe() {
     demo.keys.write_all(b"x\x03").expect("a pipe");
     demo.ends();
     assert!(demo.shown.iter().any(|line| line.contains("Ready in")), "{:?}", demo.shown);
+    // The demo must not take a port that another test has chosen and not yet bound.
+    let url = demo.shown.iter().find_map(|line| line.split_once("pop3s://localhost:")).expect("a URL").1;
+    let port: u16 =
+        url.split(|c: char| !c.is_ascii_digit()).next().unwrap_or_default().parse().expect("a port");
+    assert!(!host::TEST_PORTS.contains(&port), "{port}");
 }
 
 #[test]

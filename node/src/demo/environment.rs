@@ -15,8 +15,8 @@ use super::client::Endpoint;
 pub(super) const DOMAIN: &str = "demo.test";
 
 /// The ports that the demo chooses from. They are below the ephemeral range, so that no outgoing connection
-/// takes a demo server's port while that server is down.
-const PORT_RANGE: Range<u16> = 10_000..32_000;
+/// takes a demo server's port while that server is down. The servers of the tests have the ports below them.
+const PORT_RANGE: Range<u16> = 25_000..32_000;
 
 /// One of the two users.
 #[derive(Debug, Clone)]
