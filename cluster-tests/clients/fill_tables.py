@@ -212,11 +212,22 @@ def mailboxes() -> None:
     pop.quit()
 
 
+def query_emails(user: User, **arguments: object) -> None:
+    """Repeats Email/query while the mail is being indexed, which can outlast a request on a busy machine."""
+
+    def is_answered() -> bool:
+        error = user.error("Email/query", **arguments)
+        assert error in (None, "serverUnavailable"), error
+        return error is None
+
+    wait_for("the index of Emails", is_answered)
+
+
 def large_mailboxes() -> None:
     """Makes a checkpoint, an Email with more copies than its record lists, and an insert of several transactions."""
     carl = User(CARL)
     imap(carl, append("INBOX", [message("copied")]), "SELECT INBOX", *["COPY 1:* INBOX"] * 11, "COPY 1:2001 Archive")
-    carl.call("Email/query", limit=1)
+    query_emails(carl, limit=1)
     imap(User(DORA), "RENAME INBOX Former")
 
 
@@ -328,16 +339,16 @@ def shares() -> None:
     for owner, mailbox, user in ((ann, "Work", bob), (bob, "Plans", ann)):
         imap(owner, *(f"SETACL {mailbox} {grantee} lrs" for grantee in (user.address, "team@example.test", "anyone")))
         shared = f'"Other Users/{owner.address}/{mailbox}"'
-        user.call("Email/query", accountId=owner.id)
+        query_emails(user, accountId=owner.id)
         imap(user, f"SELECT {shared}", "STORE 1 +FLAGS (\\Seen)", "STORE 1 -FLAGS (\\Seen)", f"UNSUBSCRIBE {shared}")
-        user.call("Email/query", accountId=owner.id)
+        query_emails(user, accountId=owner.id)
         sterna(f"calendar share {owner.address} {mailbox.lower()} --with {user.address}")
         guest = dav(user.address)
         guest.colour(guest.shared_calendar(), "#FF0000FF")
 
 
-def push(address: str, method: str, **arguments: object) -> Object:
-    return User(address).request([(f"PushSubscription/{method}", arguments)])["methodResponses"][0][1]
+def push(user: User, method: str, **arguments: object) -> Object:
+    return user.request([(f"PushSubscription/{method}", arguments)])["methodResponses"][0][1]
 
 
 def log_in_with_second_factor() -> None:
@@ -358,11 +369,12 @@ def access() -> None:
     sterna(f"group add-member team@example.test {ANN}")
     sterna(f"account role {ANN} --domains example.test")
     shares()
-    for address in (ANN, BOB):
-        assert push(address, "set", create={"new": {"deviceClientId": "phone", "url": SETUP["receiver"]}})["created"]
     log_in_with_second_factor()
     sterna(f"account token {ANN} --add script --read-only")
-    sterna(f"account app-password {ANN} --add phone")
+    # The second factor would revoke a subscription that was made with her password.
+    phone = User(ANN, sterna(f"account app-password {ANN} --add phone")["password"])
+    for user in (phone, User(BOB)):
+        assert push(user, "set", create={"new": {"deviceClientId": "phone", "url": SETUP["receiver"]}})["created"]
     sterna(f"account password {ANN} --link")
     sterna(f"account login-link {ANN}")
     recovery = f"/accounts/{ANN}/recovery-address"
@@ -394,7 +406,8 @@ def gap() -> None:
         put_script(owner, "gap")
     api("PUT", "/domains/other.test/logo", LOGO)
     imap(User(BOB), 'SETMETADATA Plans (/private/comment "Gap")')
-    assert push(BOB, "set", destroy=[subscription["id"] for subscription in push(BOB, "get")["list"]])["destroyed"]
+    phone = User(BOB)
+    assert push(phone, "set", destroy=[subscription["id"] for subscription in push(phone, "get")["list"]])["destroyed"]
     for line in (
         f"account second-factor {ANN} --remove",
         f"account login-link {ANN}",

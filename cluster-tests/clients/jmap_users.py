@@ -37,15 +37,16 @@ def deliver(address: str, message: bytes, node: int = 0) -> None:
 
 
 class User:
-    def __init__(self, name: str) -> None:
+    def __init__(self, name: str, password: str | None = None) -> None:
         self.address = name if "@" in name else f"{name}@{SETUP['domain']}"
+        self.password = password or SETUP["password"]
         self.connections: dict[int, imaplib.IMAP4] = {}
         session = self.session()
         self.id = session["primaryAccounts"][URN + "mail"]
         self.using = list(session["capabilities"])
 
     def http(self, path: str, body: bytes | None = None, node: int = 0) -> tuple[int, bytes]:
-        login = b64encode(f"{self.address}:{SETUP['password']}".encode()).decode()
+        login = b64encode(f"{self.address}:{self.password}".encode()).decode()
         headers = {"Authorization": "Basic " + login, "Content-Type": "application/json"}
         connection = HTTPConnection("127.0.0.1", SETUP["nodes"][node]["http"], timeout=60)
         try:
@@ -86,7 +87,7 @@ class User:
         if node not in self.connections:
             context = ssl.create_default_context(cafile=SETUP["nodes"][node]["authority"])
             imap = imaplib.IMAP4_SSL("localhost", SETUP["nodes"][node]["imaps"], ssl_context=context, timeout=60)
-            imap.login(self.address, SETUP["password"])
+            imap.login(self.address, self.password)
             self.connections[node] = imap
         return self.connections[node]
 
