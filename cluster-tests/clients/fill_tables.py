@@ -371,7 +371,7 @@ def access() -> None:
     shares()
     log_in_with_second_factor()
     sterna(f"account token {ANN} --add script --read-only")
-    # The second factor would revoke a subscription that was made with her password.
+    # A new second factor revokes all subscriptions, so hers is made afterwards, and needs an app password.
     phone = User(ANN, sterna(f"account app-password {ANN} --add phone")["password"])
     for user in (phone, User(BOB)):
         assert push(user, "set", create={"new": {"deviceClientId": "phone", "url": SETUP["receiver"]}})["created"]

@@ -67,6 +67,9 @@ impl Trial {
         let (id, lines) = report(&self.main.server);
         let gap = Change { before: &before, after: &after };
         self.expect(&promoted, &|change| promises::merge(gap, change, &lines));
+        // The gap has revoked ann's subscription, which changes this table even if it is not merged.
+        let bob = self.id_of("bob@example.test");
+        self.expect(&promoted, &|change| promises::merge_of_account(change, "PUSH_SUBSCRIPTIONS", bob));
         let merged = self.surroundings.as_client(&self.main.server, "look");
         self.broken.extend(in_gap.compare(&merged, Operation::Merge, &[]));
         self.main.cli(&format!("region confirm {id} --accept-loss"));

@@ -81,8 +81,12 @@ impl Trial {
         self.broken.extend(observer.seen.problems.iter().cloned());
     }
 
+    pub(super) fn id_of(&self, address: &str) -> u64 {
+        json(&self.main.server, &["account", "show", address])["id"].as_u64().expect("an id")
+    }
+
     fn ann(&self) -> u64 {
-        json(&self.main.server, &["account", "show", ANN])["id"].as_u64().expect("an id")
+        self.id_of(ANN)
     }
 
     /// Waits until no task is due, and no lasting pair has changed between two writes of the store clock. A slow server

@@ -292,6 +292,14 @@ pub(super) fn merge(gap: Change, change: Change, report: &[String]) -> Vec<Strin
     })
 }
 
+/// Demands that a merge has changed the pairs of one account in the table of this name.
+pub(super) fn merge_of_account(change: Change, name: &str, account: u64) -> Vec<String> {
+    each_table(Operation::Merge, &|table| {
+        let is_merged = || owned(change.before, table, account) != owned(change.after, table, account);
+        unless(table.name != name || is_merged(), "nothing of the account was merged")
+    })
+}
+
 /// Demands that each table has had a pair, except for those that are listed with a reason.
 pub(super) fn coverage(engine: Engine, filled: &BTreeSet<&'static str>) -> Vec<String> {
     let problem = |table: &Schema| match (exceptions::filled(table.name), filled.contains(table.name)) {
