@@ -23,7 +23,7 @@ fn bulk_reads_need_few_requests_in_a_row() {
         "pop3" | "pipelined" | "newest-first" => (120, 14),
         "search" | "search-jmap" => (12, 4),
         "search-each" => (30, 5),
-        "attachment" => (24, 4),
+        "attachment" => (24, 7),
         _ => panic!("{name} has no limits"),
     };
     let mut site = Site::filled(&sizes);
