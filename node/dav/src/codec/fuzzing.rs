@@ -15,10 +15,12 @@ pub fn tree_octets(document: &[u8]) -> usize {
 pub fn check_request(input: &[u8]) {
     if let Ok(root) = parse(input) {
         let _ = (Wanted::of(&root), calendar_filter(&root), card_filter(&root));
-        // The encoding declares a namespace at each use, which can exceed a limit.
+        // The encoding escapes a namespace and declares it at each use, which can exceed a limit.
         match parse(root.to_document().as_bytes()) {
             Ok(again) => assert_eq!(again, root),
-            Err(reason) => assert!(reason.contains("too many"), "{reason}"),
+            Err(reason) => {
+                assert!(reason.contains("too many") || reason == "a namespace is too long", "{reason}")
+            }
         }
     }
     let text = String::from_utf8_lossy(input);

@@ -4,6 +4,7 @@
 use axum::http::StatusCode;
 use sterna_gateway_calendar::{new_calendar, zone};
 use sterna_node_groupware::{Collection, Error, property};
+use sterna_storage_groupware::PROPERTIES_OCTETS;
 
 use super::live::{all_names, list, text};
 use crate::codec::element::{APPLE, CALDAV, CARDDAV, DAV, Element, Name, dav, element};
@@ -100,7 +101,8 @@ impl Instruction<'_> {
             None if given.name.namespace == DAV || all_names().any(|live| live == given.name) => {
                 return Err(protected());
             }
-            None => (dead_key(prefix, &given.name), Some(given.to_document())),
+            None if is_removal => (dead_key(prefix, &given.name), None),
+            None => (dead_key(prefix, &given.name), Some(dead_value(given)?)),
         };
         Ok((key, value.filter(|_| !is_removal)))
     }
@@ -120,6 +122,43 @@ impl Instruction<'_> {
     }
 }
 
+/// Returns the XML that is stored for a dead property. Its escapes and namespace declarations can exceed a limit of the
+/// parser that the request has kept. Such a property could not be read again, so it is refused.
+fn dead_value(given: &Element) -> Result<String> {
+    let document = given.to_document();
+    // The store refuses a longer one.
+    if document.len() <= PROPERTIES_OCTETS {
+        parse(document.as_bytes()).map_err(|reason| Refusal::new(StatusCode::CONFLICT, reason))?;
+    }
+    Ok(document)
+}
+
 pub(crate) fn protected() -> Refusal {
     Refusal::violates(dav("cannot-modify-protected-property"), "the property cannot be changed")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn change(document: &str, is_removal: bool) -> Result<(String, Option<String>)> {
+        Instruction { property: &parse(document.as_bytes()).expect("valid"), is_removal }.change("")
+    }
+
+    #[test]
+    fn dead_property_is_stored_only_if_it_can_be_read() {
+        let with_quotes = |count| format!("<a xmlns='urn:{}'/>", "\"".repeat(count));
+        let with_attributes = |count| {
+            let attributes: String = (0..count).map(|index| format!(" o:a{index}=''")).collect();
+            format!("<a xmlns='urn:a' xmlns:o='urn:o'{attributes}/>")
+        };
+        for document in [with_quotes(10), with_attributes(10)] {
+            let stored = change(&document, false).expect("accepted").1.expect("a value");
+            assert_eq!(parse(stored.as_bytes()), parse(document.as_bytes()));
+        }
+        for document in [with_quotes(100), with_attributes(40)] {
+            assert_eq!(change(&document, false).expect_err(&document).status, StatusCode::CONFLICT);
+            assert_eq!(change(&document, true).expect("removed").1, None);
+        }
+    }
 }
