@@ -185,3 +185,13 @@ fn outbox_answers_with_busy_times_of_colleagues() {
     assert!(answers[1].text_of("request-status").starts_with("3.7"));
     assert_eq!(ask(&bob.address).refusal(), (403, "valid-organizer".into()));
 }
+
+#[test]
+fn property_that_cannot_be_read_again_is_refused() {
+    let server = TestServer::start(&["ann"]);
+    let ann = DavClient::new(&server, "ann");
+    let path = calendar(&ann, "work");
+    let property = format!("<a xmlns='urn:{}'/>", "\"".repeat(100));
+    let answer = ann.send("PROPPATCH", &path, &[], &set_properties(&property)).expect(207).xml();
+    assert_eq!(answer.text_of("status"), "HTTP/1.1 409 Conflict");
+}

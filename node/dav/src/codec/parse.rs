@@ -5,7 +5,7 @@ use std::borrow::Cow;
 
 use quick_xml::escape::{resolve_predefined_entity, unescape};
 use quick_xml::events::{BytesStart, Event};
-use quick_xml::name::{LocalName, NamespaceResolver, ResolveResult};
+use quick_xml::name::{LocalName, NamespaceError, NamespaceResolver, ResolveResult};
 use quick_xml::{NsReader, XmlVersion};
 
 use super::element::{Element, Name, PREFIXES, is_allowed};
@@ -58,7 +58,12 @@ pub(crate) fn parse(document: &[u8]) -> Result<Element, Reason> {
     let mut open = vec![Element::default()];
     let mut nodes = 0;
     loop {
-        let event = reader.read_event().map_err(|_| MALFORMED)?;
+        let event = reader.read_event().map_err(|error| match error {
+            quick_xml::Error::Namespace(NamespaceError::TooManyBindings(_)) => {
+                "the XML has too many namespaces"
+            }
+            _ => MALFORMED,
+        })?;
         match event {
             Event::Start(tag) => {
                 let element = start(reader.resolver(), &tag)?;
@@ -210,6 +215,9 @@ mod tests {
         assert_eq!(parse(wide.as_bytes()), Err("the XML has too many elements"));
         let attributes: String = (0..=DAV_XML_ATTRIBUTES).map(|index| format!(" a{index}=''")).collect();
         assert!(parse(format!("<a{attributes}/>").as_bytes()).is_err());
+        let bindings: String =
+            (0..=DAV_XML_ATTRIBUTES).map(|index| format!(" xmlns:n{index}='urn:n'")).collect();
+        assert_eq!(parse(format!("<a{bindings}/>").as_bytes()), Err("the XML has too many namespaces"));
         assert!(parse(format!("<{}/>", "a".repeat(DAV_XML_NAME_OCTETS + 1)).as_bytes()).is_err());
     }
 

@@ -56,12 +56,15 @@ pub(crate) async fn proppatch(request: &mut Request, resource: &Resource, reply:
         instructions.iter().map(|one| place.ok_or_else(protected).and_then(|place| one.change(place.prefix)));
     let changes: Vec<_> = changes.collect();
     let mut refusals: Refusals = changes.iter().map(|change| change.as_ref().err().cloned()).collect();
+    let is_protected = |refusal: &Refusal| refusal.status == StatusCode::FORBIDDEN;
     match (&instructions[..], place) {
         ([], _) => return Err(Refusal::invalid("no property is named")),
-        ([only], _) if refusals[0].is_some() => match set_live(request, resource, *only).await {
-            Err(refusal) if refusal.status == StatusCode::SERVICE_UNAVAILABLE => return Err(refusal),
-            outcome => refusals[0] = outcome.err(),
-        },
+        ([only], _) if refusals[0].as_ref().is_some_and(is_protected) => {
+            match set_live(request, resource, *only).await {
+                Err(refusal) if refusal.status == StatusCode::SERVICE_UNAVAILABLE => return Err(refusal),
+                outcome => refusals[0] = outcome.err(),
+            }
+        }
         (_, Some(place)) if refusals.iter().all(Option::is_none) => {
             let change = CollectionChange {
                 properties: changes.into_iter().flatten().collect(),
