@@ -14,7 +14,6 @@ use sterna_cluster_tests::programs;
 use sterna_cluster_tests::server::{Options, Service, TestServer, address};
 use sterna_storage_kv::Engine;
 use sterna_storage_kv::testing::damaged_files::{files_below, record_bounds};
-use sterna_storage_kv::wal::segment::SEGMENT_HEADER_OCTETS;
 use sterna_storage_raft::{
     CallError, CallTimeouts, Channel, Group, GroupConfig, GroupRegistry, NodeId, RequestHandler, Transport,
 };
@@ -217,11 +216,7 @@ fn damaged_learner_is_rebuilt_as_learner() {
     learner.run();
     cluster.nodes[0].cli(&["cluster", "add", "4", "--copy"]);
     let damaged = learner.data().join(CONFIG_LOG);
-    wait_for("the first entry", || {
-        // A new file is empty for a moment.
-        let log = fs::read(&damaged).ok().filter(|log| log.len() >= SEGMENT_HEADER_OCTETS)?;
-        (record_bounds(&log).len() > 1).then_some(())
-    });
+    wait_for("the first entry", || (record_bounds(&fs::read(&damaged).ok()?).len() > 1).then_some(()));
     flip(&damaged, EARLY_OFFSET);
     wait_for_rebuild(&learner, &damaged);
     assert!(learner.log().contains("place=Learner"), "{}", learner.log());

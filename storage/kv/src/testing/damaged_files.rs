@@ -39,7 +39,9 @@ pub fn files_below(folder: &Path) -> Vec<PathBuf> {
 /// Returns the offset of each record in a file of the log, and the end of the last one.
 pub fn record_bounds(octets: &[u8]) -> Vec<usize> {
     let next = |at: &usize| {
-        let header = Header::read(&octets[*at..]).filter(|header| header.checks(&octets[*at..]))?;
+        // A running server's new file is empty for a moment.
+        let rest = octets.get(*at..)?;
+        let header = Header::read(rest).filter(|header| header.checks(rest))?;
         Some(at + HEADER_OCTETS + header.length)
     };
     std::iter::successors(Some(SEGMENT_HEADER_OCTETS), next).collect()
