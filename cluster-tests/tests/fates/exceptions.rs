@@ -166,7 +166,6 @@ const UNCHECKED: &[(Operation, &str, &str)] = &[
     (Operation::Export, "EXPUNGED_MESSAGES", "an import stores them as ordinary messages"),
     (Operation::Export, "FLAG_RANGES", "an import stores the flags with each message"),
     (Operation::Export, "BODY_PIECES", "whether a body has pieces depends on when it is packed"),
-    (Operation::Rename, "PUSH_SUBSCRIPTIONS", "they end with the sessions, up to a minute later"),
     (Operation::Restore, "LAST_ACCESSES", "the restore only reads it"),
     (Operation::Purge, "LINK_COUNTS", "a count stays when it has reached zero"),
 ];

@@ -21,6 +21,7 @@ tables! {
         database: Mail, stripe: Part("account"), owner: Account,
         restore: Dropped("the client subscribes again"), merge: Applied(facts), deletion: Cleared,
         undelete: Dropped("the client subscribes again"), export: Dropped("the client subscribes again"),
+        rename: By("Notifier::destroy"),
         ..presets::INTERNAL
     }
     /// The lease under which earlier releases send notifications.
