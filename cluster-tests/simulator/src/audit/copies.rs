@@ -61,11 +61,15 @@ struct Audit<'a> {
     deliveries: &'a [Delivery],
 }
 
-fn is_report_on(text: &str, message: &Message) -> bool {
-    text.contains("multipart/report") && text.contains(&format!("<{}@remote.example>", message.name()))
-}
-
 impl Audit<'_> {
+    /// If a message stays damaged, its report quotes only the fields that the server has added, with the queue id.
+    fn is_report_on(&self, text: &str, message: &Message) -> bool {
+        let has_queue_id = || message.queue_id.as_ref().is_some_and(|id| text.contains(id));
+        text.contains("multipart/report")
+            && (text.contains(&format!("<{}@remote.example>", message.name()))
+                || !self.history.damaged.is_empty() && has_queue_id())
+    }
+
     fn was_held(&self, message: &Message) -> bool {
         matches!(message.route, Route::Mx { machine, .. } if self.history.was_holding(machine, message.sent))
     }
@@ -77,8 +81,8 @@ impl Audit<'_> {
     fn destination(&self, message: &Message, address: &str) -> Result<(), Breach> {
         if address.starts_with("refused@") || address.starts_with("deferred@") {
             let mut texts = self.mail[ACCOUNTS[0]].iter().filter_map(|held| held.text.as_ref().ok());
-            let is_silent =
-                message.was_accepted_safely(self.history) && !texts.any(|text| is_report_on(text, message));
+            let is_silent = message.was_accepted_safely(self.history)
+                && !texts.any(|text| self.is_report_on(text, message));
             return if is_silent {
                 Err(("I3: a refusal is not reported", format!("to {address}")))
             } else {
@@ -207,7 +211,7 @@ impl Audit<'_> {
             return Err(("I3: mail reaches another account", format!("is in {account}")));
         }
         let is_reported =
-            || self.deliveries.iter().any(|it| it.sender.is_empty() && is_report_on(&it.text, message));
+            || self.deliveries.iter().any(|it| it.sender.is_empty() && self.is_report_on(&it.text, message));
         match is_reported() && self.was_held(message) {
             true => Err(("I7: held mail causes a report", "to its sender".into())),
             false => Ok(()),

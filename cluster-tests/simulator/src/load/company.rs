@@ -168,6 +168,7 @@ impl Company {
             octets,
             route,
             sent: self.attempt(),
+            queue_id: None,
             seen: None,
             destinations,
             edit: None,

@@ -43,6 +43,8 @@ pub(crate) struct Message {
     pub(crate) octets: usize,
     pub(crate) route: Route,
     pub(crate) sent: Attempt,
+    /// The id in the server's confirmation.
+    pub(crate) queue_id: Option<String>,
     /// The first command that has shown it to a user.
     pub(crate) seen: Option<Attempt>,
     /// The accounts, and the addresses at other servers, that it is for.

@@ -111,11 +111,13 @@ impl Company {
         send: impl Future<Output = Result<String>>,
     ) {
         let result = self.it.within(CLIENT_TIMEOUT, send).await;
-        let id = result.as_ref().map_or("", |reply| reply.rsplit(' ').next().unwrap_or_default());
+        let id = result.as_ref().ok().and_then(|reply| reply.rsplit(' ').next());
+        self.ledger().messages[message.number].queue_id = id.map(str::to_owned);
         let request = format!(
-            "{} {} {id}, {} octets to {}",
+            "{} {} {}, {} octets to {}",
             message.name(),
             message.topic,
+            id.unwrap_or_default(),
             message.octets,
             to.join(" ")
         );
