@@ -1,12 +1,9 @@
 #!/usr/bin/env python3
 """Plants the bugs of bugs.toml in a copy of the source tree, each behind a switch, and prints their names."""
 
-import os
 import sys
 import tomllib
 from pathlib import Path
-
-BUGS = Path(__file__).with_name("bugs.toml")
 
 
 def plant(tree: Path, name: str, bug: dict[str, str]) -> None:
@@ -17,17 +14,14 @@ def plant(tree: Path, name: str, bug: dict[str, str]) -> None:
         sys.exit(f"{name}: {bug['file']} must contain {bug['sound']!r} exactly once; update bugs.toml")
     variant = bug.get("switch", name)
     switch = f'std::env::var("STERNA_PLANTED_BUG").is_ok_and(|bug| bug == "{variant}")'
-    # With the current time, Cargo would compile nearly all crates again in each run.
-    changed = max(path.stat().st_mtime_ns for path in (file, BUGS, Path(__file__)))
     file.write_text(text.replace(bug["sound"], bug["planted"].replace("PLANTED", switch)))
-    os.utime(file, ns=(changed, changed))
 
 
 def main() -> None:
     """Plants all bugs in the tree that the only argument names."""
     if len(sys.argv) != 2:
         sys.exit("usage: plant.py COPY_OF_THE_TREE")
-    for name, bug in tomllib.loads(BUGS.read_text()).items():
+    for name, bug in tomllib.loads(Path(__file__).with_name("bugs.toml").read_text()).items():
         plant(Path(sys.argv[1]), name, bug)
         if "switch" not in bug:
             print(name)
