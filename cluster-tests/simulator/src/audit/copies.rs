@@ -7,7 +7,7 @@ use anyhow::Result;
 use serde_json::json;
 
 use super::mailboxes::{Held, Mail, read_all};
-use crate::installation::{Attempt, History, Node};
+use crate::installation::{Attempt, History, Node, Place};
 use crate::load::{ACCOUNTS, Company, Edit, Ledger, Message, Route, number_in};
 use crate::plan::Kind;
 use crate::services::remote::Delivery;
@@ -65,9 +65,11 @@ impl Audit<'_> {
     /// If a message stays damaged, its report quotes only the fields that the server has added, with the queue id.
     fn is_report_on(&self, text: &str, message: &Message) -> bool {
         let has_queue_id = || message.queue_id.as_ref().is_some_and(|id| text.contains(id));
+        let may_be_damaged =
+            || self.history.had_damaged_object(message.sent.began, |it| it.replica.place != Place::BACKUP);
         text.contains("multipart/report")
             && (text.contains(&format!("<{}@remote.example>", message.name()))
-                || !self.history.damaged.is_empty() && has_queue_id())
+                || has_queue_id() && may_be_damaged())
     }
 
     fn was_held(&self, message: &Message) -> bool {

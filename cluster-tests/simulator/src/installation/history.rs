@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::objects::DamagedObject;
+use super::objects::{DamagedObject, is_body};
 use crate::plan::Kind;
 use crate::world::MachineId;
 
@@ -78,6 +78,17 @@ impl History {
         self.faults
             .iter()
             .any(|it| is_selected(it.kind) && it.from <= until && it.until.is_none_or(|end| end >= from))
+    }
+
+    /// Returns whether one of the selected objects with bodies was damaged at any moment since a time.
+    pub(crate) fn had_damaged_object(
+        &self,
+        since: Duration,
+        is_meant: impl Fn(&DamagedObject) -> bool,
+    ) -> bool {
+        self.damaged.iter().any(|damage| {
+            is_body(&damage.replica.key) && damage.ended.is_none_or(|end| end >= since) && is_meant(damage)
+        })
     }
 
     /// Returns whether a node has got and answered a command within a time.

@@ -121,20 +121,14 @@ impl Installation {
     /// Returns whether the original of an object with bodies was damaged at any moment since a time.
     pub(crate) fn had_damaged_original(&self, since: Duration) -> bool {
         let originals = self.places()[0];
-        self.had_damaged_object(since, |damage| damage.replica.place == originals)
+        self.history.borrow().had_damaged_object(since, |damage| damage.replica.place == originals)
     }
 
     /// The same for the object that has this id of a body in its footer. A standby's copy counts too, because a switch
     /// makes it the original before [`Self::places`] shows that.
     pub(crate) fn had_damaged_body(&self, id: [u8; 16], since: Duration) -> bool {
-        self.had_damaged_object(since, |damage| {
+        self.history.borrow().had_damaged_object(since, |damage| {
             damage.replica.place != Place::BACKUP && damage.original.windows(id.len()).any(|it| it == id)
-        })
-    }
-
-    fn had_damaged_object(&self, since: Duration, is_meant: impl Fn(&DamagedObject) -> bool) -> bool {
-        self.history.borrow().damaged.iter().any(|damage| {
-            is_body(&damage.replica.key) && damage.ended.is_none_or(|end| end >= since) && is_meant(damage)
         })
     }
 
