@@ -28,23 +28,24 @@ pub(crate) struct Harm {
     pub(crate) has_more_than_flips: bool,
 }
 
-/// Shuts the server down, kills it, or cuts its power. It stays held.
-pub(crate) async fn halt_server(it: &Installation, random: &mut StdRng) -> Result<()> {
+/// Shuts the server down, kills it, or cuts its power. It stays held. Returns whether a file may be torn.
+pub(crate) async fn halt_server(it: &Installation, random: &mut StdRng) -> Result<bool> {
     let node = &it.nodes[0];
     let how = *["shutdown", "kill", "power loss"].choose(random).expect("a way");
     it.tell("operator", format!("{how} of {}", node.name));
     it.world.count(format!("phase: {how} before a salvage"));
     if how == "shutdown" {
         it.stop(node).await;
-        return Ok(());
+        return Ok(false);
     }
     it.hold(node);
     it.world.kill(node.machine);
-    if how == "power loss" {
-        it.world.cut_power(node.machine, random)?;
-        it.world.machine(node.machine).has_power = true;
+    if how == "kill" {
+        return Ok(false);
     }
-    Ok(())
+    let damage = it.world.cut_power(node.machine, random)?;
+    it.world.machine(node.machine).has_power = true;
+    Ok(damage.torn_files > 0)
 }
 
 /// Damages the store of the halted server.

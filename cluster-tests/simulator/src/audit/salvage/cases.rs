@@ -35,6 +35,8 @@ struct Original {
     census: Census,
     /// The ids of the messages that wait in the queue.
     scheduled: Vec<String>,
+    /// A power loss can tear the log's last record. Without `log.end`, nothing shows that it was never confirmed.
+    has_torn_file: bool,
 }
 
 /// Lets the load act, and then carries out each fault of the plan as a case. The cases are independent, so all of them
@@ -78,9 +80,9 @@ async fn prepare(company: &Company, length: Duration) -> Result<Original> {
     let imap = it.imap(node, probe, PASSWORD).await?;
     imap.append("INBOX", &steps::compose(probe, "last", "The last commit.\r\n")).await?;
     census.folders.insert(probe.into(), read_folders(&imap, &[]).await?);
-    halt_server(it, &mut it.world.random()).await?;
+    let has_torn_file = halt_server(it, &mut it.world.random()).await?;
     fs::rename(it.path(node, DATA), it.path(node, SOUND))?;
-    Ok(Original { census, scheduled })
+    Ok(Original { census, scheduled, has_torn_file })
 }
 
 async fn run_case(company: &Company, fault: &Fault, original: &Original) -> Result<(), Breach> {
@@ -91,7 +93,7 @@ async fn run_case(company: &Company, fault: &Fault, original: &Original) -> Resu
         check_refusal(it, &mut StdRng::seed_from_u64(!fault.seed)).await
     };
     refused.await.map_err(|error| ("I14: a damaged manifest is not refused", format!("{error:#}")))?;
-    let salvaged = it.within(STEP_TIMEOUT, damage_and_salvage(company, fault)).await;
+    let salvaged = it.within(STEP_TIMEOUT, damage_and_salvage(company, fault, original)).await;
     let (harm, list) = salvaged.map_err(|error| ("I14: a salvage fails", format!("{error:#}")))?;
     let Some(mut list) = list else {
         it.world.count("salvage: refused, as no account is left");
@@ -119,7 +121,11 @@ fn put_back_sound_folder(company: &Company) -> Result<()> {
 }
 
 /// Leaves the salvaged folder in the place of the data folder. Returns no list if the command has refused to write one.
-async fn damage_and_salvage(company: &Company, fault: &Fault) -> Result<(Harm, Option<List>)> {
+async fn damage_and_salvage(
+    company: &Company,
+    fault: &Fault,
+    original: &Original,
+) -> Result<(Harm, Option<List>)> {
     let it = &company.it;
     let node = &it.nodes[0];
     put_back_sound_folder(company)?;
@@ -149,7 +155,9 @@ async fn damage_and_salvage(company: &Company, fault: &Fault) -> Result<(Harm, O
     let list: List = serde_json::from_slice(&fs::read(it.path(node, SALVAGED).join("salvage.json"))?)?;
     ensure!((status == 0) == list.losses.is_empty(), "status {status} with {} losses", list.losses.len());
     let has = |kind: &str| list.losses.iter().any(|loss| loss.kind == kind);
-    let has_cause = harm.has_hit_records && may_cost_commits(&read_files(&it.path(node, SOUND))?, &damaged);
+    let may_look_lost = original.has_torn_file && harm.has_more_than_flips;
+    let has_cause = (harm.has_hit_records || may_look_lost)
+        && may_cost_commits(&read_files(&it.path(node, SOUND))?, &damaged);
     ensure!(has_cause || !has("commits"), "it lists `commits` without a cause");
     ensure!(harm.has_hit_bounds || !has("unverified"), "it lists `unverified` without a cause");
     fs::remove_dir_all(&data)?;
