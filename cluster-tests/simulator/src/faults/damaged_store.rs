@@ -26,6 +26,8 @@ pub(crate) struct Harm {
     /// Whether the log, `log.end` or a manifest is damaged. Only these show which files and commits exist.
     pub(crate) has_hit_bounds: bool,
     pub(crate) has_more_than_flips: bool,
+    /// Whether `log.end` has more than flips. It then may not show where the confirmed commits end.
+    pub(crate) has_lost_log_end: bool,
 }
 
 /// Shuts the server down, kills it, or cuts its power. It stays held. Returns whether a file may be torn.
@@ -68,6 +70,7 @@ pub(crate) fn damage_store(it: &Installation, fault: &Fault) -> Result<Harm> {
         harm.has_hit_records |= matches!(kind, FileKind::Table | FileKind::Log);
         harm.has_hit_bounds |= matches!(kind, FileKind::Log | FileKind::LogEnd | FileKind::Manifest);
         harm.has_more_than_flips |= mode != Mode::Flip;
+        harm.has_lost_log_end |= kind == FileKind::LogEnd && mode != Mode::Flip;
     }
     Ok(harm)
 }

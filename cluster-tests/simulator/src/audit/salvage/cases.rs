@@ -155,7 +155,7 @@ async fn damage_and_salvage(
     let list: List = serde_json::from_slice(&fs::read(it.path(node, SALVAGED).join("salvage.json"))?)?;
     ensure!((status == 0) == list.losses.is_empty(), "status {status} with {} losses", list.losses.len());
     let has = |kind: &str| list.losses.iter().any(|loss| loss.kind == kind);
-    let may_look_lost = original.has_torn_file && harm.has_more_than_flips;
+    let may_look_lost = original.has_torn_file && harm.has_lost_log_end;
     let has_cause = (harm.has_hit_records || may_look_lost)
         && may_cost_commits(&read_files(&it.path(node, SOUND))?, &damaged);
     ensure!(has_cause || !has("commits"), "it lists `commits` without a cause");
