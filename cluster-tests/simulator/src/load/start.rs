@@ -79,8 +79,11 @@ impl Company {
             if self.is_closed.get() {
                 return;
             }
-            let index = it.rush.get().1.unwrap_or_else(|| random.random_range(0..it.nodes.len()));
-            if index < it.serving().count() && random.random_bool(0.55) {
+            let (_, target) = it.rush.get();
+            let index = target.unwrap_or_else(|| random.random_range(0..it.nodes.len()));
+            // A backup node that is cut off keeps each upload waiting, and would then get no mail to hold.
+            let is_for_backup = target.is_some() && it.nodes[index].region != it.primary_region.get();
+            if index < it.serving().count() && !is_for_backup && random.random_bool(0.55) {
                 let mut left = 0..RUSH_MESSAGES;
                 drop(
                     self.append_while(random, &it.nodes[index], || is_rush() && left.next().is_some()).await,
