@@ -72,8 +72,14 @@ impl Theme {
     pub(super) fn apply(self, plan: &mut Plan, random: &mut StdRng) {
         let shape = plan.shape.clone();
         match self {
-            Self::Mixed if random.random_bool(0.25) => plan.repeat(Kind::ClockYear, 40.0, random),
-            Self::Mixed => {}
+            Self::Mixed => {
+                if random.random_bool(0.25) {
+                    plan.repeat(Kind::ClockYear, 40.0, random);
+                }
+                if random.random_bool(0.5) {
+                    plan.rotate_in_gap(random);
+                }
+            }
             Self::Salvage => super::salvage::apply(plan, random),
             Self::Quiet | Self::Chain => {
                 plan.faults.clear();
@@ -106,6 +112,15 @@ impl Plan {
     fn add(&mut self, kind: Kind, at: Duration, random: &mut StdRng) {
         let is_aimed = kind != Kind::LongFault && random.random_bool(0.15);
         self.faults.push(Fault { number: 0, at, kind, seed: random.random(), is_aimed, has_rush: false });
+    }
+
+    /// Rotates the cluster key just after the first isolation, which leads to a takeover. The merge then needs a key that
+    /// only the former primary region has. Later, that region has usually lost its lease.
+    fn rotate_in_gap(&mut self, random: &mut StdRng) {
+        if let Some(isolation) = self.faults.iter().find(|fault| fault.kind == Kind::Isolation) {
+            let at = isolation.at + Duration::from_secs_f64(random.random_range(0.5..3.0));
+            self.add(Kind::Rotation, at, random);
+        }
     }
 
     fn repeat(&mut self, kind: Kind, mean_seconds: f64, random: &mut StdRng) {
