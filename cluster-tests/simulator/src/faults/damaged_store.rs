@@ -26,7 +26,7 @@ pub(crate) struct Harm {
     /// Whether the log, `log.end` or a manifest is damaged. Only these show which files and commits exist.
     pub(crate) has_hit_bounds: bool,
     pub(crate) has_more_than_flips: bool,
-    /// Whether `log.end` has more than flips. It then may not show where the confirmed commits end.
+    /// Whether `log.end` has more damage than one flip. It then may not show where the confirmed commits end.
     pub(crate) has_lost_log_end: bool,
 }
 
@@ -55,6 +55,7 @@ pub(crate) fn damage_store(it: &Installation, fault: &Fault) -> Result<Harm> {
     let random = &mut StdRng::seed_from_u64(fault.seed);
     let data = it.path(&it.nodes[0], DATA);
     let mut harm = Harm::default();
+    let mut has_hit_log_end = false;
     // A lost part of the log excuses any loss, so many cases spare it.
     let kinds = if random.random_bool(0.3) { &[FileKind::Table][..] } else { &KINDS };
     for _ in 0..*DAMAGES.choose(random).expect("a number") {
@@ -70,7 +71,10 @@ pub(crate) fn damage_store(it: &Installation, fault: &Fault) -> Result<Harm> {
         harm.has_hit_records |= matches!(kind, FileKind::Table | FileKind::Log);
         harm.has_hit_bounds |= matches!(kind, FileKind::Log | FileKind::LogEnd | FileKind::Manifest);
         harm.has_more_than_flips |= mode != Mode::Flip;
-        harm.has_lost_log_end |= kind == FileKind::LogEnd && mode != Mode::Flip;
+        if kind == FileKind::LogEnd {
+            harm.has_lost_log_end |= has_hit_log_end || mode != Mode::Flip;
+            has_hit_log_end = true;
+        }
     }
     Ok(harm)
 }
