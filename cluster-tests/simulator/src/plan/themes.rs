@@ -114,8 +114,8 @@ impl Plan {
         self.faults.push(Fault { number: 0, at, kind, seed: random.random(), is_aimed, has_rush: false });
     }
 
-    /// Rotates the cluster key just after the first isolation, which leads to a takeover. The merge then needs a key that
-    /// only the former primary region has. Later, that region has usually lost its lease.
+    /// Adds a rotation of the cluster key just after the first isolation, when the primary region usually still has its
+    /// lease. After a takeover, the merge then needs a key that only that region has.
     fn rotate_in_gap(&mut self, random: &mut StdRng) {
         if let Some(isolation) = self.faults.iter().find(|fault| fault.kind == Kind::Isolation) {
             let at = isolation.at + Duration::from_secs_f64(random.random_range(0.5..3.0));
