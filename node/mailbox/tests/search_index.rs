@@ -109,6 +109,10 @@ impl TestMailbox {
     }
 
     async fn add(&mut self, count: usize) {
+        self.add_with(count, |mailbox| mailbox.text(60)).await;
+    }
+
+    async fn add_with(&mut self, count: usize, mut body: impl FnMut(&mut Self) -> String) {
         let mut messages = Vec::new();
         for _ in 0..count {
             let kind = ["plain", "html"][self.random.random_range(0..2)];
@@ -117,7 +121,7 @@ impl TestMailbox {
             let message = format!(
                 "Subject: {subject}\r\nMessage-ID: <{number}@example.org>\r\nMIME-Version: 1.0\r\n\
                  Content-Type: text/{kind}; charset=utf-8\r\n\r\n{}\r\n",
-                self.text(60)
+                body(self)
             );
             let summary = Summary::from_message(message.as_bytes()).encode().expect("short");
             let body = self.bodies.write(DomainId(1), message.as_bytes()).await.expect("stages").into();
@@ -285,6 +289,18 @@ async fn index_finds_what_direct_search_finds() {
     let later = Timestamp::now().plus(Duration::from_secs(60 + 61 * 24 * 60 * 60));
     mailbox.store.run_due_tasks(later).await.expect("runs");
     assert!(mailbox.store.index_parts(mailbox.mailbox).await.expect("reads").is_empty());
+}
+
+#[tokio::test]
+async fn many_words_end_part_within_batch() {
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    let mut mailbox = TestMailbox::create(folder.path()).await;
+    let mut words = (100_000..).map(|number| format!("w{number}\r\n"));
+    mailbox.add_with(4, |_| words.by_ref().take(105_000).collect()).await;
+    mailbox.add(300).await;
+    mailbox.index().await;
+    let parts = mailbox.store.index_parts(mailbox.mailbox).await.expect("reads");
+    assert_eq!(parts.iter().map(IndexPart::messages).collect::<Vec<_>>(), [3, 301]);
 }
 
 #[tokio::test]

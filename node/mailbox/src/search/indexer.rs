@@ -2,6 +2,8 @@
 //! Deliveries never wait for the indexer. The indexer pauses after each batch (see `pace`).
 
 use std::ops::RangeInclusive;
+use std::sync::Arc;
+use std::vec;
 
 use bytes::Bytes;
 use futures::{StreamExt as _, TryStreamExt as _};
@@ -15,9 +17,10 @@ use sterna_storage_mail::mailstore::{
     MessageReader, PACKED_HEADER_OCTETS, is_index_sparse,
 };
 use sterna_storage_types::{Error, MailboxKey, Result, Uid, boxed};
+use tokio::sync::{Mutex, MutexGuard};
 
 use super::document_text::{has_documents, push_documents};
-use super::merging::{self, PartSize};
+use super::merging::{self, LARGE_MERGE_OCTETS, MERGED_TABLE_OCTETS, PartSize};
 use super::message_text::{MessageText, TextSection, simplified};
 use super::pace::Pace;
 use super::time_slice::{DocumentTimes, TimeSlice};
@@ -73,6 +76,7 @@ pub struct Indexer {
     pub(super) store: MailStore,
     documents: Option<DocumentConverter>,
     pace: Pace,
+    large_merge: Arc<Mutex<()>>,
 }
 
 #[boxed]
@@ -80,7 +84,7 @@ impl Indexer {
     /// Creates an indexer of this store's mailboxes. Without a converter it leaves out the text of PDF files
     /// and office documents.
     pub fn new(store: MailStore, documents: Option<DocumentConverter>) -> Self {
-        Self { store, documents, pace: Pace::default() }
+        Self { store, documents, pace: Pace::default(), large_merge: Arc::default() }
     }
 
     /// Returns the text version of new parts. Nodes of the former release would remove parts of the current one.
@@ -176,6 +180,7 @@ impl Indexer {
             }
         }
         while let Some(merged) = to_merge(&self.store.index_parts(mailbox).await?) {
+            let _turn = self.wait_if_large(merged).await;
             self.pace
                 .run(|| self.store.messages_handled(), Box::pin(self.store.merge_index_parts(merged)))
                 .await?;
@@ -213,26 +218,28 @@ impl Indexer {
             let batch: Vec<_> =
                 batch.map_err(|error| error.1)?.into_iter().map(|(_, record)| record).collect();
             // Waiting for the stores takes no processor time, so it earns no pause.
-            let batch = self.store.command(Box::pin(self.load(mailbox, batch))).await?;
-            let add = Box::pin(self.add(&job, batch, &mut writer, &mut end));
-            let added = self.pace.run(|| self.store.messages_handled(), add).await?;
-            if let Err(interruption) = added
-                && end != Some(last)
-            {
-                if let Some(end) = end {
-                    writer.commit(first..=end, replaced).await?;
+            let mut batch = self.store.command(Box::pin(self.load(mailbox, batch))).await?.into_iter();
+            while batch.len() > 0 {
+                let add = Box::pin(self.add(&job, &mut batch, &mut writer, &mut end));
+                let added = self.pace.run(|| self.store.messages_handled(), add).await?;
+                if let Err(interruption) = added
+                    && end != Some(last)
+                {
+                    if let Some(end) = end {
+                        writer.commit(first..=end, replaced).await?;
+                    }
+                    return Ok(Err(interruption));
                 }
-                return Ok(Err(interruption));
-            }
-            if let Some(end) = end.take_if(|end| writer.is_full() && *end < last) {
-                self.pace
-                    .run(|| self.store.messages_handled(), Box::pin(writer.commit(first..=end, replaced)))
-                    .await?;
-                if job.replaced.is_some() {
-                    return Ok(Ok(()));
+                if let Some(end) = end.take_if(|end| writer.is_full() && *end < last) {
+                    self.pace
+                        .run(|| self.store.messages_handled(), Box::pin(writer.commit(first..=end, replaced)))
+                        .await?;
+                    if job.replaced.is_some() {
+                        return Ok(Ok(()));
+                    }
+                    first = Uid::new(end.get() + 1).unwrap_or(last);
+                    writer = self.store.write_index_part(mailbox, first, job.text_version).await?;
                 }
-                first = Uid::new(end.get() + 1).unwrap_or(last);
-                writer = self.store.write_index_part(mailbox, first, job.text_version).await?;
             }
         }
         writer.commit(first..=last, replaced).await.map(Ok)
@@ -253,11 +260,11 @@ impl Indexer {
         Ok(loaded.map(|((record, summary), reader)| LoadedMessage { record, summary, reader }).collect())
     }
 
-    /// Adds messages to a part, and sets `end` to the last one that is done.
+    /// Adds messages to a part until it is full, and sets `end` to the last one that is done.
     async fn add(
         &self,
         job: &Job<'_>,
-        batch: Vec<LoadedMessage>,
+        batch: &mut vec::IntoIter<LoadedMessage>,
         writer: &mut IndexPartWriter,
         end: &mut Option<Uid>,
     ) -> Sliced<()> {
@@ -295,6 +302,9 @@ impl Indexer {
             Duty::Indexing.count_done(1);
             if slice.is_over() {
                 return Ok(Err(Interruption::Slice));
+            }
+            if writer.is_full() {
+                break;
             }
         }
         Ok(Ok(()))
@@ -348,8 +358,14 @@ impl Indexer {
         Ok(Ok(Some(IndexedText { header, body, packed })))
     }
 
+    /// Lets only one merge with many words run at a time.
+    async fn wait_if_large(&self, parts: &[IndexPart]) -> Option<MutexGuard<'_, ()>> {
+        let is_large = parts.iter().map(IndexPart::table_octets).sum::<u64>() > LARGE_MERGE_OCTETS;
+        if is_large { Some(self.large_merge.lock().await) } else { None }
+    }
+
     /// Rewrites an index part that has kept the text of expunged messages for too long, or that is a sparse part of
-    /// a sparse index. Removes the part if it is damaged. Returns whether it has done either.
+    /// a sparse index. Removes the part if it is damaged or too large. Returns whether it has done either.
     async fn remove_expunged(&self, part: &IndexPart, reason: IndexReason, is_sparse: bool) -> Result<bool> {
         let is_due = if is_sparse && self.store.is_part_sparse(part).await? {
             Ok(true)
@@ -359,7 +375,13 @@ impl Indexer {
             Ok(false)
         };
         let changed = match is_due {
-            Ok(true) => self.store.merge_index_parts(std::slice::from_ref(part)).await,
+            // Its words may not fit into memory at once. Its messages are indexed again, in several parts.
+            Ok(true) if part.table_octets() > MERGED_TABLE_OCTETS => self.store.remove_index_part(part).await,
+            Ok(true) => {
+                let parts = std::slice::from_ref(part);
+                let _turn = self.wait_if_large(parts).await;
+                self.store.merge_index_parts(parts).await
+            }
             Ok(false) => return Ok(false),
             Err(Error::Corrupt(_) | Error::NotFound(_)) => self.store.remove_index_part(part).await,
             Err(error) => Err(error),
@@ -401,6 +423,10 @@ fn gaps(parts: &[IndexPart], uid_next: u32) -> Vec<RangeInclusive<Uid>> {
 
 /// Returns adjacent index parts that should be merged.
 fn to_merge(parts: &[IndexPart]) -> Option<&[IndexPart]> {
-    let size = |part: &IndexPart| PartSize { messages: part.messages(), text_version: part.text_version() };
+    let size = |part: &IndexPart| PartSize {
+        messages: part.messages(),
+        table_octets: part.table_octets(),
+        text_version: part.text_version(),
+    };
     merging::to_merge(&Vec::from_iter(parts.iter().map(size))).map(|merged| &parts[merged])
 }

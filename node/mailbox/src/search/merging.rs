@@ -9,11 +9,17 @@ use sterna_storage_mail::mailstore::INDEX_PART_MESSAGES;
 const MERGED_PARTS: usize = 8;
 /// The level of the parts that are not merged any more.
 const TOP_LEVEL: u8 = 4;
+/// Parts whose word tables are longer together stay apart. A merge keeps all their words in memory, where short words
+/// that occur once take about twenty times as much space.
+pub(super) const MERGED_TABLE_OCTETS: u64 = 16 << 20;
+/// A node runs only one merge at a time of word tables that are longer together.
+pub(super) const LARGE_MERGE_OCTETS: u64 = 4 << 20;
 
 /// What the choice depends on.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct PartSize {
     pub(super) messages: u32,
+    pub(super) table_octets: u64,
     pub(super) text_version: u8,
 }
 
@@ -27,8 +33,8 @@ fn level(messages: u32) -> u8 {
     }
 }
 
-/// Returns the positions of adjacent parts that should be merged. They are of one level, and the total number of
-/// messages that they cover is limited. A part takes the level of a larger one behind it, because it would otherwise
+/// Returns the positions of adjacent parts that should be merged. They are of one level, and their messages and
+/// word tables are limited in total. A part takes the level of a larger one behind it, because it would otherwise
 /// never have enough neighbours.
 pub(super) fn to_merge(parts: &[PartSize]) -> Option<Range<usize>> {
     let mut classes: Vec<_> = parts.iter().map(|part| (level(part.messages), part.text_version)).collect();
@@ -43,13 +49,19 @@ pub(super) fn to_merge(parts: &[PartSize]) -> Option<Range<usize>> {
         let merged = first..first + MERGED_PARTS;
         let is_alike = run[0].0 < TOP_LEVEL && run.iter().all(|class| *class == run[0]);
         let messages: u32 = parts[merged.clone()].iter().map(|part| part.messages).sum();
-        (is_alike && messages <= 2 * INDEX_PART_MESSAGES).then_some(merged)
+        let table_octets: u64 = parts[merged.clone()].iter().map(|part| part.table_octets).sum();
+        let fits = messages <= 2 * INDEX_PART_MESSAGES && table_octets <= MERGED_TABLE_OCTETS;
+        (is_alike && fits).then_some(merged)
     })
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    fn part(messages: u32, octets_per_message: u64) -> PartSize {
+        PartSize { messages, table_octets: u64::from(messages) * octets_per_message, text_version: 1 }
+    }
 
     /// Adds parts of these sizes in turn until there are 8,000 messages. Returns the most parts at any time, and
     /// how often a message was rewritten on average.
@@ -59,10 +71,10 @@ mod tests {
         let mut total = 0;
         let mut rewritten = 0;
         for messages in sizes.iter().copied().cycle() {
-            parts.push(PartSize { messages, text_version: 1 });
+            parts.push(part(messages, 500));
             while let Some(merged) = to_merge(&parts) {
                 let messages = parts[merged.clone()].iter().map(|part| part.messages).sum();
-                parts.splice(merged, [PartSize { messages, text_version: 1 }]);
+                parts.splice(merged, [part(messages, 500)]);
                 rewritten += messages;
             }
             most = most.max(parts.len());
@@ -86,8 +98,16 @@ mod tests {
     }
 
     #[test]
+    fn parts_with_many_words_stay_apart() {
+        let mut parts = vec![part(32, 100_000); MERGED_PARTS];
+        assert_eq!(to_merge(&parts), None);
+        parts.extend([part(32, 500); MERGED_PARTS]);
+        assert_eq!(to_merge(&parts), Some(3..11));
+    }
+
+    #[test]
     fn parts_of_different_text_versions_stay_apart() {
-        let parts: Vec<_> = (0..14).map(|at| PartSize { messages: 16, text_version: at / 7 }).collect();
+        let parts: Vec<_> = (0..14).map(|at| PartSize { text_version: at / 7, ..part(16, 500) }).collect();
         assert_eq!(to_merge(&parts), None);
     }
 }

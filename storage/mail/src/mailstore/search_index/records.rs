@@ -147,6 +147,11 @@ impl IndexPart {
         self.record.octets + self.record.header_octets + self.record.directory_octets
     }
 
+    /// Returns the length of the part's word table in octets.
+    pub fn table_octets(&self) -> u64 {
+        self.record.octets.saturating_sub(self.record.text_octets)
+    }
+
     /// Returns the version of the text extraction with which the part was written.
     pub fn text_version(&self) -> u8 {
         self.record.text_version
