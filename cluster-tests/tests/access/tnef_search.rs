@@ -35,7 +35,8 @@ fn names_in_winmail_are_found_at_once() {
     let server = TestServer::start_with(&["ann"], &Options { settings, ..Options::default() });
     let client = jmap_objects::client(&server, "ann");
     let lines: Vec<String> = winmail().chunks(57).map(|octets| BASE64_STANDARD.encode(octets)).collect();
-    for media_type in ["application/ms-tnef; name=winmail.dat", "application/octet-stream; name=ATT1.bin"] {
+    // The declared file comes last. If the indexer ran between the two, the other one alone would not be due.
+    for media_type in ["application/octet-stream; name=ATT1.bin", "application/ms-tnef; name=winmail.dat"] {
         let message = format!(
             "Subject: files\r\nContent-Type: multipart/mixed; boundary=b\r\n\r\n--b\r\n\r\nHello.\r\n--b\r\n\
              Content-Type: {media_type}\r\nContent-Transfer-Encoding: base64\r\n\r\n{}\r\n--b--\r\n",
