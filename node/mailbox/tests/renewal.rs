@@ -121,6 +121,24 @@ async fn interrupted_rebuild_keeps_documents_searchable() {
 }
 
 #[tokio::test]
+async fn merge_leaves_out_replaced_start_of_part() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let test = TestMailbox::create(folder.path()).await;
+    for _ in 0..3 {
+        test.add_document("harbour").await;
+    }
+    test.index_due(true).await;
+    let mut start = test.store.write_index_part(test.mailbox, Uid::MIN, TEXT_VERSION).await.expect("begins");
+    start.push(Uid::MIN, String::new(), "crane".into()).await.expect("adds");
+    start.commit(Uid::MIN..=Uid::MIN, &test.parts().await).await.expect("commits");
+    assert_eq!(test.parts().await.len(), 2);
+
+    test.store.merge_index_parts(&test.parts().await).await.expect("commits");
+    assert_eq!(test.parts().await.iter().map(IndexPart::messages).collect::<Vec<_>>(), [3]);
+    assert_eq!([test.found("crane").await, test.found("harbour").await], [vec![1], vec![2, 3]]);
+}
+
+#[tokio::test]
 async fn limited_rebuild_runs_once_within_deletion_delay() {
     let folder = tempfile::tempdir().expect("a folder");
     let test = TestMailbox::create(folder.path()).await;

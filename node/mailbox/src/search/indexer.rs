@@ -2,7 +2,6 @@
 //! Deliveries never wait for the indexer. The indexer pauses after each batch (see `pace`).
 
 use std::ops::RangeInclusive;
-use std::sync::Arc;
 use std::vec;
 
 use bytes::Bytes;
@@ -17,10 +16,9 @@ use sterna_storage_mail::mailstore::{
     MessageReader, PACKED_HEADER_OCTETS, is_index_sparse,
 };
 use sterna_storage_types::{Error, MailboxKey, Result, Uid, boxed};
-use tokio::sync::{Mutex, MutexGuard};
 
 use super::document_text::{has_documents, push_documents};
-use super::merging::{self, LARGE_MERGE_OCTETS, MERGED_TABLE_OCTETS, PartSize};
+use super::merging::{self, PartSize};
 use super::message_text::{MessageText, TextSection, simplified};
 use super::pace::Pace;
 use super::time_slice::{DocumentTimes, TimeSlice};
@@ -76,7 +74,6 @@ pub struct Indexer {
     pub(super) store: MailStore,
     documents: Option<DocumentConverter>,
     pace: Pace,
-    large_merge: Arc<Mutex<()>>,
 }
 
 #[boxed]
@@ -84,7 +81,7 @@ impl Indexer {
     /// Creates an indexer of this store's mailboxes. Without a converter it leaves out the text of PDF files
     /// and office documents.
     pub fn new(store: MailStore, documents: Option<DocumentConverter>) -> Self {
-        Self { store, documents, pace: Pace::default(), large_merge: Arc::default() }
+        Self { store, documents, pace: Pace::default() }
     }
 
     /// Returns the text version of new parts. Nodes of the former release would remove parts of the current one.
@@ -180,7 +177,6 @@ impl Indexer {
             }
         }
         while let Some(merged) = to_merge(&self.store.index_parts(mailbox).await?) {
-            let _turn = self.wait_if_large(merged).await;
             self.pace
                 .run(|| self.store.messages_handled(), Box::pin(self.store.merge_index_parts(merged)))
                 .await?;
@@ -358,14 +354,8 @@ impl Indexer {
         Ok(Ok(Some(IndexedText { header, body, packed })))
     }
 
-    /// Lets only one merge with many words run at a time.
-    async fn wait_if_large(&self, parts: &[IndexPart]) -> Option<MutexGuard<'_, ()>> {
-        let is_large = parts.iter().map(IndexPart::table_octets).sum::<u64>() > LARGE_MERGE_OCTETS;
-        if is_large { Some(self.large_merge.lock().await) } else { None }
-    }
-
     /// Rewrites an index part that has kept the text of expunged messages for too long, or that is a sparse part of
-    /// a sparse index. Removes the part if it is damaged or too large. Returns whether it has done either.
+    /// a sparse index. Removes the part if it is damaged. Returns whether it has done either.
     async fn remove_expunged(&self, part: &IndexPart, reason: IndexReason, is_sparse: bool) -> Result<bool> {
         let is_due = if is_sparse && self.store.is_part_sparse(part).await? {
             Ok(true)
@@ -375,13 +365,7 @@ impl Indexer {
             Ok(false)
         };
         let changed = match is_due {
-            // Its words may not fit into memory at once. Its messages are indexed again, in several parts.
-            Ok(true) if part.table_octets() > MERGED_TABLE_OCTETS => self.store.remove_index_part(part).await,
-            Ok(true) => {
-                let parts = std::slice::from_ref(part);
-                let _turn = self.wait_if_large(parts).await;
-                self.store.merge_index_parts(parts).await
-            }
+            Ok(true) => self.store.merge_index_parts(std::slice::from_ref(part)).await,
             Ok(false) => return Ok(false),
             Err(Error::Corrupt(_) | Error::NotFound(_)) => self.store.remove_index_part(part).await,
             Err(error) => Err(error),

@@ -31,6 +31,7 @@ use super::sharing::notifications::ShareNotification;
 use super::snapshots::chunk::Columns;
 use super::snapshots::flag_sets::FlagSetTable;
 use super::word_tables::pattern::SearchPattern;
+use super::word_tables::table_merger::TableMerger;
 use super::word_tables::word_table::WordTable;
 
 /// Checks of this module's decoders.
@@ -98,6 +99,11 @@ fn word_table(octets: &Bytes) -> Result<()> {
     for needle in ["", "a", " b", "a b", "中文本"] {
         // Damaged postings return an error, which is acceptable. Only a panic fails the check.
         let _ = table.find(&SearchPattern::new(needle));
+    }
+    let mut merger = TableMerger::default();
+    merger.push(table.into(), |uid| uid.get() % 3 > 0);
+    if let Ok(merged) = merger.finish() {
+        WordTable::decode(&merged.concat().into()).expect("a merged table is valid");
     }
     Ok(())
 }

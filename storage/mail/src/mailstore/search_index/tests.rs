@@ -1,4 +1,7 @@
-//! Tests that the word table finds the same messages as a plain search of the same texts.
+//! Tests that the word table finds the same messages as a plain search of the same texts, and that a merged
+//! table equals one that is built from the texts.
+
+use std::sync::Arc;
 
 use bytes::Bytes;
 use proptest::prelude::*;
@@ -6,6 +9,7 @@ use sterna_storage_types::Uid;
 
 use crate::mailstore::word_tables::builder::WordTableBuilder;
 use crate::mailstore::word_tables::pattern::SearchPattern;
+use crate::mailstore::word_tables::table_merger::{DamagedTable, TableMerger};
 use crate::mailstore::word_tables::word_table::WordTable;
 
 /// Texts with repeated words, long words, several writing systems, and lines that end in LF.
@@ -48,7 +52,7 @@ proptest! {
         for (uid, (header, body)) in (3..).step_by(2).zip(&messages) {
             builder.push(Uid::new(uid).expect("not 0"), header, body);
         }
-        let table = WordTable::decode(&Bytes::from(builder.finish())).expect("decodes");
+        let table = WordTable::decode(&Bytes::from(builder.finish().concat())).expect("decodes");
         let whole = &messages[0].1;
         let start = whole.floor_char_boundary(from.min(whole.len()));
         let own = &whole[start..whole.ceil_char_boundary((start + length).min(whole.len()))];
@@ -65,13 +69,58 @@ proptest! {
             }
         }
     }
+
+    #[test]
+    fn merged_table_equals_table_of_kept_texts(
+        parts in proptest::collection::vec(proptest::collection::vec((text(), text(), any::<bool>()), 0..40), 0..4),
+    ) {
+        let mut uids = (3..).step_by(2).filter_map(Uid::new);
+        let mut merger = TableMerger::default();
+        let mut expected = WordTableBuilder::default();
+        for messages in &parts {
+            let mut builder = WordTableBuilder::default();
+            let mut kept = Vec::new();
+            for ((header, body, is_kept), uid) in messages.iter().zip(&mut uids) {
+                builder.push(uid, header, body);
+                if *is_kept {
+                    expected.push(uid, header, body);
+                    kept.push(uid);
+                }
+            }
+            let table = WordTable::decode(&Bytes::from(builder.finish().concat())).expect("decodes");
+            merger.push(Arc::new(table), |uid| kept.contains(&uid));
+        }
+        prop_assert_eq!(merger.finish().expect("merges"), expected.finish());
+    }
+}
+
+#[test]
+fn merge_names_damaged_table() {
+    // The section, the position in it, and the wrong octet.
+    let repeated_word = (0, 3, b'b');
+    let unsorted_word = (0, 3, b'a');
+    let unknown_message = (2, 0, 1 << 2);
+    for (section, at, octet) in [repeated_word, unsorted_word, unknown_message] {
+        let mut merger = TableMerger::default();
+        for uid in (1..=3).filter_map(Uid::new) {
+            let mut builder = WordTableBuilder::default();
+            builder.push(uid, "", "b c");
+            let mut sections = builder.finish();
+            if uid.get() == 2 {
+                sections[section][at] = octet;
+            }
+            let table = WordTable::decode(&Bytes::from(sections.concat())).expect("decodes");
+            merger.push(Arc::new(table), |_| true);
+        }
+        assert_eq!(merger.finish(), Err(DamagedTable(1)));
+    }
 }
 
 #[test]
 fn truncated_word_table_is_corrupt() {
     let mut builder = WordTableBuilder::default();
     builder.push(Uid::MIN, "subject: one\n", "two three\n");
-    let table = Bytes::from(builder.finish());
+    let table = Bytes::from(builder.finish().concat());
     assert!(WordTable::decode(&table).is_ok());
     for length in 0..table.len() {
         assert!(WordTable::decode(&table.slice(table.len() - length..)).is_err());

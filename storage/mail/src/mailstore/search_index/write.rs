@@ -15,6 +15,7 @@ use super::records::{DUE_INDEXES, INDEX_PARTS, IndexPart, PartRecord};
 use crate::mailstore::MailStore;
 use crate::mailstore::records::mailbox::{MAILBOXES, MailboxRecord, read_account};
 use crate::mailstore::word_tables::builder::WordTableBuilder;
+use crate::mailstore::word_tables::encoder::TableSections;
 
 /// Maximum messages in one part of the search index. A part that is open for searching uses about 300 octets
 /// of memory per message.
@@ -32,16 +33,11 @@ pub(crate) const DEFERRED_STEP_MESSAGES: usize = 1_000;
 
 /// Writes one part. If it is dropped before [`IndexPartWriter::commit`], nothing changes.
 pub struct IndexPartWriter {
-    store: MailStore,
-    mailbox: MailboxKey,
-    text_version: u8,
-    pub(super) is_stale: bool,
+    part: PartBody,
     table: WordTableBuilder,
     /// The packed headers wait here, because they follow the word table.
     headers: Vec<(Uid, Vec<u8>)>,
     header_octets: usize,
-    // The texts of all messages, then the word table.
-    body: BodyWriter,
 }
 
 #[boxed]
@@ -60,8 +56,7 @@ impl IndexPartWriter {
             let pushed = spawn_blocking(push).await;
             (self.table, header, body) = pushed.map_err(std::io::Error::other)?;
         }
-        self.body.write(header.as_bytes()).await?;
-        self.body.write(body.as_bytes()).await
+        self.part.push_text(header.as_bytes(), body.as_bytes()).await
     }
 
     /// Packs the header with which the `body` of the last added message begins. Only added messages may have one,
@@ -73,53 +68,58 @@ impl IndexPartWriter {
 
     /// Returns whether the part has reached its size limit.
     pub fn is_full(&self) -> bool {
-        self.table.messages() >= INDEX_PART_MESSAGES
-            || self.table.text_octets() >= INDEX_PART_TEXT_OCTETS
+        self.part.messages >= INDEX_PART_MESSAGES
+            || self.part.text_octets >= INDEX_PART_TEXT_OCTETS
             || self.table.memory_octets() + self.header_octets >= INDEX_WORDS_OCTETS
     }
 
     /// Returns the number of messages so far.
     pub fn messages(&self) -> u32 {
-        self.table.messages()
+        self.part.messages
     }
 
     /// Commits the part as the index of `uids`, in place of the `replaced` parts. If one of them reaches beyond
     /// `uids`, it stays the index of the rest. Fails with `Changed` if another node has changed the mailbox's
     /// index meanwhile, and with `NotFound` if the mailbox was deleted.
     pub async fn commit(self, uids: RangeInclusive<Uid>, replaced: &[IndexPart]) -> Result<()> {
-        self.end_texts().await?.commit(uids, replaced).await
-    }
-
-    /// Writes the word table, and the headers so far.
-    pub(super) async fn end_texts(self) -> Result<PartEnd> {
-        let Self { store, mailbox, text_version, is_stale, table, headers, mut body, .. } = self;
-        let messages = table.messages();
-        let text_octets = table.text_octets();
-        let table = spawn_blocking(|| table.finish()).await.map_err(std::io::Error::other)?;
-        body.write(&table).await?;
-        let directory = DirectoryBuilder::default();
-        let mut end =
-            PartEnd { store, mailbox, text_version, is_stale, messages, text_octets, directory, body };
+        let Self { mut part, table, headers, .. } = self;
+        part.push_table(spawn_blocking(|| table.finish()).await.map_err(std::io::Error::other)?).await?;
         for (uid, entry) in headers {
-            end.push_entry(uid, &entry).await?;
+            part.push_entry(uid, &entry).await?;
         }
-        Ok(end)
+        part.commit(uids, replaced).await
     }
 }
 
-/// A part with a finished word table. Only headers can be added.
-pub(super) struct PartEnd {
+/// The body of a part that is being written. It takes the texts of all messages, then the word table, then the
+/// packed headers.
+pub(super) struct PartBody {
     store: MailStore,
     mailbox: MailboxKey,
     text_version: u8,
-    is_stale: bool,
+    pub(super) is_stale: bool,
     messages: u32,
     text_octets: u64,
     directory: DirectoryBuilder,
     body: BodyWriter,
 }
 
-impl PartEnd {
+impl PartBody {
+    /// Adds the text of one message.
+    pub(super) async fn push_text(&mut self, header: &[u8], body: &[u8]) -> Result<()> {
+        self.messages += 1;
+        self.text_octets += (header.len() + body.len()) as u64;
+        self.body.write(header).await?;
+        self.body.write(body).await
+    }
+
+    pub(super) async fn push_table(&mut self, table: TableSections) -> Result<()> {
+        for section in table {
+            self.body.write(&section).await?;
+        }
+        Ok(())
+    }
+
     /// Adds a packed header in its stored form. UIDs must ascend.
     pub(super) async fn push_entry(&mut self, uid: Uid, entry: &[u8]) -> Result<()> {
         self.directory.push(uid, entry.len());
@@ -239,17 +239,32 @@ impl MailStore {
         first: Uid,
         text_version: u8,
     ) -> Result<IndexPartWriter> {
+        let part = self.begin_part(mailbox, first, text_version).await?;
+        Ok(IndexPartWriter {
+            part,
+            table: WordTableBuilder::default(),
+            headers: Vec::new(),
+            header_octets: 0,
+        })
+    }
+
+    pub(super) async fn begin_part(
+        &self,
+        mailbox: MailboxKey,
+        first: Uid,
+        text_version: u8,
+    ) -> Result<PartBody> {
         self.check_index_writable()?;
         let domain = read_account(&mut self.inner.db.begin(), mailbox.account).await?.domain;
         let body = self.inner.bodies.writer_for(domain, Owner::SearchIndex { mailbox, uid: first });
-        Ok(IndexPartWriter {
+        Ok(PartBody {
             store: self.clone(),
             mailbox,
             text_version,
             is_stale: false,
-            table: WordTableBuilder::default(),
-            headers: Vec::new(),
-            header_octets: 0,
+            messages: 0,
+            text_octets: 0,
+            directory: DirectoryBuilder::default(),
             body,
         })
     }

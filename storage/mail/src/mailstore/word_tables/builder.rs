@@ -7,7 +7,8 @@ use std::hash::{Hash, Hasher};
 use foldhash::fast::RandomState;
 use sterna_storage_types::Uid;
 
-use super::word_table::{IN_BODY, IN_HEADER, Trailer};
+use super::encoder::{MessageList, TableEncoder, TableSections, posting};
+use super::word_table::{IN_BODY, IN_HEADER};
 use super::words::words;
 use crate::mailstore::varint;
 
@@ -20,10 +21,7 @@ pub(in crate::mailstore) struct WordTableBuilder {
     /// Words of up to 16 octets, which are almost all words. Their keys need no allocation and no pointer.
     short_words: HashMap<ShortWord, Postings, RandomState>,
     long_words: HashMap<Box<str>, Postings, RandomState>,
-    docs: Vec<u8>,
-    messages: u32,
-    last_uid: u32,
-    text_octets: u64,
+    messages: MessageList,
     memory_octets: usize,
 }
 
@@ -75,7 +73,7 @@ impl Postings {
     }
 
     fn last_posting(&self) -> u64 {
-        u64::from(self.last - self.previous) << 2 | u64::from(self.sections)
+        posting(self.last - self.previous, self.sections)
     }
 }
 
@@ -87,7 +85,7 @@ fn sort_prefix(word: &[u8]) -> u64 {
 impl WordTableBuilder {
     /// Adds a message. UIDs must ascend.
     pub(in crate::mailstore) fn push(&mut self, uid: Uid, header: &str, body: &str) {
-        let doc = self.messages;
+        let doc = self.messages.push(uid, header.len() as u64, body.len() as u64);
         for (text, section) in [(header, IN_HEADER), (body, IN_BODY)] {
             words(text, |word| {
                 let new = || {
@@ -98,62 +96,33 @@ impl WordTableBuilder {
                     Some(short) => self.short_words.entry(short).or_insert_with(new),
                     None => self.long_words.entry(word.into()).or_insert_with(new),
                 };
+                let before = postings.encoded.capacity();
                 postings.add(doc, section);
+                self.memory_octets += postings.encoded.capacity() - before;
             });
         }
-        varint::put(&mut self.docs, u64::from(uid.get() - self.last_uid));
-        varint::put(&mut self.docs, header.len() as u64);
-        varint::put(&mut self.docs, body.len() as u64);
-        self.last_uid = uid.get();
-        self.messages += 1;
-        self.text_octets += (header.len() + body.len()) as u64;
     }
 
-    pub(in crate::mailstore) fn messages(&self) -> u32 {
-        self.messages
-    }
-
-    pub(in crate::mailstore) fn text_octets(&self) -> u64 {
-        self.text_octets
-    }
-
-    /// Returns roughly how much memory the words take.
+    /// Returns roughly how much memory the words and their postings take.
     pub(in crate::mailstore) fn memory_octets(&self) -> usize {
-        self.memory_octets + self.docs.len()
+        self.memory_octets + self.messages.encoded.len()
     }
 
     /// Returns the word table.
-    pub(in crate::mailstore) fn finish(self) -> Vec<u8> {
+    pub(in crate::mailstore) fn finish(self) -> TableSections {
         let short = self.short_words.iter().map(|(word, postings)| (word.octets(), postings));
         let long = self.long_words.iter().map(|(word, postings)| (word.as_bytes(), postings));
         let mut words: Vec<_> = short.chain(long).map(|(word, one)| (sort_prefix(word), word, one)).collect();
         words.sort_unstable_by_key(|(prefix, word, _)| (*prefix, *word));
-        let mut out = vec![b'\n'];
-        for (_, word, _) in &words {
-            out.extend_from_slice(word);
-            out.push(b'\n');
-        }
-        let mut trailer = Trailer {
-            word_octets: out.len() as u32,
-            words: words.len() as u32,
-            messages: self.messages,
-            text_octets: self.text_octets,
-            ..Trailer::default()
-        };
-        let mut postings: Vec<u8> = Vec::new();
-        for (_, _, one) in words {
-            // Most words occur in one message, and so never allocate a buffer of their own.
-            let start = postings.len();
-            postings.extend_from_slice(&one.encoded);
+        let mut encoder = TableEncoder::new();
+        // Most words occur in one message, and so never allocate a buffer of their own.
+        let mut postings = Vec::new();
+        for (_, word, one) in words {
+            postings.clone_from(&one.encoded);
             varint::put(&mut postings, one.last_posting());
-            varint::put(&mut out, (postings.len() - start) as u64);
+            encoder.push(word, &postings);
         }
-        trailer.length_octets = out.len() as u32 - trailer.word_octets;
-        trailer.posting_octets = postings.len() as u32;
-        out.extend_from_slice(&postings);
-        out.extend_from_slice(&self.docs);
-        trailer.encode(&mut out);
-        out
+        encoder.finish(self.messages)
     }
 }
 
@@ -162,9 +131,19 @@ mod tests {
     use super::*;
 
     #[test]
+    fn repeated_words_count_as_memory() {
+        let text = Vec::from_iter((0..100).map(|number| number.to_string())).join(" ");
+        let mut builder = WordTableBuilder::default();
+        (1..=1_000).filter_map(Uid::new).for_each(|uid| builder.push(uid, "", &text));
+        let counted = builder.memory_octets();
+        let table_octets = builder.finish().concat().len();
+        assert!(counted >= table_octets, "{counted} octets are counted for a table of {table_octets}");
+    }
+
+    #[test]
     fn short_and_long_words_are_sorted_together() {
         let mut builder = WordTableBuilder::default();
         builder.push(Uid::MIN, "b abcdefghijklmnopq a\0b", "abcdefghijklmnop abcdefghijklmnopq abd");
-        assert!(builder.finish().starts_with(b"\na\nabcdefghijklmnop\nabcdefghijklmnopq\nabd\nb\n"));
+        assert_eq!(builder.finish()[0], b"\na\nabcdefghijklmnop\nabcdefghijklmnopq\nabd\nb\n");
     }
 }

@@ -87,7 +87,7 @@ pub(in crate::mailstore) struct Candidates {
     pub(in crate::mailstore) in_body: DocSet,
 }
 
-fn corrupt() -> Error {
+pub(in crate::mailstore) fn corrupt() -> Error {
     Error::Corrupt("word table of the search index".into())
 }
 
@@ -157,13 +157,28 @@ impl WordTable {
             // The term may begin with the LF before the word.
             let at = from + at + usize::from(term.starts_with('\n'));
             word += self.starts[word..].partition_point(|start| *start as usize <= at);
-            self.add_postings(word - 1, &mut found)?;
+            self.each_posting(word - 1, |doc, sections| {
+                if sections & IN_HEADER != 0 {
+                    found.in_header.insert(doc);
+                }
+                if sections & IN_BODY != 0 {
+                    found.in_body.insert(doc);
+                }
+            })?;
             from = at + memchr(b'\n', &self.words[at..]).ok_or_else(corrupt)?;
         }
         Ok(found)
     }
 
-    fn add_postings(&self, word: usize, found: &mut Candidates) -> Result<()> {
+    /// Returns the word at a position, or `None` behind the last one.
+    pub(super) fn word(&self, index: usize) -> Option<&[u8]> {
+        let start = *self.starts.get(index)? as usize;
+        let next = self.starts.get(index + 1).map_or(self.words.len(), |next| *next as usize);
+        Some(&self.words[start..next - 1])
+    }
+
+    /// Passes the position of each message that has a word to `each`, with the sections that have it.
+    pub(super) fn each_posting(&self, word: usize, mut each: impl FnMut(usize, u8)) -> Result<()> {
         let start = word.checked_sub(1).map_or(0, |before| self.ends[before]);
         let mut postings = Reader(&self.postings[start as usize..self.ends[word] as usize]);
         let mut doc = 0u64;
@@ -173,12 +188,7 @@ impl WordTable {
             if doc >= self.messages.len() as u64 {
                 return Err(corrupt());
             }
-            if next as u8 & IN_HEADER != 0 {
-                found.in_header.insert(doc as usize);
-            }
-            if next as u8 & IN_BODY != 0 {
-                found.in_body.insert(doc as usize);
-            }
+            each(doc as usize, next as u8 & (IN_HEADER | IN_BODY));
         }
         Ok(())
     }

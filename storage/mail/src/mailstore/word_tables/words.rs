@@ -1,6 +1,6 @@
 //! Divides a text into words. A needle (the text searched for) is divided in the same way, and its words are
 //! looked up among the words of the text. So the definition of a letter affects only the size of the index,
-//! and never changes which messages match.
+//! and never changes which messages match. Stored parts keep their words, so a change needs a new `TEXT_VERSION`.
 
 use std::ops::Range;
 
