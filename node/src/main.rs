@@ -4,12 +4,13 @@ use std::os::unix::process::CommandExt;
 use std::process::ExitCode;
 
 use sterna_node::cli::{self, Cli, Command, GlobalOptions, SalvagedWithLosses};
+use sterna_node_allocator::Jemalloc;
 use sterna_node_cluster::Restart;
 use sterna_node_server::node::Node;
 use sterna_node_server::telemetry::{self, SpanExport};
 
 #[global_allocator]
-static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
+static ALLOCATOR: Jemalloc = Jemalloc;
 
 fn main() -> ExitCode {
     if let Some(status) = sterna_node::sendmail::run_if_named() {

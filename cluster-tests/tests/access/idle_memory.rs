@@ -3,7 +3,9 @@
 
 use std::fs;
 use std::net::Ipv4Addr;
+use std::process::Command;
 
+use sterna_cluster_tests::binary;
 use sterna_cluster_tests::host::wait_for;
 use sterna_cluster_tests::line_client::LineClient;
 use sterna_cluster_tests::server::{Options, PASSWORD, Service, TestServer, address};
@@ -126,4 +128,16 @@ fn closed_connections_return_their_memory() {
     let grown = memory(&server).saturating_sub(before);
     drop(clients);
     wait_for("the server to release memory", || (memory(&server) <= before + grown / 2).then_some(()));
+}
+
+/// The linker must prefer the server's settings to jemalloc's own empty ones.
+#[test]
+fn allocator_keeps_freed_memory_briefly_in_few_arenas() {
+    let mut command = Command::new(binary::sterna());
+    let output =
+        command.arg("--version").env("_RJEM_MALLOC_CONF", "stats_print:true").output().expect("runs");
+    let printed = String::from_utf8_lossy(&output.stderr);
+    for setting in ["opt.narenas: 8\n", "opt.dirty_decay_ms: 1000 "] {
+        assert!(printed.contains(setting), "{setting} is not in {printed}");
+    }
 }

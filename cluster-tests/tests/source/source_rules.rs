@@ -136,6 +136,7 @@ fn unsafe_code_is_limited_to_ffi_packages() {
         may,
         [
             "storage/fdb-client",
+            "node/allocator",
             "cluster-tests/fdb-double",
             "cluster-tests/simulator/kernel",
             "cluster-tests/fuzz"
