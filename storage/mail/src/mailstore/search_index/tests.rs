@@ -127,3 +127,29 @@ fn truncated_word_table_is_corrupt() {
         assert!(WordTable::decode(&table.slice(..length)).is_err());
     }
 }
+
+#[test]
+fn merge_of_changed_table_fails_or_stays_searchable() {
+    let table = |uid| {
+        let mut builder = WordTableBuilder::default();
+        builder.push(Uid::new(uid).expect("not 0"), "subject: one\n", "two three\n");
+        builder.push(Uid::new(uid + 1).expect("not 0"), "subject: two\n", "three four\n");
+        builder.finish().concat()
+    };
+    let sound = Arc::new(WordTable::decode(&table(1_000).into()).expect("decodes"));
+    let mut merged_tables = 0;
+    for (at, bit) in (0..table(1).len()).flat_map(|at| (0..8).map(move |bit| (at, bit))) {
+        let mut changed = table(1);
+        changed[at] ^= 1 << bit;
+        let Ok(changed) = WordTable::decode(&changed.into()) else { continue };
+        let mut merger = TableMerger::default();
+        merger.push(Arc::new(changed), |uid| uid.get() < 1_000);
+        merger.push(Arc::clone(&sound), |_| true);
+        let Ok(merged) = merger.finish().inspect_err(|damaged| assert_eq!(damaged.0, 0)) else { continue };
+        let merged = WordTable::decode(&merged.concat().into()).expect("decodes");
+        let found = merged.find(&SearchPattern::new("four")).expect("has valid postings");
+        assert!(found.in_body.contains(merged.messages.len() - 1), "bit {bit} of octet {at}");
+        merged_tables += 1;
+    }
+    assert!(merged_tables > 0);
+}
