@@ -5,6 +5,7 @@ The server has the accounts ann, bob and cy.
 
 import json
 import sys
+from base64 import urlsafe_b64decode, urlsafe_b64encode
 from concurrent.futures import ThreadPoolExecutor
 
 from jmap_users import SETUP, URN, Object, User, cli, ok
@@ -402,6 +403,49 @@ def patches() -> None:
     plain = ann.request([get], [URN + "core", URN + "mail"])["methodResponses"][0][1]["list"][0]
     assert "shareWith" not in plain and "mayShare" not in plain["myRights"]
     assert ann.request([("No/such", {})])["methodResponses"][0][1]["type"] == "unknownMethod"
+
+
+def changes_in_pages() -> None:
+    """A mailbox that is newer than Bob's state goes away while he reads the changes."""
+    inbox = mailboxes(ann)["Inbox"]["id"]
+    share("INBOX", bob, "lr")
+
+    def first_page(kind: str) -> tuple[str, list[str], str]:
+        state = bob.call(kind + "/get", accountId=ann.id, ids=[])["state"]
+        brief = new_mailbox(ann, "Brief", shareWith={bob.id: rights("mayReadItems")})
+        made = []
+        for place in [brief, inbox, inbox]:
+            # Bob reads each Email at once, so that his log has them in this order.
+            new = new_email(ann, [place], f"{brief} {len(made)}")["id"]
+            found = bob.call("Email/get", accountId=ann.id, ids=[new])["list"][0]
+            made.append(found["id" if kind == "Email" else "threadId"])
+        page = bob.call(kind + "/changes", accountId=ann.id, sinceState=state, maxChanges=1)
+        assert page["created"] == made[:1], page
+        return brief, made, page["newState"]
+
+    for kind in ["Email", "Thread"]:
+        brief, made, state = first_page(kind)
+        assert bob.call(kind + "/changes", accountId=ann.id, sinceState=state)["created"] == made[1:]
+        assert ann.call("Mailbox/set", destroy=[brief], onDestroyRemoveEmails=True)["destroyed"] == [brief]
+        assert bob.error(kind + "/changes", accountId=ann.id, sinceState=state) == "cannotCalculateChanges"
+
+    state = first_page("Email")[2]
+    ok(ann.imap().deleteacl("Brief", bob.address))
+    assert bob.error("Email/changes", accountId=ann.id, sinceState=state) == "cannotCalculateChanges"
+
+
+def forged_state() -> None:
+    """Bob's state claims that he could read a hidden mailbox, which is deleted by now."""
+    share("INBOX", bob, "lr")
+    hidden = new_mailbox(ann, "Hidden")
+    new_email(ann, [hidden])
+    state = bob.call("Email/get", accountId=ann.id, ids=[])["state"]
+    assert ann.call("Mailbox/set", destroy=[hidden], onDestroyRemoveEmails=True)["destroyed"] == [hidden]
+    assert bob.call("Email/changes", accountId=ann.id, sinceState=state)["destroyed"] == []
+    # A state ends with its mailboxes: each is twice the distance from the one before.
+    for distance in range(1, 20):
+        forged = urlsafe_b64encode(urlsafe_b64decode(state + "==") + bytes([2 * distance])).decode().rstrip("=")
+        assert bob.error("Email/changes", accountId=ann.id, sinceState=forged) == "cannotCalculateChanges", distance
 
 
 def mailbox_set() -> None:

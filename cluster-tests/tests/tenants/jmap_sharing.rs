@@ -20,6 +20,18 @@ fn threads_reveal_no_hidden_mail() {
 }
 
 #[test]
+fn pages_of_changes_end_with_shared_mailbox() {
+    require!(needs::program("python3"));
+    scenario("changes_in_pages", "");
+}
+
+#[test]
+fn forged_state_reveals_no_hidden_mail() {
+    require!(needs::program("python3"));
+    scenario("forged_state", "");
+}
+
+#[test]
 fn other_customer_reaches_no_account_or_principal() {
     require!(needs::program("python3"));
     scenario("other_customer", "");

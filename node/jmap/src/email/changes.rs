@@ -5,7 +5,7 @@ use std::hash::Hash;
 use std::ops::Range;
 
 use serde_json::{Value, json};
-use sterna_storage_mail::mailstore::{EmailChange, EmailIndex, EmailView};
+use sterna_storage_mail::mailstore::{EmailChange, EmailIndex};
 use sterna_storage_types::{Error, MailboxId};
 
 use crate::objects::ChangesArguments;
@@ -26,11 +26,10 @@ pub(crate) const JMAP_LOGGED_CHANGES: u64 = 8_192;
 /// Memory for one change without its lists of mailboxes, and for its place in the tables of a call.
 const CHANGE_OCTETS: usize = 512;
 
-/// Reads the changes at these positions that concern `view`.
+/// Reads the changes at these positions that concern the index's user.
 pub(crate) async fn read_log(
     index: &mut EmailIndex,
     budget: &RequestBudget,
-    view: &EmailView,
     positions: Range<u64>,
 ) -> MethodResult<(Vec<EmailChange>, Held)> {
     let mut held = budget.hold(0).await?;
@@ -45,7 +44,7 @@ pub(crate) async fn read_log(
         position += changes.len() as u64;
         let mailboxes = changes.iter().map(|one| one.before.len() + one.after.len() + one.others.len());
         held.add(changes.len() * CHANGE_OCTETS + mailboxes.sum::<usize>() * size_of::<MailboxId>()).await?;
-        all.extend(changes.into_iter().filter_map(|change| view.restrict(change)));
+        all.extend(changes.into_iter().filter_map(|change| index.view().restrict(change)));
     }
     Ok((all, held))
 }
@@ -86,20 +85,18 @@ async fn respond<Id: Copy + Eq + Hash + ToString>(
 ) -> MethodResult {
     let Mail { folders, mut index } = request.mail().await?;
     let current = state_of(&index);
-    let (mut state, view) = EmailState::resolve(&since_state, &index)?;
-    let last = current.end_since(&state, &index);
+    let state = EmailState::resolve(&since_state, &index)?;
+    let last = current.end_since(&state);
     let end = state.page.map_or(last, |page| page.end).min(state.position + JMAP_LOGGED_CHANGES);
-    let (changes, _held) = read_log(&mut index, &request.budget, &view, state.position..end).await?;
+    let (changes, _held) = read_log(&mut index, &request.budget, state.position..end).await?;
     request.passed.leave(Mail { folders, index });
     let all = net_effects(changes.iter().filter_map(changed));
     let first = state.page.map_or(0, |page| page.reported as usize).min(all.len());
     let page = &all[first..all.len().min(first + most)];
     let reported = first + page.len();
-    state.page = (reported < all.len()).then_some(Page { end, reported: reported as u32 });
-    if state.page.is_none() {
-        state.position = end;
-    }
-    let has_more = state.page.is_some() || end < last;
+    let rest = (reported < all.len()).then_some(Page { end, reported: reported as u32 });
+    let has_more = rest.is_some() || end < last;
+    let position = if rest.is_some() { state.position } else { end };
     let select = |existed: bool, exists: bool| -> Vec<String> {
         let selected = page.iter().filter(|one| one.existed == existed && one.exists == exists);
         selected.map(|one| one.id.to_string()).collect()
@@ -107,7 +104,7 @@ async fn respond<Id: Copy + Eq + Hash + ToString>(
     Ok(json!({
         "accountId": ids::account(request.id()),
         "oldState": since_state,
-        "newState": if has_more { state.encode() } else { current.encode() },
+        "newState": if has_more { current.at(position, rest).encode() } else { current.encode() },
         "hasMoreChanges": has_more,
         "created": select(false, true),
         "updated": select(true, true),

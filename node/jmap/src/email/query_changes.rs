@@ -37,13 +37,13 @@ pub(crate) async fn changes(request: &mut Request<'_>, given: Value) -> MethodRe
     let mut mail = request.mail().await?;
     let index = &mut mail.index;
     let query = Query::new(&given.query, &mail.folders)?;
-    let (since, view) = EmailState::resolve(&given.since_query_state, index)?;
+    let since = EmailState::resolve(&given.since_query_state, index)?;
     let state = EmailState::of(index);
-    let end = state.end_since(&since, index);
+    let end = state.end_since(&since);
     if since.page.is_some() || end - since.position > JMAP_LOGGED_CHANGES {
         return Err(cannot_calculate());
     }
-    let (log, _held) = read_log(index, &request.budget, &view, since.position..end).await?;
+    let (log, _held) = read_log(index, &request.budget, since.position..end).await?;
     let only = query.filter.mailbox().and_then(|only| mail.folders.of(only)).map(|folder| &folder.mailbox);
     let has_new_inbox =
         only.is_some_and(|only| only.name.is_inbox() && index.may_be_newer(only.id, since.position));

@@ -1,7 +1,7 @@
 //! State strings of Emails and Threads (RFC 8620 §1.6.2). A state is a position in the account's log of
 //! changes, so it is valid on every node.
 
-use sterna_storage_mail::mailstore::{EmailIndex, EmailView, SharedView};
+use sterna_storage_mail::mailstore::{EmailIndex, SharedView};
 use sterna_storage_types::MailboxId;
 
 use super::state::{EMAIL, FORMER_EMAIL, Reader, SHARED_EMAIL, Writer, decode_text};
@@ -62,12 +62,8 @@ impl EmailState {
     }
 
     /// Returns where the part of the log ends that leads from a client's state to this current one.
-    pub(crate) fn end_since(&self, since: &Self, index: &EmailIndex) -> u64 {
-        // The changes in a deleted mailbox can come after the position of another user's state.
-        match index.view().shared.is_some() && self != since {
-            true => index.positions().next,
-            false => self.position.max(since.position),
-        }
+    pub(crate) fn end_since(&self, since: &Self) -> u64 {
+        self.position.max(since.position)
     }
 
     /// Returns the state of the Threads. For the owner, it stays the same when an Email is only updated.
@@ -78,33 +74,35 @@ impl EmailState {
         }
     }
 
-    /// Reads a client's state. Also returns the view in which the changes since then concern the client. Fails
-    /// with `cannotCalculateChanges` if the state is unknown, or if the user's rights have changed.
-    pub(crate) fn resolve(text: &str, index: &EmailIndex) -> MethodResult<(Self, EmailView)> {
+    /// Reads a client's state. Fails with `cannotCalculateChanges` if the state is unknown, or if the user's rights
+    /// have changed.
+    pub(crate) fn resolve(text: &str, index: &EmailIndex) -> MethodResult<Self> {
         let positions = index.positions();
-        let mut view = index.view().clone();
-        if view.shared.is_none() && decode_former(text).is_some_and(|mailboxes| index.begins_at(mailboxes)) {
-            return Ok((Self { losses: positions.losses, ..Self::default() }, view));
+        let shared = index.view().shared.as_ref();
+        if shared.is_none() && decode_former(text).is_some_and(|mailboxes| index.begins_at(mailboxes)) {
+            return Ok(Self { losses: positions.losses, ..Self::default() });
         }
         let state = Self::decode(text).ok_or_else(cannot_calculate)?;
         let end = state.page.map_or(state.position, |page| page.end);
         let is_valid = state.in_shared_index == index.is_shared()
             && state.losses == positions.losses
             && (state.position..=positions.next).contains(&end)
-            && view.shared.as_mut().map_or(state.shared.is_empty(), |shared| state.extend(shared, index));
-        if is_valid { Ok((state, view)) } else { Err(cannot_calculate()) }
+            && shared.map_or(state.shared.is_empty(), |shared| state.has_same_rights(shared));
+        if is_valid { Ok(state) } else { Err(cannot_calculate()) }
     }
 
-    /// Adds the deleted mailboxes that the user could read to `view`. Returns false if the rights on a mailbox
-    /// that existed at this state, and still exists, have changed.
-    fn extend(&self, view: &mut SharedView, index: &EmailIndex) -> bool {
-        let mut then: std::collections::BTreeMap<_, _> = self.shared.iter().copied().collect();
-        let is_same = index.mailboxes().all(|(mailbox, _)| match then.remove(&mailbox) {
-            None if mailbox.0 > self.last_mailbox => true,
-            known => known == view.mailboxes.get(&mailbox).copied(),
-        });
-        view.mailboxes.extend(then);
-        is_same
+    /// Returns whether `view` has only gained new mailboxes since this state. A deleted mailbox counts as a lost right:
+    /// only the client's word would show that the user could read it.
+    fn has_same_rights(&self, view: &SharedView) -> bool {
+        let mut now = view.mailboxes.clone();
+        self.shared.iter().all(|(mailbox, has_own_seen)| now.remove(mailbox) == Some(*has_own_seen))
+            && now.keys().all(|mailbox| mailbox.0 > self.last_mailbox)
+    }
+
+    /// Returns the state of a client that has the changes before `position`, and those of `page`. It names all
+    /// mailboxes of this current state, because the pages would shift without one of them.
+    pub(crate) fn at(&self, position: u64, page: Option<Page>) -> Self {
+        Self { position, page, ..self.clone() }
     }
 
     pub(crate) fn encode(&self) -> String {
