@@ -233,7 +233,9 @@ fn states_of_another_user_ignore_hidden_mailboxes() {
     let before = states();
     account.append("INBOX", "Subject: Private");
     assert_eq!(states(), before);
+    account.call("Email/set", json!({"destroy": [email["id"]]}));
+    let changes = || bob.call("Email/changes", json!({"sinceState": before[0]}));
+    assert_eq!(changes().expect("changes")["destroyed"], json!([email["id"]]));
     account.imap("DELETE Lent");
-    let changes = bob.call("Email/changes", json!({"sinceState": before[0]}));
-    assert_eq!(changes.expect("changes")["destroyed"], json!([email["id"]]));
+    assert_eq!(changes(), Err("cannotCalculateChanges".to_owned()));
 }

@@ -26,7 +26,7 @@ fn pages_of_changes_end_with_shared_mailbox() {
 }
 
 #[test]
-fn forged_state_reveals_no_hidden_mail() {
+fn forged_state_adds_no_hidden_mailbox() {
     require!(needs::program("python3"));
     scenario("forged_state", "");
 }
