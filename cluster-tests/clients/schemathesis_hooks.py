@@ -30,4 +30,4 @@ def form_is_accepted(ctx, response, case):
 @schemathesis.deserializer("application/x-ndjson")
 def last_line(ctx, response):
     """Returns the last line of the response, which is the result or an error. Each line is a JSON document."""
-    return [json.loads(line) for line in response.text.splitlines()][-1]
+    return [json.loads(line) for line in response.text.rstrip("\n").split("\n")][-1]

@@ -9,12 +9,14 @@ use crate::alias::PersonalAliasView;
 use crate::collection::CollectionView;
 use crate::share::ShareView;
 use crate::spam::SenderListsView;
+use crate::text_schemas::AddressText;
 
 /// The settings of an account, or some of them.
 #[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct AccountSettingsView {
     /// The address of the exported account. Its identity becomes that of the importing account.
+    #[schemars(with = "Option<AddressText>")]
     pub address: Option<Address>,
     /// The account itself, and the mailboxes that have settings.
     pub folders: Vec<FolderSettingsView>,

@@ -79,6 +79,7 @@ impl From<(Alias, Option<PersonalAlias>)> for AliasDetails {
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 pub struct PersonalAliasView {
     /// The address.
+    #[schemars(with = "AddressText")]
     pub address: Address,
     /// When the alias expires and is deleted, in milliseconds since 1970; `null` if it does not expire.
     pub expires: Option<Timestamp>,

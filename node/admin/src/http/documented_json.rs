@@ -107,10 +107,11 @@ impl<'de, V: Visitor<'de>> Visitor<'de> for Documented<V> {
     fn visit_f64<E: Error>(self, value: f64) -> Result<V::Value, E> {
         // A whole number is passed on as an integer. Visitors that expect a float accept integers too.
         const ABOVE_U64: f64 = 18_446_744_073_709_551_616.0;
-        const BELOW_ZERO: std::ops::Range<f64> = -9_223_372_036_854_775_808.0..0.0;
+        // The parser rounds the integers just below `i64::MIN` to this.
+        const BELOW_I64: f64 = -9_223_372_036_854_775_808.0;
         match value.fract() == 0.0 {
             true if (0.0..ABOVE_U64).contains(&value) => self.0.visit_u64(value as u64),
-            true if BELOW_ZERO.contains(&value) => self.0.visit_i64(value as i64),
+            true if value > BELOW_I64 && value < 0.0 => self.0.visit_i64(value as i64),
             _ => self.0.visit_f64(value),
         }
     }
@@ -231,6 +232,14 @@ mod tests {
             assert!(serde_json::from_str::<Outer>(array).is_ok(), "Serde alone accepts {array}");
             assert!(read(array).expect_err(array).to_string().contains("expected struct"));
         }
+    }
+
+    #[test]
+    fn integer_below_minimum_is_not_rounded() {
+        let read = |number: &str| serde_json::from_str::<DocumentedJson<i64>>(number).ok().map(|read| read.0);
+        assert_eq!(read("-9223372036854775808"), Some(i64::MIN));
+        assert_eq!(read("-9223372036854775809"), None);
+        assert_eq!(read("-2.0"), Some(-2));
     }
 
     #[test]
