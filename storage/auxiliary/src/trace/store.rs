@@ -143,7 +143,8 @@ impl TraceStore {
         if steps.is_empty() {
             return Err(Error::NotFound(format!("trace of message {id}").into()));
         }
-        steps.sort_by_key(|step: &Step| step.at);
+        // `accepted` is recorded after the steps that are part of accepting, and can have the same millisecond.
+        steps.sort_by_key(|step: &Step| (step.at, step.name != "accepted"));
         Ok(steps)
     }
 

@@ -51,6 +51,16 @@ async fn steps_of_several_batches_are_in_order() {
 }
 
 #[tokio::test]
+async fn acceptance_comes_first_within_its_millisecond() {
+    let trace = TraceStore::new(Database::new(MemoryEngine::new()));
+    let queued = traced(start(), "queued", &[]);
+    let id = queued.id;
+    trace.add(&[queued, TracedSteps { id, ..traced(start(), "accepted", &[]) }]).await.expect("added");
+    let names: Vec<_> = trace.steps(id).await.expect("found").into_iter().map(|one| one.name).collect();
+    assert_eq!(names, ["accepted", "queued"]);
+}
+
+#[tokio::test]
 async fn search_matches_all_terms_and_times() {
     let trace = TraceStore::new(Database::new(MemoryEngine::new()));
     let mut ids = Vec::new();
