@@ -442,10 +442,35 @@ def forged_state() -> None:
     state = bob.call("Email/get", accountId=ann.id, ids=[])["state"]
     assert ann.call("Mailbox/set", destroy=[hidden], onDestroyRemoveEmails=True)["destroyed"] == [hidden]
     assert bob.call("Email/changes", accountId=ann.id, sinceState=state)["destroyed"] == []
-    # A state ends with its mailboxes: each is twice the distance from the one before.
+    # Inside, a state ends with its mailboxes: each is twice the distance from the one before.
     for distance in range(1, 20):
         forged = urlsafe_b64encode(urlsafe_b64decode(state + "==") + bytes([2 * distance])).decode().rstrip("=")
         assert bob.error("Email/changes", accountId=ann.id, sinceState=forged) == "cannotCalculateChanges", distance
+
+
+def states_from_before_share() -> None:
+    """An Email has left a mailbox before Bob got it. No state that he can make or borrow leads back to it."""
+    later, hidden = new_mailbox(ann, "Later"), new_mailbox(ann, "Hidden")
+    share("Later", cy, "lr")
+    left = new_email(ann, [later])
+    borrowed = cy.call("Email/get", accountId=ann.id, ids=[])["state"]
+    assert outcome(ann, "Email", update={left["id"]: {"mailboxIds": {hidden: True}}}) is None
+    assert cy.call("Email/changes", accountId=ann.id, sinceState=borrowed)["destroyed"] == [left["id"]]
+    share("Later", bob, "lr")
+    state = bob.call("Email/get", accountId=ann.id, ids=[])["state"]
+    octets = urlsafe_b64decode(state + "==")
+    changed = {octets[:at] + bytes([value]) + octets[at + 1 :] for at in range(len(octets)) for value in range(3)}
+    forged = [urlsafe_b64encode(one).decode().rstrip("=") for one in sorted(changed - {octets})]
+    for text in [*forged, borrowed]:
+        for method, name in [
+            ("Email/changes", "sinceState"),
+            ("Thread/changes", "sinceState"),
+            ("Email/queryChanges", "sinceQueryState"),
+        ]:
+            assert bob.error(method, accountId=ann.id, **{name: text}) == "cannotCalculateChanges", (method, text)
+    new = new_email(ann, [later])
+    changes = bob.call("Email/changes", accountId=ann.id, sinceState=state)
+    assert (changes["created"], changes["destroyed"]) == ([new["id"]], []), changes
 
 
 def mailbox_set() -> None:

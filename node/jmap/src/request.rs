@@ -24,6 +24,7 @@ use crate::store::blobs::BlobReader;
 use crate::store::emails::{EmailFinder, Mail};
 use crate::store::folders::{Folders, Viewer};
 use crate::store::passed_mail::PassedMail;
+use crate::store::state_seal::{StateSeal, StateSeals};
 
 /// The capability of RFC 8621, to which the types Email, Mailbox and Thread belong.
 pub(crate) const MAIL: &str = "urn:ietf:params:jmap:mail";
@@ -49,6 +50,7 @@ pub(crate) struct Request<'c> {
     pub(crate) read_octets: AtomicU64,
     /// A call that only reads leaves the result of [`Self::mail`] here for the next one.
     pub(crate) passed: PassedMail,
+    pub(crate) seals: StateSeals,
 }
 
 impl<'c> Request<'c> {
@@ -118,6 +120,11 @@ impl<'c> Request<'c> {
     pub(crate) async fn recent_mail(&self) -> MethodResult<Mail> {
         let folders = self.context.folders.read_for(self.store(), self.viewer()).await?;
         Ok(Mail::recent(self.store(), self.viewer(), folders).await?)
+    }
+
+    /// Returns the seal for the account's states. A call takes it before it opens the mail or changes anything.
+    pub(crate) async fn seal(&self) -> MethodResult<StateSeal> {
+        Ok(self.seals.of(&self.context.services.directory, self.viewer()).await?)
     }
 
     /// Like [`ids::resolve`], for the objects that this request has created.

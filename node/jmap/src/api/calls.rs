@@ -224,6 +224,7 @@ pub(crate) async fn answer(
         budget: budget.clone(),
         read_octets: 0.into(),
         passed: Default::default(),
+        seals: Default::default(),
     };
     let mut responses = ResponseList {
         list: Vec::new(),

@@ -83,9 +83,10 @@ async fn respond<Id: Copy + Eq + Hash + ToString>(
     state_of: fn(&EmailIndex) -> EmailState,
     changed: fn(&EmailChange) -> Option<Changed<Id>>,
 ) -> MethodResult {
+    let seal = request.seal().await?;
     let Mail { folders, mut index } = request.mail().await?;
     let current = state_of(&index);
-    let state = EmailState::resolve(&since_state, &index)?;
+    let state = EmailState::resolve(&since_state, &index, &seal)?;
     let last = current.end_since(&state);
     let end = state.page.map_or(last, |page| page.end).min(state.position + JMAP_LOGGED_CHANGES);
     let (changes, _held) = read_log(&mut index, &request.budget, state.position..end).await?;
@@ -104,7 +105,7 @@ async fn respond<Id: Copy + Eq + Hash + ToString>(
     Ok(json!({
         "accountId": ids::account(request.id()),
         "oldState": since_state,
-        "newState": if has_more { current.at(position, rest).encode() } else { current.encode() },
+        "newState": if has_more { current.at(position, rest).encode(&seal) } else { current.encode(&seal) },
         "hasMoreChanges": has_more,
         "created": select(false, true),
         "updated": select(true, true),

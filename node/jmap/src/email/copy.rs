@@ -39,6 +39,7 @@ pub(crate) async fn copy(request: &mut Request<'_>, given: Value) -> MethodResul
         target.id,
     )
     .await?;
+    let seal = request.seal().await?;
     let old = state(request, given.if_in_state).await?;
     request.account = source.clone();
     state(request, given.if_from_in_state).await?;
@@ -64,7 +65,7 @@ pub(crate) async fn copy(request: &mut Request<'_>, given: Value) -> MethodResul
         copied.extend(id.filter(|_| created.is_ok()));
         results.create(request, key, created);
     }
-    let new = request.recent_mail().await?.email_state();
+    let new = request.recent_mail().await?.email_state(&seal);
     let own = results.into_copy_response(&ids::account(target.id), &given.from_account_id, &old, &new);
     let implicit_set = match given.on_success_destroy_original {
         Some(true) => Some(destroy(request, source, copied, given.destroy_from_if_in_state).await),
@@ -75,7 +76,8 @@ pub(crate) async fn copy(request: &mut Request<'_>, given: Value) -> MethodResul
 
 /// Returns the state of the Emails of the request's account. Fails if the client expects another.
 async fn state(request: &Request<'_>, expected: Option<String>) -> MethodResult<String> {
-    let state = request.mail().await?.email_state();
+    let seal = request.seal().await?;
+    let state = request.mail().await?.email_state(&seal);
     check_state(expected.as_deref(), &state).map(|()| state)
 }
 

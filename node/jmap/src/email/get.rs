@@ -38,8 +38,9 @@ struct Arguments {
 pub(crate) async fn get(request: &mut Request<'_>, given: Value) -> MethodResult {
     let Arguments { ids, properties } = arguments(given)?;
     let properties = EmailProperties::new(properties, true)?;
+    let seal = request.seal().await?;
     let mail = request.mail().await?;
-    let state = mail.email_state();
+    let state = mail.email_state(&seal);
     let Mail { folders, mut index } = mail;
     let wanted = match ids {
         Some(ids) => ids,

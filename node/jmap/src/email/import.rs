@@ -29,8 +29,9 @@ pub(crate) async fn import(request: &mut Request<'_>, given: Value) -> MethodRes
     if emails.len() > JMAP_OBJECTS_IN_SET {
         return Err(MethodError::new(ErrorType::RequestTooLarge));
     }
+    let seal = request.seal().await?;
     let mail = request.mail().await?;
-    let old = mail.email_state();
+    let old = mail.email_state(&seal);
     let folders = mail.folders;
     check_state(if_in_state.as_deref(), &old)?;
     let mut created = Map::new();
@@ -45,7 +46,7 @@ pub(crate) async fn import(request: &mut Request<'_>, given: Value) -> MethodRes
             Err(error) => drop(not_created.insert(key, error.into_value())),
         }
     }
-    let new = request.recent_mail().await?.email_state();
+    let new = request.recent_mail().await?.email_state(&seal);
     let unless_empty = |map: Map<String, Value>| if map.is_empty() { Value::Null } else { map.into() };
     Ok(json!({
         "accountId": ids::account(request.id()),

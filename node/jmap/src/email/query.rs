@@ -67,6 +67,7 @@ struct Arguments {
 
 pub(crate) async fn query(request: &mut Request<'_>, given: Value) -> MethodResult {
     let Arguments { query, window } = arguments(given)?;
+    let seal = request.seal().await?;
     let mut mail = request.mail().await?;
     let query = Query::new(&query, &mail.folders)?;
     let counted = query.counted(&mail.index);
@@ -89,7 +90,7 @@ pub(crate) async fn query(request: &mut Request<'_>, given: Value) -> MethodResu
     let page = &found[wanted.start.min(found.len())..wanted.end.min(found.len())];
     let _ids = request.budget.hold(2 * page.len() * ID_OCTETS).await?;
     let ids = ids_of(request, &mut mail.index, page).await?.iter().map(|(_, id)| id.to_string()).collect();
-    let mut state = EmailState::of(&mail.index).encode();
+    let mut state = EmailState::of(&mail.index).encode(&seal);
     // The results of a slow query may belong to no single state, so that no list of changes would fit them.
     if mail.index.is_mixed() {
         state.push_str(".mixed");

@@ -34,10 +34,11 @@ struct Arguments {
 
 pub(crate) async fn changes(request: &mut Request<'_>, given: Value) -> MethodResult {
     let given: Arguments = arguments(given)?;
+    let seal = request.seal().await?;
     let mut mail = request.mail().await?;
     let index = &mut mail.index;
     let query = Query::new(&given.query, &mail.folders)?;
-    let since = EmailState::resolve(&given.since_query_state, index)?;
+    let since = EmailState::resolve(&given.since_query_state, index, &seal)?;
     let state = EmailState::of(index);
     let end = state.end_since(&since);
     if since.page.is_some() || end - since.position > JMAP_LOGGED_CHANGES {
@@ -76,7 +77,7 @@ pub(crate) async fn changes(request: &mut Request<'_>, given: Value) -> MethodRe
     }
     let changes = QueryChanges {
         old_state: given.since_query_state,
-        new_state: state.encode(),
+        new_state: state.encode(&seal),
         removed: affected.removed.iter().map(ToString::to_string).collect(),
         added: added
             .iter()

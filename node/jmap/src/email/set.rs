@@ -28,8 +28,9 @@ pub(crate) async fn set(request: &mut Request<'_>, given: Value) -> MethodResult
     // An argument of Sterna's own: the destroyed Emails are earlier versions of a draft.
     let is_replaced = given["isReplaced"] == true && request.id() == request.user.id;
     let given: SetArguments = arguments(given)?;
+    let seal = request.seal().await?;
     let mail = request.mail().await?;
-    let old = mail.email_state();
+    let old = mail.email_state(&seal);
     let folders = mail.folders;
     given.check(&old)?;
     let mut results = SetResults::default();
@@ -58,7 +59,7 @@ pub(crate) async fn set(request: &mut Request<'_>, given: Value) -> MethodResult
     for (id, result) in Box::pin(change_all(request, &folders, destructions)).await {
         results.destroy(id.to_string(), result.map(drop));
     }
-    let new = request.recent_mail().await?.email_state();
+    let new = request.recent_mail().await?.email_state(&seal);
     Ok(results.into_value(&ids::account(request.id()), &old, &new))
 }
 

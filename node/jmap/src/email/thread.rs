@@ -14,6 +14,7 @@ use crate::store::emails::{INDEX_READS, read_indexed};
 pub(crate) async fn get(request: &mut Request<'_>, given: Value) -> MethodResult {
     let given: GetArguments = arguments(given)?;
     given.check(&["id", "emailIds"])?;
+    let seal = request.seal().await?;
     let mut mail = request.mail().await?;
     let mut threads: Vec<u64> = match &given.ids {
         Some(ids) => ids.iter().filter_map(|id| id.parse().ok()).map(|ThreadId(id)| id).collect(),
@@ -42,7 +43,7 @@ pub(crate) async fn get(request: &mut Request<'_>, given: Value) -> MethodResult
     };
     let objects =
         threads.into_iter().zip(emails).filter(|(_, emails)| !emails.is_empty()).map(object).collect();
-    let state = mail.thread_state();
+    let state = mail.thread_state(&seal);
     request.passed.leave(mail);
     Ok(given.select(&ids::account(request.id()), &state, objects))
 }

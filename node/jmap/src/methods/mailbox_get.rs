@@ -47,6 +47,7 @@ pub(crate) async fn get(request: &mut Request<'_>, given: Value) -> MethodResult
     for id in given.ids.iter_mut().flatten() {
         *id = request.resolve(id).unwrap_or(id).to_owned();
     }
+    let seal = request.seal().await?;
     let mut mail = request.mail().await?;
     let mut counts = match COUNTS.iter().any(|name| given.wants(name)) {
         true => Box::pin(counts::read(request.store(), &mut mail, &request.budget)).await?,
@@ -73,7 +74,7 @@ pub(crate) async fn get(request: &mut Request<'_>, given: Value) -> MethodResult
         }
         objects.push(object);
     }
-    let state = mail.mailbox_state().encode();
+    let state = mail.mailbox_state(&seal).encode();
     request.passed.leave(mail);
     Ok(given.select(&ids::account(request.id()), &state, objects))
 }
@@ -113,8 +114,9 @@ pub(crate) async fn changes(request: &mut Request<'_>, given: Value) -> MethodRe
     let ChangesArguments { since_state, most } = ChangesArguments::parse(given)?;
     let cannot = || MethodError::new(ErrorType::CannotCalculateChanges);
     let old = MailboxState::decode(&since_state).ok_or_else(cannot)?;
+    let seal = request.seal().await?;
     let mail = request.mail().await?;
-    let current = mail.mailbox_state();
+    let current = mail.mailbox_state(&seal);
     let new = old.towards(&current, most);
     let mut created = Vec::new();
     let mut updated = Vec::new();
@@ -160,8 +162,9 @@ struct QueryArguments {
 
 pub(crate) async fn query(request: &mut Request<'_>, given: Value) -> MethodResult {
     let given: QueryArguments = arguments(given)?;
+    let seal = request.seal().await?;
     let mail = request.recent_mail().await?;
-    let state = mail.mailbox_state().encode();
+    let state = mail.mailbox_state(&seal).encode();
     let folders = mail.folders;
     given.window.response(&ids::account(request.id()), &state, &results(request, &given, &folders).await?)
 }
@@ -183,8 +186,9 @@ pub(crate) async fn query_changes(request: &mut Request<'_>, given: Value) -> Me
     let given: QueryChangesArguments = arguments(given)?;
     let old = MailboxState::decode(&given.since_query_state);
     let old = old.ok_or_else(|| MethodError::new(ErrorType::CannotCalculateChanges))?;
+    let seal = request.seal().await?;
     let mail = request.recent_mail().await?;
-    let new = mail.mailbox_state();
+    let new = mail.mailbox_state(&seal);
     let folders = mail.folders;
     let mut removed = Vec::new();
     let mut added = Vec::new();

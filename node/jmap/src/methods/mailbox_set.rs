@@ -58,7 +58,8 @@ struct Waiting {
 pub(crate) async fn set(request: &mut Request<'_>, given: Value) -> MethodResult {
     let Arguments { on_destroy_remove_emails, set } = arguments(given)?;
     let mut folders = request.folders().await?;
-    let old = request.recent_mail().await?.mailbox_state().encode();
+    let seal = request.seal().await?;
+    let old = request.recent_mail().await?.mailbox_state(&seal).encode();
     set.check(&old)?;
     let mut results = SetResults::default();
     let mut waiting = operations(request, set, on_destroy_remove_emails, &mut results).await;
@@ -91,7 +92,7 @@ pub(crate) async fn set(request: &mut Request<'_>, given: Value) -> MethodResult
         let error = one.error.clone();
         report(request, &mut results, one, Err(error));
     }
-    let new = request.recent_mail().await?.mailbox_state().encode();
+    let new = request.recent_mail().await?.mailbox_state(&seal).encode();
     Ok(results.into_value(&ids::account(request.id()), &old, &new))
 }
 

@@ -24,6 +24,7 @@ use crate::protocol::error::MethodResult;
 use crate::protocol::request_budget::RequestBudget;
 use crate::store::emails::Mail;
 use crate::store::folders::{Folders, Viewer};
+use crate::store::state_seal::StateSeals;
 use crate::web_push::WatchLimit;
 
 /// Interval at which all states are read again, for changes that no watch has reported.
@@ -56,6 +57,7 @@ pub(crate) struct Feed {
     user: AccountId,
     limit: Option<WatchLimit>,
     states: States,
+    seals: StateSeals,
     /// The watches that have not fired. What has none is read again.
     watches: HashMap<Subject, (Watch, Option<OwnedSemaphorePermit>)>,
     directory_changes: watch::Receiver<()>,
@@ -88,6 +90,7 @@ impl Feed {
             user,
             limit,
             states: States::default(),
+            seals: StateSeals::default(),
             watches: HashMap::new(),
             directory_version: None,
             identity_sources: IdentitySources::default(),
@@ -190,10 +193,11 @@ impl Feed {
         if !viewer.is_owner() && !folders.list.iter().any(|folder| folder.mailbox.subscribed) {
             return Ok(());
         }
+        let seal = self.seals.of(&self.directory, viewer).await?;
         let mail = Mail::of_folders(&self.store, viewer, folders.into()).await?;
-        self.states.set(viewer.account, "Email", mail.email_state());
-        self.states.set(viewer.account, "Thread", mail.thread_state());
-        self.states.set(viewer.account, "Mailbox", mail.mailbox_state().encode());
+        self.states.set(viewer.account, "Email", mail.email_state(&seal));
+        self.states.set(viewer.account, "Thread", mail.thread_state(&seal));
+        self.states.set(viewer.account, "Mailbox", mail.mailbox_state(&seal).encode());
         self.states.set(viewer.account, "EmailDelivery", mail.delivery_state());
         Ok(())
     }

@@ -5,6 +5,7 @@ use sterna_storage_mail::mailstore::{EmailIndex, SharedView};
 use sterna_storage_types::MailboxId;
 
 use super::state::{EMAIL, FORMER_EMAIL, Reader, SHARED_EMAIL, Writer, decode_text};
+use super::state_seal::StateSeal;
 use crate::protocol::error::{MethodError, MethodResult};
 use crate::protocol::error_type::ErrorType;
 
@@ -76,13 +77,13 @@ impl EmailState {
 
     /// Reads a client's state. Fails with `cannotCalculateChanges` if the state is unknown, or if the user's rights
     /// have changed.
-    pub(crate) fn resolve(text: &str, index: &EmailIndex) -> MethodResult<Self> {
+    pub(crate) fn resolve(text: &str, index: &EmailIndex, seal: &StateSeal) -> MethodResult<Self> {
         let positions = index.positions();
         let shared = index.view().shared.as_ref();
         if shared.is_none() && decode_former(text).is_some_and(|mailboxes| index.begins_at(mailboxes)) {
             return Ok(Self { losses: positions.losses, ..Self::default() });
         }
-        let state = Self::decode(text).ok_or_else(cannot_calculate)?;
+        let state = Self::decode(text, seal).ok_or_else(cannot_calculate)?;
         let end = state.page.map_or(state.position, |page| page.end);
         let is_valid = state.in_shared_index == index.is_shared()
             && state.losses == positions.losses
@@ -91,8 +92,8 @@ impl EmailState {
         if is_valid { Ok(state) } else { Err(cannot_calculate()) }
     }
 
-    /// Returns whether `view` has only gained new mailboxes since this state. A deleted mailbox counts as a lost right:
-    /// only the client's word would show that the user could read it.
+    /// Returns whether `view` has only gained new mailboxes since this state. A deleted mailbox counts as a lost right,
+    /// because the pages of changes would shift without it.
     fn has_same_rights(&self, view: &SharedView) -> bool {
         let mut now = view.mailboxes.clone();
         self.shared.iter().all(|(mailbox, has_own_seen)| now.remove(mailbox) == Some(*has_own_seen))
@@ -105,7 +106,7 @@ impl EmailState {
         Self { position, page, ..self.clone() }
     }
 
-    pub(crate) fn encode(&self) -> String {
+    pub(crate) fn encode(&self, seal: &StateSeal) -> String {
         let mut out = Writer(vec![if self.in_shared_index { SHARED_EMAIL } else { EMAIL }]);
         let page = self.page.unwrap_or(Page { end: 0, reported: 0 });
         for number in [self.losses, self.position, page.end, page.reported.into(), self.last_mailbox] {
@@ -116,11 +117,11 @@ impl EmailState {
             out.number((mailbox.0 - before) << 1 | u64::from(*has_own_seen));
             before = mailbox.0;
         }
-        out.text()
+        seal.close(out)
     }
 
-    fn decode(text: &str) -> Option<Self> {
-        let octets = decode_text(text)?;
+    fn decode(text: &str, seal: &StateSeal) -> Option<Self> {
+        let octets = seal.open(text)?;
         let in_shared_index = octets.starts_with(&[SHARED_EMAIL]);
         let mut from = Reader(octets.strip_prefix(&[if in_shared_index { SHARED_EMAIL } else { EMAIL }])?);
         let losses = from.number()?;
@@ -171,14 +172,15 @@ mod tests {
             let page = page.map(|(end, reported)| Page { end, reported });
             let shared = shared.into_iter().map(|(id, has_own_seen)| (MailboxId(id), has_own_seen)).collect();
             let state = EmailState { in_shared_index, losses, position, page, last_mailbox, shared };
-            prop_assert_eq!(decode_former(&state.encode()), None);
-            prop_assert_eq!(EmailState::decode(&state.encode()), Some(state));
+            let text = state.encode(&StateSeal::OWNER);
+            prop_assert_eq!(decode_former(&text), None);
+            prop_assert_eq!(EmailState::decode(&text, &StateSeal::OWNER), Some(state));
         }
 
         #[test]
         fn arbitrary_state_is_of_one_kind_at_most(kind in 0u8..5, octets: Vec<u8>) {
             let text = Writer([&[kind], &octets[..]].concat()).text();
-            prop_assert!(EmailState::decode(&text).is_none() || decode_former(&text).is_none());
+            prop_assert!(EmailState::decode(&text, &StateSeal::OWNER).is_none() || decode_former(&text).is_none());
         }
     }
 

@@ -15,7 +15,8 @@ use sterna_storage_types::{Flags, MailboxId, MailboxKey, Result};
 
 use super::email_state::EmailState;
 use super::folders::{Folders, Viewer};
-use super::state::MailboxState;
+use super::state::{MailboxState, Writer};
+use super::state_seal::StateSeal;
 use crate::protocol::error::MethodResult;
 use crate::protocol::ids::{EmailId, ThreadId};
 use crate::protocol::request_budget::{Held, RequestBudget};
@@ -71,12 +72,12 @@ impl Mail {
         Ok(Self { folders, index })
     }
 
-    pub(crate) fn email_state(&self) -> String {
-        EmailState::of(&self.index).encode()
+    pub(crate) fn email_state(&self, seal: &StateSeal) -> String {
+        EmailState::of(&self.index).encode(seal)
     }
 
-    pub(crate) fn thread_state(&self) -> String {
-        EmailState::of_threads(&self.index).encode()
+    pub(crate) fn thread_state(&self, seal: &StateSeal) -> String {
+        EmailState::of_threads(&self.index).encode(seal)
     }
 
     /// Returns the state of `EmailDelivery`, which changes only with new Emails (RFC 8621 §1.5).
@@ -84,9 +85,13 @@ impl Mail {
         self.index.positions().arrivals.to_string()
     }
 
-    pub(crate) fn mailbox_state(&self) -> MailboxState {
-        // Unread Emails are not counted in advance for a user that sees a part of the account.
-        let changes: u64 = if self.index.is_whole() { 0 } else { self.index.shown_positions().sum() };
+    pub(crate) fn mailbox_state(&self, seal: &StateSeal) -> MailboxState {
+        // Unread Emails are not counted in advance for a user that sees a part of the account. The positions stand in
+        // for them. They are sealed, because their plain hash could be guessed.
+        let changes = match self.index.is_whole() {
+            true => "0".to_owned(),
+            false => seal.close(Writer(self.index.shown_positions().sum::<u64>().to_be_bytes().into())),
+        };
         MailboxState::of(&self.folders, |mailbox| format!("{:?} {changes}", self.index.counts(mailbox)))
     }
 }

@@ -15,6 +15,7 @@ pub(super) const FORMER_EMAIL: u8 = 1;
 const MAILBOX: u8 = 2;
 pub(super) const EMAIL: u8 = 3;
 pub(super) const SHARED_EMAIL: u8 = 4;
+pub(super) const SEALED: u8 = 5;
 
 /// Longest state that is decoded, in octets. The state of an account with the most mailboxes is shorter.
 ///

@@ -1,5 +1,5 @@
 //! A secret that all nodes share. Outgoing mail carries tokens that are computed from it, for example in
-//! return paths. The installation verifies these tokens when they come back.
+//! return paths. The installation verifies these tokens when they come back. JMAP derives keys for ids and states from it.
 
 use sterna_storage_types::{Result, Secret, boxed};
 
