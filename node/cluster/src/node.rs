@@ -10,12 +10,12 @@ use anyhow::Context;
 use sterna_gateway_net::Drain;
 use sterna_node_config::{Config, MetadataEngine, cluster_key};
 use sterna_storage_bodies::objects::ObjectSource;
+use sterna_storage_directory::AppliedChanges;
 use sterna_storage_kv::{CommonFormat, Database, read_replica};
 use sterna_storage_raft::cluster::{NodeAddress, RegionName, Roster, Site};
 use sterna_storage_raft::{Group, GroupRegistry, Lease, NodeId, Role};
 use sterna_storage_transfer::standby::Standbys;
 use sterna_storage_types::{DomainName, Error, Timestamp, boxed};
-use tokio::sync::watch;
 
 use super::engines::Engines;
 use super::files::ClusterFolder;
@@ -550,10 +550,10 @@ impl ClusterNode {
         self.logins.set(answer);
     }
 
-    /// Sets the channel that reports which directory version this node has applied. Other nodes ask for that
+    /// Sets what reports which directory version this node has applied. Other nodes ask for that
     /// version. Must be called only once.
-    pub fn tell_progress(&self, versions: watch::Receiver<u64>) {
-        self.progress.set(versions);
+    pub fn tell_progress(&self, applied: AppliedChanges) {
+        self.progress.set(applied);
     }
 
     /// Waits until all nodes have applied this version of the directory, or until the timeout expires.

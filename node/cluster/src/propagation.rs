@@ -7,10 +7,11 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use bytes::Bytes;
+use sterna_storage_directory::AppliedChanges;
 use sterna_storage_raft::{Channel, GroupRegistry, NodeId, RequestHandler, Transport};
 use sterna_storage_transfer::standby::OBJECT_CALL;
 use sterna_storage_types::boxed;
-use tokio::sync::{Semaphore, watch};
+use tokio::sync::Semaphore;
 
 use super::copies::standby_objects::COPY_CALL;
 use super::holding_calls::HoldingCalls;
@@ -87,24 +88,23 @@ fn number(octets: &[u8]) -> Option<u64> {
 }
 
 /// Directory version that this node has applied. Clones share it.
-#[derive(Debug, Clone, Default)]
-pub struct AppliedVersion(Arc<OnceLock<watch::Receiver<u64>>>);
+#[derive(Clone, Default)]
+pub struct AppliedVersion(Arc<OnceLock<AppliedChanges>>);
 
 impl AppliedVersion {
     /// Sets the source of versions, once the directory is open. Later calls have no effect.
-    pub fn set(&self, versions: watch::Receiver<u64>) {
-        let _ = self.0.set(versions);
+    pub fn set(&self, applied: AppliedChanges) {
+        let _ = self.0.set(applied);
     }
 
-    /// Waits until the version is applied or the timeout expires, and returns the applied version. Returns
+    /// Waits until the version is applied, and returns it. Returns a lower one if the timeout expires first, and
     /// `None` while the directory is not open.
     async fn reaches(&self, version: u64, timeout: Duration) -> Option<u64> {
-        let mut versions = self.0.get()?.clone();
-        // The result of the wait is ignored: the caller can see from the returned version whether the timeout
-        // expired.
-        let _ = tokio::time::timeout(timeout, versions.wait_for(|at| *at >= version)).await;
-        let at = *versions.borrow();
-        Some(at)
+        let applied = self.0.get()?;
+        Some(match tokio::time::timeout(timeout, applied.reach(version)).await {
+            Ok(Ok(())) => version,
+            _ => applied.version().min(version.saturating_sub(1)),
+        })
     }
 }
 
@@ -209,7 +209,7 @@ impl RequestHandler for RpcHandler {
 }
 
 /// The asking node and the version that it has applied itself.
-#[derive(Debug, Clone, Copy)]
+#[derive(Clone, Copy)]
 pub struct OwnVersion<'a> {
     /// The asking node's number.
     pub node: NodeId,

@@ -253,7 +253,7 @@ impl NodeStart<'_> {
         };
         let backup = early.or(late);
         if let Some(cluster) = &self.cluster {
-            cluster.tell_progress(stores.directory.subscribe());
+            cluster.tell_progress(stores.directory.applied());
         }
         let config = self.config;
         let clients = Arc::clone(&self.clients);

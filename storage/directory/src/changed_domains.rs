@@ -8,6 +8,7 @@ use sterna_storage_kv::{RangeOptions, Versionstamp};
 use sterna_storage_types::{DomainId, Error, Result, boxed};
 use tokio::time::timeout;
 
+use crate::accounts::recent_changes::LogPosition;
 use crate::change_log::version_of;
 use crate::records::{CacheKey, Change};
 use crate::store::Directory;
@@ -22,15 +23,17 @@ const CATCH_UP_WAIT: Duration = Duration::from_secs(2);
 impl Directory {
     /// Returns the domains in which the next entries after `position` have changed addresses, groups or the set of
     /// accounts, and advances `position`. Returns `None` if this node has applied no further entry. The log keeps
-    /// its entries for a day.
+    /// its entries for a day. A move of the metadata begins a new log, which is read from its start.
     pub async fn changed_domains(
         &self,
-        position: &mut Option<Versionstamp>,
+        position: &mut Option<LogPosition>,
     ) -> Result<Option<BTreeSet<DomainId>>> {
         let applied = self.version();
         let mut tx = self.shared.database.begin();
+        let is_after_move = tx.read_version().await?.is_after_move();
+        let after = position.filter(|at| at.is_after_move == is_after_move).map(|at| Versionstamp(at.stamp));
         let options = RangeOptions { limit: Some(CHANGES_PAGE), ..RangeOptions::SNAPSHOT };
-        let entries = tx.range(DIRECTORY_LOG.after(*position), options).collect().await?;
+        let entries = tx.range(DIRECTORY_LOG.after(after), options).collect().await?;
         let mut domains = BTreeSet::new();
         let mut last = None;
         for (key, value) in entries {
@@ -43,7 +46,7 @@ impl Directory {
                     domains.insert(domain);
                 }
             }
-            last = Some(stamp);
+            last = Some(LogPosition { stamp: stamp.0, is_after_move });
         }
         *position = last.or(*position);
         Ok(last.map(|_| domains))
@@ -52,9 +55,7 @@ impl Directory {
     /// Waits until lookups show all changes that are committed now. Fails with `Unavailable` if that takes long.
     pub async fn catch_up(&self) -> Result<()> {
         let latest = self.latest_version().await?;
-        let mut applied = self.subscribe();
-        let wait = applied.wait_for(|version| *version >= latest);
-        let is_current = timeout(CATCH_UP_WAIT, wait).await.is_ok();
-        if is_current { Ok(()) } else { Err(Error::Unavailable("this node's directory is behind".into())) }
+        let waited = timeout(CATCH_UP_WAIT, self.applied().reach(latest)).await;
+        waited.map_err(|_| Error::Unavailable("this node's directory is behind".into()))?
     }
 }

@@ -74,6 +74,7 @@ pub use addresses::prefix_search::{AddressKind, FoundAddresses};
 pub use addresses::references::{Reference, ReferenceKind};
 pub use addresses::resolve::{Crossing, ExternalForwards, Resolution, is_role};
 pub use age_limit::AgeLimit;
+pub use caching::applied_changes::AppliedChanges;
 pub use domains::dkim_tasks::DkimWork;
 pub use domains::domain::{DKIM_KEYS, NewDomain};
 pub use domains::relay_recipients::RELAY_RECIPIENTS_BATCH;

@@ -20,6 +20,7 @@ use super::model::{Page, Settings};
 use super::records::SettingsRecord;
 use super::revision::Precondition;
 use crate::caching::account_notifier::AccountNotifier;
+use crate::caching::applied_changes::AppliedChanges;
 use crate::caching::cache::Cache;
 use crate::caching::cache_invalidator::CacheInvalidator;
 use crate::records::CacheKey;
@@ -113,8 +114,8 @@ pub(super) struct Shared {
     pub(super) cache: Cache,
     /// For a domain at a version of the directory: the hash of its listing, and whether that covers all entries.
     pub(super) listing_states: sterna_storage_types::Cache<(DomainId, u64), (String, bool)>,
-    version: watch::Sender<u64>,
-    /// Number of changes made on this node. `version` includes each only some milliseconds later.
+    applied: AppliedChanges,
+    /// Number of changes made on this node. `applied` includes each only some milliseconds later.
     own_changes: AtomicU64,
     notifier: AccountNotifier,
     /// Ids reserved in the database and not used yet.
@@ -155,11 +156,10 @@ impl Directory {
     fn start(database: Database, config: DirectoryConfig, cache: Cache, seen: [u8; 10]) -> Self {
         // Only a backup region starts without an answer from the database.
         let is_remote = cache.is_cut_off();
-        let version = watch::Sender::new(0);
         let notifier = AccountNotifier::new();
         let stop = CancellationToken::new();
-        let follower =
-            CacheInvalidator::new(database.clone(), cache.clone(), version.clone(), notifier.clone(), seen);
+        let follower = CacheInvalidator::new(database.clone(), cache.clone(), notifier.clone(), seen);
+        let applied = follower.applied();
         tokio::spawn(follower.run(stop.clone()));
         let _stop = stop.drop_guard();
         let ids = Mutex::default();
@@ -172,7 +172,7 @@ impl Directory {
                 lease_check: OnceLock::new(),
                 cache,
                 listing_states: sterna_storage_types::Cache::new(CACHED_LISTING_STATES),
-                version,
+                applied,
                 own_changes: AtomicU64::new(0),
                 notifier,
                 ids,
@@ -232,7 +232,14 @@ impl Directory {
 
     /// Subscribes to the version of the latest change that this node has applied.
     pub fn subscribe(&self) -> watch::Receiver<u64> {
-        self.shared.version.subscribe()
+        let mut versions = self.shared.applied.versions.clone();
+        versions.mark_unchanged();
+        versions
+    }
+
+    /// Returns the changes that this node has applied, to wait for one.
+    pub fn applied(&self) -> AppliedChanges {
+        self.shared.applied.clone()
     }
 
     /// Subscribes to changes of the account. Occasionally the receiver is also notified when a different
@@ -243,7 +250,7 @@ impl Directory {
 
     /// Returns the version of the latest change that this node has applied.
     pub fn version(&self) -> u64 {
-        *self.shared.version.borrow()
+        self.shared.applied.version()
     }
 
     /// Returns a value that differs after each change, so that a caller can skip lookups while it is the same. Unlike

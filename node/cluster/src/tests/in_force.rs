@@ -2,13 +2,29 @@
 
 use std::collections::BTreeSet;
 
+use sterna_storage_directory::Directory;
+use sterna_storage_kv::{Database, MemoryEngine};
 use sterna_storage_raft::GroupRegistry;
-use tokio::sync::watch;
 
 use super::*;
 use crate::propagation::{
     AppliedVersion, OwnVersion, PROPAGATION_POLL_TIMEOUT, PROPAGATION_TIMEOUT, Propagation, RpcHandler,
 };
+
+/// Returns a directory on a database of its own, which has applied this version.
+async fn directory_at(version: u64) -> Directory {
+    let directory = Directory::open(Database::new(MemoryEngine::new())).await.expect("opens");
+    advance(&directory, version).await;
+    directory
+}
+
+async fn advance(directory: &Directory, version: u64) {
+    while directory.latest_version().await.expect("reads") < version {
+        directory.update_settings(|_| {}).await.expect("commits");
+    }
+    directory.catch_up().await.expect("applied");
+    assert_eq!(directory.version(), version);
+}
 
 /// Two nodes: node 1 listens, and node 2, which has applied version 9, queries node 1.
 struct Pair {
@@ -16,6 +32,7 @@ struct Pair {
     members: NodeList,
     own: AppliedVersion,
     other: AppliedVersion,
+    _directory: Directory,
 }
 
 impl Pair {
@@ -23,12 +40,13 @@ impl Pair {
         let realm = TestPki::new().await;
         let own = AppliedVersion::default();
         let other = AppliedVersion::default();
-        own.set(watch::Sender::new(9).subscribe());
+        let directory = directory_at(9).await;
+        own.set(directory.applied());
         let node =
             realm.start(1, Arc::new(RpcHandler::new(Arc::new(GroupRegistry::default()), other.clone())));
         let mut members = only(node.node, node.address);
         members.addresses.insert(NodeId(2), "localhost:1".parse().expect("an address"));
-        Self { caller: caller(realm.live(2), &node), members, own, other }
+        Self { caller: caller(realm.live(2), &node), members, own, other, _directory: directory }
     }
 
     async fn standing(&self, version: u64, timeout: Duration) -> Propagation {
@@ -53,33 +71,33 @@ fn assert_behind(standing: &Propagation, told: &[(u64, &str)]) {
 async fn node_answers_once_change_is_applied() {
     let pair = Pair::new().await;
     assert_behind(&pair.standing(9, TIMEOUT).await, &[(1, "is starting")]);
-    let version = watch::Sender::new(8);
-    pair.other.set(version.subscribe());
+    let directory = directory_at(8).await;
+    pair.other.set(directory.applied());
     assert_behind(&pair.standing(8, TIMEOUT).await, &[]);
     let mut asked = std::pin::pin!(pair.standing(9, TIMEOUT));
     assert!(futures::poll!(&mut asked).is_pending());
-    version.send_replace(9);
+    advance(&directory, 9).await;
     assert_behind(&asked.await, &[]);
 }
 
 #[tokio::test]
 async fn lagging_node_answers_before_timeout() {
     let pair = Pair::new().await;
-    let version = watch::Sender::new(8);
-    pair.other.set(version.subscribe());
+    let directory = directory_at(8).await;
+    pair.other.set(directory.applied());
     let begun = std::time::Instant::now();
     let limit = PROPAGATION_TIMEOUT;
     assert_behind(&pair.standing(9, limit).await, &[(1, "node 1 has not applied the change yet")]);
     assert!(begun.elapsed() >= PROPAGATION_POLL_TIMEOUT, "the node waits for the poll timeout");
     // The node that asks can itself be the node that has not applied the change.
-    version.send_replace(10);
+    advance(&directory, 10).await;
     assert_behind(&pair.standing(10, limit).await, &[(2, "node 2 has not applied the change yet")]);
 }
 
 #[tokio::test]
 async fn unreachable_node_is_named_as_pending() {
     let mut pair = Pair::new().await;
-    pair.other.set(watch::Sender::new(9).subscribe());
+    pair.other.set(directory_at(9).await.applied());
     pair.members.addresses.insert(NodeId(3), "localhost:2".parse().expect("an address"));
     let standing = pair.standing(9, TIMEOUT).await;
     assert_eq!(standing.nodes, 3);

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use bytes::Bytes;
-use sterna_storage_kv::Versionstamp;
+use sterna_storage_directory::LogPosition;
 use sterna_storage_kv::shards::{Duty, Outcome, ShardSet, Shards, Work, Worker};
 use sterna_storage_types::{AccountId, DomainId, Result, boxed};
 use tokio::time::Instant;
@@ -51,7 +51,7 @@ pub(super) struct Upkeep {
     service: Groupware,
     /// The shards for which the directory's log has been read, up to `position` and `version`.
     owned: ShardSet,
-    position: Option<Versionstamp>,
+    position: Option<LogPosition>,
     version: u64,
     visits: BTreeMap<DomainId, Visit>,
     sweep_from: Option<Bytes>,

@@ -13,8 +13,8 @@ use crate::tables::{DIRECTORY_LOG, DIRECTORY_LOG_START};
 /// A position in the directory's change log.
 #[derive(Debug, Clone, Copy)]
 pub struct LogPosition {
-    stamp: [u8; 10],
-    is_after_move: bool,
+    pub(crate) stamp: [u8; 10],
+    pub(crate) is_after_move: bool,
 }
 
 #[boxed]

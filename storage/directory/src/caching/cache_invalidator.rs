@@ -11,6 +11,7 @@ use tokio_util::sync::CancellationToken;
 use tracing::warn;
 
 use super::account_notifier::{AccountNotifier, ChannelSet};
+use super::applied_changes::AppliedChanges;
 use super::cache::Cache;
 use crate::change_log::{announce, latest, stamp, trim, version_of};
 use crate::records::{CacheKey, Change, DomainRecord};
@@ -33,22 +34,25 @@ pub(crate) struct CacheInvalidator {
     version: watch::Sender<u64>,
     notifier: AccountNotifier,
     seen: [u8; 10],
-    /// Whether `seen` is a versionstamp of the database that the installation has moved to.
-    is_after_move: bool,
+    /// Cancelled once `seen` is a versionstamp of the database that the installation has moved to.
+    moved: CancellationToken,
 }
 
 impl CacheInvalidator {
     /// Creates an invalidator that starts after the change `seen`. `seen` must be the latest change at the
     /// time when the empty `cache` was created.
-    pub(crate) fn new(
-        database: Database,
-        cache: Cache,
-        version: watch::Sender<u64>,
-        notifier: AccountNotifier,
-        seen: [u8; 10],
-    ) -> Self {
-        announce(&version, seen);
-        Self { database, cache, version, notifier, seen, is_after_move: false }
+    pub(crate) fn new(database: Database, cache: Cache, notifier: AccountNotifier, seen: [u8; 10]) -> Self {
+        let version = watch::Sender::new(version_of(seen));
+        Self { database, cache, version, notifier, seen, moved: CancellationToken::new() }
+    }
+
+    /// Returns a view of this invalidator's progress.
+    pub(crate) fn applied(&self) -> AppliedChanges {
+        AppliedChanges {
+            database: self.database.clone(),
+            versions: self.version.subscribe(),
+            moved: self.moved.clone(),
+        }
     }
 
     /// Runs until `stop` is cancelled. If the log cannot be read, the cache may be out of date. The
@@ -96,12 +100,12 @@ impl CacheInvalidator {
         let mut tx = self.database.begin();
         let watch = tx.watch(&LATEST_CHANGE.key()).await?;
         let latest = latest(&mut tx).await?;
-        if tx.read_version().await?.is_after_move() && !self.is_after_move {
-            self.is_after_move = true;
+        if tx.read_version().await?.is_after_move() && !self.moved.is_cancelled() {
             self.seen = latest;
             self.cache.forget_all();
             self.version.send_replace(version_of(latest));
             self.notifier.notify(&ChannelSet::full());
+            self.moved.cancel();
         }
         if latest == self.seen {
             self.cache.mark_synced(begun);

@@ -1,7 +1,10 @@
 //! Tests of the change log: a change made through one handle must reach all other handles.
 
+use std::sync::Arc;
 use std::time::Duration;
 
+use sterna_storage_kv::moving::{DatabaseRole, MOVES, MoveRecord, MovingEngine, Phase};
+use sterna_storage_kv::{Database, MemoryEngine};
 use sterna_storage_types::AccountId;
 
 use super::fixture::*;
@@ -31,6 +34,54 @@ async fn change_invalidates_cache_of_other_node() {
     here.delete_account(ann.id).await.expect("deleted");
     later(&there, version).await;
     assert_eq!(recipients(&there, "ann@a.example").await, "unknown");
+}
+
+/// Returns a node that is prepared for a move, and whose directory has a high version.
+async fn prepared_node() -> (Directory, Arc<MovingEngine>) {
+    let engine = MovingEngine::new(DatabaseRole::Config, MemoryEngine::new(), MemoryEngine::new());
+    let other = Directory::open(engine.source()).await.expect("opens");
+    for number in 0..20 {
+        other.create_domain(NewDomain::named(name(&format!("d{number}.example")))).await.expect("created");
+    }
+    let node = Directory::open(Database::new(engine.clone())).await.expect("opens");
+    // Paused time passes only when all tasks wait, so the invalidator then waits for its next poll.
+    tokio::time::sleep(Duration::from_millis(1)).await;
+    (node, engine)
+}
+
+/// Ends the move as another node does, and returns that node's directory.
+async fn moved(engine: &MovingEngine) -> Directory {
+    for (database, phase) in [(engine.target(), Phase::Arrived), (engine.source(), Phase::Moved)] {
+        let mut tx = database.begin();
+        MOVES.at(DatabaseRole::Config).set(&mut tx, &MoveRecord { id: 1, phase });
+        tx.commit().await.expect("commits");
+    }
+    Directory::open(engine.target()).await.expect("opens")
+}
+
+#[tokio::test(start_paused = true)]
+async fn version_of_old_database_confirms_no_change_after_move() {
+    let (late, engine) = prepared_node().await;
+    assert!(late.domain(&name("new.example")).await.expect("reads").is_none());
+    let other = moved(&engine).await;
+    other.create_domain(NewDomain::named(name("new.example"))).await.expect("created");
+    let version = other.latest_version().await.expect("reads");
+    assert!(late.version() > version, "the node has not noticed the move");
+    late.applied().reach(version).await.expect("reached");
+    assert!(late.domain(&name("new.example")).await.expect("reads").is_some());
+}
+
+#[tokio::test(start_paused = true)]
+async fn changed_domains_are_found_after_move() {
+    let (node, engine) = prepared_node().await;
+    let mut position = None;
+    assert!(node.changed_domains(&mut position).await.expect("reads").is_some());
+    let other = moved(&engine).await;
+    other.create_domain(NewDomain::named(name("new.example"))).await.expect("created");
+    let ann = account(&other, "ann@new.example").await;
+    node.catch_up().await.expect("applied");
+    assert_eq!(node.changed_domains(&mut position).await.expect("reads"), Some([ann.domain].into()));
+    assert_eq!(node.changed_domains(&mut position).await.expect("reads"), None);
 }
 
 #[tokio::test]

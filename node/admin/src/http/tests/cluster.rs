@@ -80,7 +80,7 @@ async fn api_change_reports_where_it_is_applied() {
     let early = server.ok(Method::PATCH, "/settings", json!({ "postmaster": "a@b.example" })).await;
     assert_eq!((&early["in_force"]["on_nodes"], &early["in_force"]["of_nodes"]), (&json!(0), &json!(1)));
     assert_eq!(early["in_force"]["not_yet"], json!([{ "node": 1, "reason": "node 1 is starting" }]));
-    membership.tell_progress(server.state.directory.subscribe());
+    membership.tell_progress(server.state.directory.applied());
     server.ok(Method::POST, "/domains", json!({ "name": "example.org" })).await;
     let made = server.ok(Method::POST, "/accounts", json!({ "address": "ann@example.org" })).await;
     assert_eq!((&made["address"], &made["in_force"]["on_nodes"]), (&json!("ann@example.org"), &json!(1)));
