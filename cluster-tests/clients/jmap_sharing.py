@@ -442,10 +442,10 @@ def forged_state() -> None:
     state = bob.call("Email/get", accountId=ann.id, ids=[])["state"]
     assert ann.call("Mailbox/set", destroy=[hidden], onDestroyRemoveEmails=True)["destroyed"] == [hidden]
     assert bob.call("Email/changes", accountId=ann.id, sinceState=state)["destroyed"] == []
-    # Inside, a state ends with its mailboxes: each is twice the distance from the one before.
-    for distance in range(1, 20):
-        forged = urlsafe_b64encode(urlsafe_b64decode(state + "==") + bytes([2 * distance])).decode().rstrip("=")
-        assert bob.error("Email/changes", accountId=ann.id, sinceState=forged) == "cannotCalculateChanges", distance
+    # A plain state of the index for sharees, at position 0, with the mailboxes 1 to 19.
+    for last in range(1, 20):
+        forged = urlsafe_b64encode(bytes([4, 0, 0, 0, 0, last] + [2] * last)).decode().rstrip("=")
+        assert bob.error("Email/changes", accountId=ann.id, sinceState=forged) == "cannotCalculateChanges", last
 
 
 def states_from_before_share() -> None:
