@@ -7,6 +7,7 @@ use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{DataFormat, PageOptions, Pager, Transaction};
 use sterna_storage_types::{AccountId, Address, DomainId, Result, Timestamp, boxed};
 
+use crate::accounts::recent_changes::LogPosition;
 use crate::model::{Account, AddressGroup, Page};
 use crate::records::{AccountRecord, AddressRecord, GroupRecord};
 use crate::store::Directory;
@@ -111,18 +112,18 @@ impl Directory {
     /// not. It is the same on every node, and shows nothing of other domains. It costs one or two reads while the
     /// directory does not change. Read it before the listings that it is to stand for.
     pub async fn listing_state(&self, domain: DomainId) -> Result<String> {
-        let version = self.latest_version().await?;
-        let mut state = self.state_of_domain(domain, version).await?;
+        let position = self.log_position().await?;
+        let mut state = self.state_of_domain(domain, position).await?;
         for other in self.company_domains(domain).await?.into_iter().skip(1) {
-            state.push_str(&self.state_of_domain(other.id, version).await?);
+            state.push_str(&self.state_of_domain(other.id, position).await?);
             state = blake3::hash(state.as_bytes()).to_hex()[..32].to_owned();
         }
         Ok(state)
     }
 
-    async fn state_of_domain(&self, domain: DomainId, version: u64) -> Result<String> {
+    async fn state_of_domain(&self, domain: DomainId, position: LogPosition) -> Result<String> {
         let hash = Box::pin(self.hash_entries(domain));
-        let state = self.shared.listing_states.try_load((domain, version), hash).await;
+        let state = self.shared.listing_states.try_load((domain, position), hash).await;
         let (hash, is_complete) = state.map_err(Arc::unwrap_or_clone)?;
         Ok(match is_complete {
             true => hash,

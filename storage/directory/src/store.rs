@@ -19,6 +19,7 @@ use super::change_log;
 use super::model::{Page, Settings};
 use super::records::SettingsRecord;
 use super::revision::Precondition;
+use crate::accounts::recent_changes::LogPosition;
 use crate::caching::account_notifier::AccountNotifier;
 use crate::caching::applied_changes::AppliedChanges;
 use crate::caching::cache::Cache;
@@ -98,6 +99,8 @@ pub type LeaseCheck = Arc<dyn Fn() -> bool + Send + Sync>;
 /// Stands for the changes that lookups on this node reflect. See [`Directory::generation`].
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Generation {
+    /// The versions of the new database can repeat those of the old one.
+    is_after_move: bool,
     version: u64,
     own_changes: u64,
 }
@@ -112,8 +115,8 @@ pub(super) struct Shared {
     /// See [`Directory::with_lease_check`].
     pub(super) lease_check: OnceLock<LeaseCheck>,
     pub(super) cache: Cache,
-    /// For a domain at a version of the directory: the hash of its listing, and whether that covers all entries.
-    pub(super) listing_states: sterna_storage_types::Cache<(DomainId, u64), (String, bool)>,
+    /// For a domain at a position of the change log: the hash of its listing, and whether that covers all entries.
+    pub(super) listing_states: sterna_storage_types::Cache<(DomainId, LogPosition), (String, bool)>,
     applied: AppliedChanges,
     /// Number of changes made on this node. `applied` includes each only some milliseconds later.
     own_changes: AtomicU64,
@@ -256,7 +259,11 @@ impl Directory {
     /// Returns a value that differs after each change, so that a caller can skip lookups while it is the same. Unlike
     /// [`Directory::version`], it reflects a change made on this node before that change returns.
     pub fn generation(&self) -> Generation {
-        Generation { version: self.version(), own_changes: self.shared.own_changes.load(Ordering::Acquire) }
+        Generation {
+            is_after_move: self.shared.applied.moved.is_cancelled(),
+            version: self.version(),
+            own_changes: self.shared.own_changes.load(Ordering::Acquire),
+        }
     }
 
     /// Returns the version of the latest change in the database, even if this node has not applied it yet.

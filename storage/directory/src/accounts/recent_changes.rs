@@ -11,7 +11,7 @@ use crate::store::{DIRECTORY_PAGE, Directory};
 use crate::tables::{DIRECTORY_LOG, DIRECTORY_LOG_START};
 
 /// A position in the directory's change log.
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub struct LogPosition {
     pub(crate) stamp: [u8; 10],
     pub(crate) is_after_move: bool,

@@ -84,6 +84,27 @@ async fn changed_domains_are_found_after_move() {
     assert_eq!(node.changed_domains(&mut position).await.expect("reads"), None);
 }
 
+#[tokio::test(start_paused = true)]
+async fn repeated_version_is_new_state_after_move() {
+    let engine = MovingEngine::new(DatabaseRole::Config, MemoryEngine::new(), MemoryEngine::new());
+    let old = Directory::open(engine.source()).await.expect("opens");
+    let new = Directory::open(engine.target()).await.expect("opens");
+    for (directory, address) in [(&old, "ann@a.example"), (&new, "bob@a.example")] {
+        directory.create_domain(NewDomain::named(name("a.example"))).await.expect("created");
+        account(directory, address).await;
+    }
+    let node = Directory::open(Database::new(engine.clone())).await.expect("opens");
+    let domain = node.domain(&name("a.example")).await.expect("reads").expect("exists").id;
+    let (version, generation) = (node.version(), node.generation());
+    let listing = node.listing_state(domain).await.expect("reads");
+    let mut changes = node.subscribe();
+    moved(&engine).await;
+    changes.changed().await.expect("open");
+    assert_eq!(node.version(), version, "both databases have come equally far");
+    assert_ne!(node.generation(), generation);
+    assert_ne!(node.listing_state(domain).await.expect("reads"), listing);
+}
+
 #[tokio::test]
 async fn own_change_is_new_generation_at_once() {
     let here = two_domains().await;
