@@ -442,9 +442,10 @@ def forged_state() -> None:
     state = bob.call("Email/get", accountId=ann.id, ids=[])["state"]
     assert ann.call("Mailbox/set", destroy=[hidden], onDestroyRemoveEmails=True)["destroyed"] == [hidden]
     assert bob.call("Email/changes", accountId=ann.id, sinceState=state)["destroyed"] == []
-    # A plain state of the index for sharees, at position 0, with the mailboxes 1 to 19.
+    # Plain states with INBOX and at most one other mailbox. Each is twice the distance from the one before.
     for last in range(1, 20):
-        forged = urlsafe_b64encode(bytes([4, 0, 0, 0, 0, last] + [2] * last)).decode().rstrip("=")
+        named = [2] if last == 1 else [2, 2 * (last - 1)]
+        forged = urlsafe_b64encode(bytes([4, 0, 0, 0, 0, last, *named])).decode().rstrip("=")
         assert bob.error("Email/changes", accountId=ann.id, sinceState=forged) == "cannotCalculateChanges", last
 
 

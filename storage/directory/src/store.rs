@@ -97,7 +97,7 @@ impl Default for DirectoryConfig {
 pub type LeaseCheck = Arc<dyn Fn() -> bool + Send + Sync>;
 
 /// Stands for the changes that lookups on this node reflect. See [`Directory::generation`].
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash)]
 pub struct Generation {
     /// The versions of the new database can repeat those of the old one.
     is_after_move: bool,

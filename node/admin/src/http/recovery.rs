@@ -10,7 +10,7 @@ use sterna_gateway_language::{Language, translatable};
 use sterna_gateway_net::ip_network::Network;
 use sterna_gateway_net::{Drain, source_networks};
 use sterna_storage_auxiliary::counters::SharedCounters;
-use sterna_storage_directory::{Account, Directory};
+use sterna_storage_directory::{Account, Directory, Generation};
 use sterna_storage_types::{Address, Cache, OperationId, Result};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
@@ -46,8 +46,8 @@ pub struct Recovery {
     pub(in crate::http) drain: Drain,
     requests: Cache<Network, Arc<AtomicUsize>>,
     tasks: Arc<Semaphore>,
-    /// Whether some domain may allow a reset, by version of the directory.
-    offers: Cache<u64, bool>,
+    /// Whether some domain may allow a reset, by generation of the directory.
+    offers: Cache<Generation, bool>,
 }
 
 impl Recovery {
@@ -83,7 +83,7 @@ impl Recovery {
 
     /// Returns whether some domain may allow a reset.
     pub(in crate::http) async fn is_offered(&self, directory: &Directory) -> bool {
-        let loaded = self.offers.try_load(directory.version(), may_some_domain_allow(directory)).await;
+        let loaded = self.offers.try_load(directory.generation(), may_some_domain_allow(directory)).await;
         loaded.unwrap_or(false)
     }
 

@@ -104,8 +104,8 @@ impl CacheInvalidator {
             self.seen = latest;
             self.cache.forget_all();
             self.version.send_replace(version_of(latest));
-            self.notifier.notify(&ChannelSet::full());
             self.moved.cancel();
+            self.notifier.notify(&ChannelSet::full());
         }
         if latest == self.seen {
             self.cache.mark_synced(begun);
