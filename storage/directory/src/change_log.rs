@@ -13,6 +13,13 @@ use crate::tables::{CHANGED_ACCOUNTS, DIRECTORY_LOG, DIRECTORY_LOG_START, LATEST
 /// Maximum entries of the directory's change log deleted in one step.
 const DIRECTORY_TRIM_ENTRIES: usize = 1000;
 
+/// A position in the directory's change log.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub struct LogPosition {
+    pub(crate) stamp: [u8; 10],
+    pub(crate) is_after_move: bool,
+}
+
 /// Appends an entry in the transaction that makes the change, and returns the affected keys.
 pub(super) async fn append(tx: &mut Transaction, touched: Vec<CacheKey>) -> Result<Vec<CacheKey>> {
     let change = Change { at: tx.now().await?, touched };

@@ -8,8 +8,7 @@ use sterna_storage_kv::{RangeOptions, Versionstamp};
 use sterna_storage_types::{DomainId, Error, Result, boxed};
 use tokio::time::timeout;
 
-use crate::accounts::recent_changes::LogPosition;
-use crate::change_log::version_of;
+use crate::change_log::{LogPosition, version_of};
 use crate::records::{CacheKey, Change};
 use crate::store::Directory;
 use crate::tables::DIRECTORY_LOG;

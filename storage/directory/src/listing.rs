@@ -7,7 +7,7 @@ use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{DataFormat, PageOptions, Pager, Transaction};
 use sterna_storage_types::{AccountId, Address, DomainId, Result, Timestamp, boxed};
 
-use crate::accounts::recent_changes::LogPosition;
+use crate::change_log::LogPosition;
 use crate::model::{Account, AddressGroup, Page};
 use crate::records::{AccountRecord, AddressRecord, GroupRecord};
 use crate::store::Directory;

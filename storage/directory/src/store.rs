@@ -15,11 +15,10 @@ use sterna_storage_types::{AccountId, ClusterKey, DomainId, Error, OperationId, 
 use tokio::sync::{Mutex, watch};
 use tokio_util::sync::{CancellationToken, DropGuard};
 
-use super::change_log;
+use super::change_log::{self, LogPosition};
 use super::model::{Page, Settings};
 use super::records::SettingsRecord;
 use super::revision::Precondition;
-use crate::accounts::recent_changes::LogPosition;
 use crate::caching::account_notifier::AccountNotifier;
 use crate::caching::applied_changes::AppliedChanges;
 use crate::caching::cache::Cache;

@@ -5,17 +5,10 @@ use std::collections::BTreeSet;
 use sterna_storage_kv::{Pager, Versionstamp};
 use sterna_storage_types::{AccountId, Result, boxed};
 
-use crate::change_log::{latest, stamp};
+use crate::change_log::{LogPosition, latest, stamp};
 use crate::records::CacheKey;
 use crate::store::{DIRECTORY_PAGE, Directory};
 use crate::tables::{DIRECTORY_LOG, DIRECTORY_LOG_START};
-
-/// A position in the directory's change log.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-pub struct LogPosition {
-    pub(crate) stamp: [u8; 10],
-    pub(crate) is_after_move: bool,
-}
 
 #[boxed]
 impl Directory {
