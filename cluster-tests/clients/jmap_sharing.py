@@ -474,6 +474,35 @@ def states_from_before_share() -> None:
     assert (changes["created"], changes["destroyed"]) == ([new["id"]], []), changes
 
 
+def old_states_after_share() -> None:
+    """An Email is in mailboxes that Bob may not read meanwhile, for more changes than one call reads."""
+    inbox = mailboxes(ann)["Inbox"]["id"]
+    again = new_mailbox(ann, "Again")
+    share("INBOX", bob, "lr")
+    ann.call("Email/set", create={str(number): draft([inbox], str(number)) for number in range(256)})
+
+    def state(user: User) -> str:
+        return user.call("Email/get", accountId=ann.id, ids=[])["state"]
+
+    share("Again", bob, "lr")
+    old, owners = state(bob), state(ann)
+    ok(ann.imap().deleteacl("Again", bob.address))
+    passing = new_email(ann, [again, new_mailbox(ann, "Later")])
+    ok(ann.imap().select("INBOX"))
+    for number in range(33):
+        ok(ann.imap().store("1:*", "FLAGS.SILENT", f"(round{number})"))
+        # The logs get the changes when they are read.
+        state(bob)
+        state(ann)
+    assert outcome(ann, "Email", destroy=[passing["id"]]) is None
+    share("Again", bob, "lr")
+    share("Later", bob, "lr")
+    for method in ["Email/changes", "Thread/changes"]:
+        assert bob.error(method, accountId=ann.id, sinceState=old) == "cannotCalculateChanges", method
+    changes = ann.call("Email/changes", sinceState=owners)
+    assert (changes["created"], changes["hasMoreChanges"]) == ([passing["id"]], True), changes
+
+
 def mailbox_set() -> None:
     created = outcome(ann, "Mailbox", create={"a": {"name": "Cafe\u0301"}})
     assert (created.get("name"), created["sortOrder"], created["isSubscribed"]) == ("Caf\u00e9", 0, True), created

@@ -38,6 +38,12 @@ fn forged_state_reaches_no_mail_from_before_share() {
 }
 
 #[test]
+fn old_state_reaches_no_mail_from_before_share() {
+    require!(needs::program("python3"));
+    scenario("old_states_after_share", "");
+}
+
+#[test]
 fn other_customer_reaches_no_account_or_principal() {
     require!(needs::program("python3"));
     scenario("other_customer", "");

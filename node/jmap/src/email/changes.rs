@@ -19,9 +19,9 @@ use crate::store::emails::Mail;
 /// Maximum changes of the log that a call reads. The pages of `/changes` divide these between them, so that
 /// each object appears on one page, with the net effect of its changes.
 ///
-/// Past the limit: `/changes` returns an intermediate state; `Email/queryChanges` fails with
-/// `cannotCalculateChanges`.
-/// No test: a comparison.
+/// Past the limit: `/changes` gives the owner an intermediate state; for other users it fails with
+/// `cannotCalculateChanges`, as `Email/queryChanges` does.
+/// Test: `old_state_reaches_no_mail_from_before_share`.
 pub(crate) const JMAP_LOGGED_CHANGES: u64 = 8_192;
 /// Memory for one change without its lists of mailboxes, and for its place in the tables of a call.
 const CHANGE_OCTETS: usize = 512;
@@ -88,7 +88,12 @@ async fn respond<Id: Copy + Eq + Hash + ToString>(
     let current = state_of(&index);
     let state = EmailState::resolve(&since_state, &index, &seal)?;
     let last = current.end_since(&state);
-    let end = state.page.map_or(last, |page| page.end).min(state.position + JMAP_LOGGED_CHANGES);
+    let wanted_end = state.page.map_or(last, |page| page.end);
+    let end = wanted_end.min(state.position + JMAP_LOGGED_CHANGES);
+    // An intermediate state would show an Email that entered and left a mailbox while it was not shared.
+    if end < wanted_end && index.view().shared.is_some() {
+        return Err(cannot_calculate());
+    }
     let (changes, _held) = read_log(&mut index, &request.budget, state.position..end).await?;
     request.passed.leave(Mail { folders, index });
     let all = net_effects(changes.iter().filter_map(changed));
