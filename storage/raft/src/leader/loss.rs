@@ -29,7 +29,7 @@ impl Group {
         let mut pause = RAFT_ELECTION_STAGGER * self.election_rank(node);
         loop {
             tokio::time::sleep(pause).await;
-            if self.vote_for(node) != Some(vote) || Instant::now() > deadline {
+            if !self.still_has(vote).await || self.vote_for(node) != Some(vote) || Instant::now() > deadline {
                 return;
             }
             tracing::info!(group = self.name(), %node, "leader disconnected, starting a pre-vote");
@@ -50,6 +50,14 @@ impl Group {
         let metrics = self.raft.server_metrics();
         let metrics = metrics.borrow_watched();
         (metrics.current_leader == Some(node.0)).then_some(metrics.vote)
+    }
+
+    /// Returns whether this voter has cast no vote since `vote`. The metrics show a new vote only once it is
+    /// stored, and a pre-vote that is requested in the meantime would depose the new leader. A vote that
+    /// arrives right after this check can still do so, and the election timeout then applies.
+    async fn still_has(&self, vote: Vote) -> bool {
+        let is_same = self.raft.with_raft_state(move |state| *state.vote_ref() == vote);
+        matches!(tokio::time::timeout(self.config.timing.election_min, is_same).await, Ok(Ok(true)))
     }
 
     /// Returns this voter's rank among the voters other than `node`. Pre-votes are staggered by rank.
