@@ -12,7 +12,7 @@
 //! - the index of domains by shard, and that of the records which name an address
 //! - mail filter scripts, and the secret for tokens in mail
 //! - links to the entries of outside sources, and the changes that such a source makes
-//! - what `sterna apply` has applied last
+//! - what `sterna apply` has applied last, and the revisions of the cluster's configuration
 //! - roles of administrators, browser sessions, second factors, app passwords, recovery addresses, and their revocation
 //! - what ends the tokens, webhooks, shares and scheduled messages of an account
 //! - the users and groups that providers send by SCIM
@@ -31,6 +31,7 @@ mod batches;
 mod caching;
 mod change_log;
 mod changed_domains;
+mod configuration;
 pub mod consistency;
 mod domains;
 mod filters;
@@ -80,6 +81,7 @@ pub use age_limit::AgeLimit;
 pub use applied::FINGERPRINTS_BATCH;
 pub use caching::applied_changes::AppliedChanges;
 pub use change_log::LogPosition;
+pub use configuration::check_configuration_size;
 pub use domains::dkim_tasks::DkimWork;
 pub use domains::domain::{DKIM_KEYS, NewDomain};
 pub use domains::relay_recipients::RELAY_RECIPIENTS_BATCH;
@@ -109,7 +111,8 @@ pub use model::{
     AddressGroup, AdminRole, GroupSenders, LimitedGrant, LimitedRole, RoleParts, SendAs, SendersOrigin,
 };
 pub use model::{
-    DetailsChange, DigestLanguage, InactiveKey, InactiveState, LanguageTag, QuarantineDigest, Tenths,
+    ConfigRevision, DetailsChange, DigestLanguage, InactiveKey, InactiveState, LanguageTag, QuarantineDigest,
+    Tenths,
 };
 pub use records::{
     ApiToken, DkimTask, LastAccess, LeftAddress, Link, ScimId, ScimKind, ScimResource, SingleSignOn,

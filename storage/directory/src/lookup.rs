@@ -152,7 +152,7 @@ impl Lookup<'_> {
     /// Fails if the results are too old to accept a login.
     fn check_trust(&self) -> Result<()> {
         let shared = &self.directory.shared;
-        let is_trusted = self.is_current() || shared.cache.age() < shared.config.stale_login_limit;
+        let is_trusted = self.is_current() || shared.cache.age() < shared.config.load().stale_login_limit;
         if is_trusted { Ok(()) } else { Err(cut_off()) }
     }
 

@@ -9,8 +9,8 @@ use crate::tables::TABLES;
 
 #[boxed]
 impl Directory {
-    /// Encrypts all DKIM keys, SCRAM keys and second factor secrets with the newest cluster key. Safe to
-    /// repeat. Returns the number of changed records.
+    /// Encrypts all DKIM keys, SCRAM keys, second factor secrets and revisions of the configuration with the newest
+    /// cluster key. Safe to repeat. Returns the number of changed records.
     pub async fn reseal(&self) -> Result<u64> {
         let Some(cluster_key) = self.shared.cluster_key.get() else { return Ok(0) };
         reseal(&self.shared.database, cluster_key, &TABLES).await

@@ -11,7 +11,7 @@ use sterna_storage_kv::data_loss::{IdAllocator, PendingSkip};
 use sterna_storage_kv::database::TransactionFn;
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{Database, KeyRange, PageOptions, Pager, Transaction};
-use sterna_storage_types::{AccountId, ClusterKey, DomainId, Error, OperationId, Result, boxed};
+use sterna_storage_types::{Live, AccountId, ClusterKey, DomainId, Error, OperationId, Result, boxed};
 use tokio::sync::{Mutex, watch};
 use tokio_util::sync::{CancellationToken, DropGuard};
 
@@ -90,8 +90,8 @@ pub struct Generation {
 }
 
 pub(super) struct Shared {
-    pub(super) config: DirectoryConfig,
-    /// Key that encrypts DKIM keys, SCRAM keys and second factor secrets. Tests may leave it unset.
+    pub(super) config: Live<DirectoryConfig>,
+    /// Key that encrypts DKIM keys, SCRAM keys, second factor secrets and the configuration. Tests may leave it unset.
     pub(super) cluster_key: OnceLock<ClusterKey>,
     pub(super) database: Database,
     /// Whether the database is in another region.
@@ -116,11 +116,11 @@ impl Directory {
     /// Opens the directory with default settings. A background task reads the change log until the last
     /// handle is dropped.
     pub async fn open(database: Database) -> Result<Self> {
-        Self::open_with(database, DirectoryConfig::default()).await
+        Self::open_with(database, Live::default()).await
     }
 
     /// Like [`Directory::open`], with the given settings.
-    pub async fn open_with(database: Database, config: DirectoryConfig) -> Result<Self> {
+    pub async fn open_with(database: Database, config: Live<DirectoryConfig>) -> Result<Self> {
         let cache = Cache::new();
         let seen = change_log::latest(&mut database.begin()).await?;
         Ok(Self::start(database, config, cache, seen))
@@ -128,7 +128,7 @@ impl Directory {
 
     /// Like [`Directory::open_with`], but does not wait for the database. Until the database answers, lookups
     /// read the local replica. Fails with `Unavailable` if there is no readable replica.
-    pub async fn open_from_replica(database: Database, config: DirectoryConfig) -> Result<Self> {
+    pub async fn open_from_replica(database: Database, config: Live<DirectoryConfig>) -> Result<Self> {
         let replica = database.local_replica();
         let replica =
             replica.ok_or_else(|| Error::Unavailable("no local replica of the directory".into()))?;
@@ -140,7 +140,7 @@ impl Directory {
 
     /// Starts the background task that reads the change log. `cache` must be empty. `seen` is the
     /// versionstamp of the latest change at the time the cache was created.
-    fn start(database: Database, config: DirectoryConfig, cache: Cache, seen: [u8; 10]) -> Self {
+    fn start(database: Database, config: Live<DirectoryConfig>, cache: Cache, seen: [u8; 10]) -> Self {
         // Only a backup region starts without an answer from the database.
         let is_remote = cache.is_cut_off();
         let notifier = AccountNotifier::new();

@@ -11,7 +11,7 @@ use sterna_storage_kv::cache_requests::CacheRequests;
 use sterna_storage_types::{AccountId, Cache as Table, DomainId, Result};
 use tokio::time::Instant;
 
-use crate::model::{Account, Domain, DomainScripts, FilterScript, Settings};
+use crate::model::{Account, ConfigRevision, Domain, DomainScripts, FilterScript, Settings};
 use crate::records::{AddressRecord, CacheKey};
 
 /// Memory of a node's directory cache, in octets: about 75,000 accounts with their addresses.
@@ -39,6 +39,7 @@ pub(crate) enum CachedValue {
     /// The active mail filter script of an account.
     Script(Arc<FilterScript>),
     DomainScripts(Arc<DomainScripts>),
+    Configuration(Arc<ConfigRevision>),
 }
 
 impl CachedValue {
@@ -54,6 +55,7 @@ impl CachedValue {
                 AddressRecord::Alias(_, targets) => 128 + addresses(targets.len()),
             },
             Self::Settings(_) => 256,
+            Self::Configuration(revision) => 256 + revision.text.expose().len(),
             Self::Script(script) => 128 + script.name.len() + script.text.len(),
             Self::DomainScripts(scripts) => {
                 let scripts = scripts.before.iter().chain(&scripts.after);
@@ -159,10 +161,12 @@ impl Cache {
         *generation += 1;
         for key in touched {
             self.table.invalidate(key);
-            // A changed script is logged as a change of its account or domain.
+            // A changed script is logged as a change of its account or domain, and a new configuration as one of the
+            // settings.
             match key {
                 CacheKey::Account(account) => self.table.invalidate(&CacheKey::Script(*account)),
                 CacheKey::Domain(domain) => self.table.invalidate(&CacheKey::DomainScripts(*domain)),
+                CacheKey::Settings => self.table.invalidate(&CacheKey::Configuration),
                 _ => {}
             }
         }

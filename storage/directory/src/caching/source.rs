@@ -96,7 +96,7 @@ impl ReadSource {
                 }
             }
         };
-        let limit = ChunkLimit { pairs: most, octets: RANGE_CHUNK_OCTETS, reverse: false };
+        let limit = ChunkLimit { pairs: most, octets: RANGE_CHUNK_OCTETS, reverse: options.reverse };
         Ok(replica.range(range, limit).await?.pairs)
     }
 }

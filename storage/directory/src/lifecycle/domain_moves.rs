@@ -33,7 +33,7 @@ pub(crate) fn change_domain(
 impl Directory {
     /// Returns whether two domains may belong to different customers.
     pub fn separates(&self, one: DomainId, other: DomainId) -> bool {
-        one != other && !self.shared.config.is_one_organization
+        one != other && !self.shared.config.load().is_one_organization
     }
 
     /// Records that accounts of `user` may have bodies that are encrypted with the key of `domain`.

@@ -276,6 +276,25 @@ pub struct Settings {
     pub postmaster: Option<Address>,
 }
 
+/// A revision of the cluster's configuration.
+#[derive(Debug, Clone)]
+pub struct ConfigRevision {
+    /// Counts from 1. The default, 0, stands for a cluster that has stored nothing.
+    pub number: u64,
+    /// When it was stored, by the store clock.
+    pub at: Timestamp,
+    /// The account or token that has stored it, as in the audit log.
+    pub author: String,
+    /// All values, including secrets.
+    pub text: Secret<String>,
+}
+
+impl Default for ConfigRevision {
+    fn default() -> Self {
+        Self { number: 0, at: Timestamp::from_secs(0), author: String::new(), text: Secret::default() }
+    }
+}
+
 /// One page of a listing.
 #[derive(Debug, Clone)]
 pub struct Page<T> {

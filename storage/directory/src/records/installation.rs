@@ -1,4 +1,4 @@
-//! The records of the global settings and of the change log.
+//! The records of the global settings, of the configuration and of the change log.
 
 use serde::{Deserialize, Serialize};
 use sterna_storage_kv::record::Record;
@@ -31,6 +31,28 @@ impl From<SettingsRecord> for Settings {
     }
 }
 
+/// A revision of the cluster's configuration. Its key has its number.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct ConfigRevisionRecord {
+    /// Random. It tells apart the revisions that two separated regions have stored under one number.
+    pub(crate) id: u64,
+    pub(crate) at: Timestamp,
+    pub(crate) author: String,
+    /// The text, encrypted with the cluster key.
+    pub(crate) sealed: Vec<u8>,
+}
+
+impl Record for ConfigRevisionRecord {
+    const VERSION: u8 = 1;
+}
+
+impl ConfigRevisionRecord {
+    /// Returns the associated data for the encryption. It binds a text to its number.
+    pub(crate) fn context(number: u64) -> Vec<u8> {
+        [&b"configuration"[..], &number.to_be_bytes()].concat()
+    }
+}
+
 /// Key of a cached lookup, also stored in the change log.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(crate) enum CacheKey {
@@ -50,6 +72,8 @@ pub(crate) enum CacheKey {
     Script(AccountId),
     /// The active mail filter scripts of a domain. The log contains [`CacheKey::Domain`] instead.
     DomainScripts(DomainId),
+    /// The newest revision of the configuration. The log contains [`CacheKey::Settings`] instead.
+    Configuration,
 }
 
 impl CacheKey {
@@ -63,7 +87,8 @@ impl CacheKey {
             | Self::Members(_)
             | Self::Settings
             | Self::Script(_)
-            | Self::DomainScripts(_) => 0,
+            | Self::DomainScripts(_)
+            | Self::Configuration => 0,
         }
     }
 }

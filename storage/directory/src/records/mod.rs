@@ -27,7 +27,7 @@ pub(crate) use deleted::{Digest, FactorState, Fate, FormerGroup, FormerPlace, La
 pub use domain::DkimTask;
 pub(crate) use domain::DomainRecord;
 pub(crate) use group::{GroupMemberRecord, GroupRecord};
-pub(crate) use installation::{CacheKey, Change, SettingsRecord};
+pub(crate) use installation::{CacheKey, Change, ConfigRevisionRecord, SettingsRecord};
 pub use link::Link;
 pub(crate) use link::PendingRename;
 pub use role::StoredRole;

@@ -1,11 +1,14 @@
 //! The directory's tables that belong to no account or domain.
 
 use bytes::Bytes;
+use sterna_storage_kv::record::Record;
 use sterna_storage_kv::table::facts::whole_value;
-use sterna_storage_kv::table::{Fates, Text, presets};
+use sterna_storage_kv::table::{Fates, Sealed, Text, presets};
 use sterna_storage_kv::{Versionstamp, tables};
+use sterna_storage_types::{Result, boxed};
 
-use crate::records::{Change, SettingsRecord};
+use super::facts;
+use crate::records::{Change, ConfigRevisionRecord, SettingsRecord};
 
 /// Only running processes need the change log, and its versionstamps are valid only in one database.
 const LOG: Fates = presets::OF_DATABASE;
@@ -16,6 +19,14 @@ tables! {
         key: [b"ds"],
         database: Config, stripe: Subspace, owner: Installation,
         merge: Reported(whole_value), export: Directory,
+        ..presets::INTERNAL
+    }
+    /// The newest revisions of the cluster's configuration.
+    pub(crate) CONFIG_REVISIONS: ConfigRevisionRecord {
+        key: [b"d5", number: u64],
+        database: Config, stripe: Subspace, owner: Installation,
+        merge: Reported(facts::config_revision), rotation: Resealed(reseal_revision),
+        export: Dropped("it has secrets; `sterna config get` shows the other values"),
         ..presets::INTERNAL
     }
     /// What `sterna apply` has applied last. The keys have only digests, and none of a password. They outlast the
@@ -58,4 +69,11 @@ tables! {
         database: Config, stripe: Subspace, owner: Installation,
         ..LOG
     }
+}
+
+#[boxed]
+async fn reseal_revision(sealed: Sealed<'_>) -> Result<Option<Bytes>> {
+    let mut record = ConfigRevisionRecord::decode(sealed.value)?;
+    let context = ConfigRevisionRecord::context(CONFIG_REVISIONS.parse(sealed.key)?);
+    Ok(sealed.cluster_key.reseal(&context, &mut record.sealed).then(|| record.encode()))
 }

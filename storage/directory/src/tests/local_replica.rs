@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use sterna_storage_kv::testing::intercepted::InterceptedEngine;
 use sterna_storage_kv::{Database, MemoryEngine};
-use sterna_storage_types::{Error, Result};
+use sterna_storage_types::{ClusterKey, Error, Result, Secret};
 use tokio::time::Instant;
 
 use super::fixture::*;
@@ -38,7 +38,7 @@ impl ReplicaFixture {
                 false => Ok(()),
             });
         let config = DirectoryConfig { stale_login_limit: TRUSTED, ..DirectoryConfig::default() };
-        let here = Directory::open_with(Database::new(severed.clone()), config).await.expect("opens");
+        let here = Directory::open_with(Database::new(severed.clone()), config.into()).await.expect("opens");
         Self { here, there, severed, is_silent }
     }
 
@@ -47,8 +47,8 @@ impl ReplicaFixture {
         self.is_silent.store(true, Ordering::SeqCst);
         let config = DirectoryConfig { stale_login_limit: TRUSTED, ..DirectoryConfig::default() };
         let database = Database::new(self.severed.clone());
-        assert!(Directory::open_with(database.clone(), config).await.is_err());
-        self.here = Directory::open_from_replica(database, config).await.expect("opens");
+        assert!(Directory::open_with(database.clone(), config.into()).await.is_err());
+        self.here = Directory::open_from_replica(database, config.into()).await.expect("opens");
     }
 
     async fn cut(&self, is_silent: bool) {
@@ -243,4 +243,20 @@ async fn directory_opens_from_replica_without_database() {
     assert!(nodes.here.age() < TRUSTED);
     let found = nodes.here.account_by_login("ann@a.example").await.expect("reads").expect("exists");
     assert_eq!(found.name, "Anna");
+}
+
+#[tokio::test]
+async fn configuration_comes_from_replica_without_database() {
+    let mut two = ReplicaFixture::new().await;
+    let key = ClusterKey::random();
+    let there = two.there.clone().with_cluster_key(key.clone());
+    for (newest, text) in [(0, "first"), (1, "second")] {
+        there.store_configuration(newest, "ann", &Secret::new(text.to_owned())).await.expect("stored");
+    }
+    two.severed.freeze_replica().await.expect("copies");
+    two.restart_cut_off().await;
+    let here = two.here.with_cluster_key(key);
+    assert_eq!(here.configuration().await.expect("reads").text.expose(), "second");
+    let earlier = here.configuration_history(Some(2), 5).await.expect("reads");
+    assert_eq!(earlier.iter().map(|one| one.text.expose()).collect::<Vec<_>>(), ["first"]);
 }

@@ -3,6 +3,7 @@
 
 mod administration;
 mod change;
+mod configuration;
 mod dkim_keys;
 mod fixture;
 mod group_deletion;

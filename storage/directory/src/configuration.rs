@@ -1,0 +1,124 @@
+//! Stores the revisions of the cluster's configuration. Their texts are encrypted, and have no meaning for this crate.
+
+use std::sync::Arc;
+
+use sterna_storage_kv::record::Record;
+use sterna_storage_kv::{RangeOptions, Transaction};
+use sterna_storage_types::{ClusterKey, Error, Result, Secret, boxed};
+
+use crate::caching::cache::CachedValue;
+use crate::caching::source::ReadSource;
+use crate::change_log;
+use crate::model::ConfigRevision;
+use crate::records::{CacheKey, ConfigRevisionRecord};
+use crate::store::Directory;
+use crate::tables::CONFIG_REVISIONS;
+
+/// Number of revisions that are kept of the cluster's configuration.
+///
+/// Past the limit: the oldest revision is deleted, and `sterna config rollback` cannot return to it.
+const CONFIG_REVISIONS_KEPT: u64 = 100;
+/// Maximum size of all settings that the cluster stores, in octets of TOML: well below `VALUE_OCTETS`.
+///
+/// Past the limit: the admin API rejects the change: `413`.
+const CONFIG_OCTETS: usize = 64 << 10;
+
+#[boxed]
+impl Directory {
+    /// Returns the newest revision of the configuration. It may be stale while the database is unavailable.
+    pub async fn configuration(&self) -> Result<Arc<ConfigRevision>> {
+        let read = async |source: ReadSource| {
+            let newest = self.revisions_in(&source, None, 1).await?.pop().unwrap_or_default();
+            Ok(CachedValue::Configuration(Arc::new(newest)))
+        };
+        match self.lookup().find(CacheKey::Configuration, read).await? {
+            CachedValue::Configuration(newest) => Ok(newest),
+            _ => Err(Error::Corrupt("the cluster's configuration".into())),
+        }
+    }
+
+    /// Returns at most `limit` revisions with numbers below `before`, newest first. Bypasses the cache, and reads the
+    /// local replica while the database is unavailable.
+    pub async fn configuration_history(
+        &self,
+        before: Option<u64>,
+        limit: usize,
+    ) -> Result<Vec<ConfigRevision>> {
+        self.revisions_in(&self.uncached_source(), before, limit).await
+    }
+
+    /// Stores `text` as the revision after `newest`, exactly once. Fails with `Changed` unless `newest` is the number of
+    /// the newest revision.
+    pub async fn store_configuration(&self, newest: u64, author: &str, text: &Secret<String>) -> Result<()> {
+        check_configuration_size(text)?;
+        let number = newest + 1;
+        let sealed =
+            self.sealing_key()?.seal(&ConfigRevisionRecord::context(number), text.expose().as_bytes());
+        let id = rand::random();
+        self.change(async |tx| {
+            if newest_number(tx).await? != newest {
+                return Err(Error::Changed("the configuration".into()));
+            }
+            let at = tx.now().await?;
+            let record = ConfigRevisionRecord { id, at, author: author.to_owned(), sealed: sealed.clone() };
+            CONFIG_REVISIONS.at(number).set(tx, &record);
+            if number > CONFIG_REVISIONS_KEPT {
+                CONFIG_REVISIONS.at(number - CONFIG_REVISIONS_KEPT).clear(tx);
+            }
+            change_log::append(tx, vec![CacheKey::Settings]).await
+        })
+        .await
+    }
+
+    async fn revisions_in(
+        &self,
+        source: &ReadSource,
+        before: Option<u64>,
+        limit: usize,
+    ) -> Result<Vec<ConfigRevision>> {
+        let mut revisions: Vec<ConfigRevision> = Vec::new();
+        // One read of the replica is limited in size.
+        while revisions.len() < limit {
+            let end = revisions.last().map(|last| last.number).or(before).unwrap_or(u64::MAX);
+            let left = limit - revisions.len();
+            let options = RangeOptions { limit: Some(left), reverse: true, snapshot: true };
+            let pairs = source.pairs(CONFIG_REVISIONS.prefix().before(end), left, options).await?;
+            if pairs.is_empty() {
+                break;
+            }
+            for (key, value) in &pairs {
+                revisions.push(self.open_revision(CONFIG_REVISIONS.parse(key)?, value)?);
+            }
+        }
+        Ok(revisions)
+    }
+
+    fn open_revision(&self, number: u64, value: &[u8]) -> Result<ConfigRevision> {
+        let ConfigRevisionRecord { at, author, sealed, .. } = ConfigRevisionRecord::decode(value)?;
+        let opened = self.sealing_key()?.open(&ConfigRevisionRecord::context(number), &sealed);
+        let text = opened.and_then(|octets| str::from_utf8(octets.expose()).ok().map(str::to_owned));
+        let text =
+            text.ok_or_else(|| Error::Corrupt(format!("revision {number} of the configuration").into()))?;
+        Ok(ConfigRevision { number, at, author, text: Secret::new(text) })
+    }
+
+    fn sealing_key(&self) -> Result<&ClusterKey> {
+        self.shared.cluster_key.get().ok_or_else(|| Error::Unavailable("no cluster key".into()))
+    }
+}
+
+/// Fails with `TooLarge` if a revision cannot have this text.
+pub fn check_configuration_size(text: &Secret<String>) -> Result<()> {
+    let most = CONFIG_OCTETS;
+    match text.expose().len() <= most {
+        true => Ok(()),
+        false => Err(Error::TooLarge(format!("the cluster's settings have at most {most} octets").into())),
+    }
+}
+
+/// Returns 0 if there is no revision. The read conflicts with the write of a later one.
+async fn newest_number(tx: &mut Transaction) -> Result<u64> {
+    let options = RangeOptions { limit: Some(1), reverse: true, snapshot: false };
+    let newest = tx.range(CONFIG_REVISIONS.all(), options).next().await?;
+    newest.map_or(Ok(0), |(key, _)| CONFIG_REVISIONS.parse(&key))
+}
