@@ -2,11 +2,16 @@
 
 use sterna_storage_kv::table::Tables;
 
-use super::{entry, heartbeat, known_ids, sent};
+use super::{entry, heartbeat, known_ids, node_settings, sent};
 
 /// The tables of this folder.
-pub(crate) static TABLES: Tables =
-    Tables::Joined(&[&entry::TABLES, &heartbeat::TABLES, &known_ids::TABLES, &sent::TABLES]);
+pub(crate) static TABLES: Tables = Tables::Joined(&[
+    &entry::TABLES,
+    &heartbeat::TABLES,
+    &known_ids::TABLES,
+    &node_settings::TABLES,
+    &sent::TABLES,
+]);
 
 #[cfg(test)]
 mod tests {
@@ -32,6 +37,7 @@ mod tests {
             (entry::WAKEUPS.key(1), b"D\xfe\x01"),
             (entry::CLAIMS.key(run, id), b"D\xffincarnation_____queue_id__"),
             (heartbeat::HEARTBEATS.key(run), b"Nincarnation_____"),
+            (node_settings::NODE_SETTINGS.key(run), b"7incarnation_____"),
             (known_ids::KNOWN_QUEUE_IDS.key(id), b"lqqueue_id__"),
             (sent::SENDER_PERIODS.key(ann), b"saccount1"),
             (sent::SENDER_COUNTS.key(ann, time), b"saccount1the_time"),

@@ -8,6 +8,7 @@
 //! entries that cannot be read, entries that may be committed late, the index of due times, and the wait for
 //! the next due entry. The module also stores the counts of external recipients, and the ids of the entries
 //! that were in the queue after a data loss. `former` takes over the entries of a former primary region.
+//! `node_settings` stores what each process reports about its settings.
 
 mod all_tables;
 mod claim;
@@ -23,6 +24,7 @@ mod heartbeat;
 mod held_junk;
 mod known_ids;
 mod late_entries;
+mod node_settings;
 mod sent;
 mod store;
 mod submitted;
@@ -41,5 +43,6 @@ pub use entry::QUEUE_PAYLOAD_OCTETS;
 pub use entry::{Entry, Incarnation, ListedEntry};
 pub use former::{FormerEntry, entry_ids};
 pub use heartbeat::{HEARTBEATS, data_format as heartbeat_format};
+pub use node_settings::{NodeSettings, RunningNodes};
 pub use sent::{DailyLimit, RecipientCounter, SentRecipients};
 pub use store::{Counts, Queue, QueueConfig};

@@ -17,6 +17,7 @@ use super::due_index::DueIndexCache;
 use super::entry::{self, Entry, EntryHeader, Incarnation, ListedEntry};
 use super::heartbeat::{HeartbeatHistory, beat};
 use super::late_entries::LateEntries;
+use super::node_settings::NodeSettingsRecord;
 use super::unreadable::UnreadableEntries;
 use crate::submissions::{scheduled, write};
 
@@ -69,6 +70,8 @@ pub(super) struct Inner {
     pub(super) incarnation: Incarnation,
     pub(super) sightings: Mutex<HeartbeatHistory>,
     pub(super) lag: Mutex<LagHistory>,
+    /// What this process has last published about its settings.
+    pub(super) settings: Mutex<Option<NodeSettingsRecord>>,
     /// Shard at which the next search for due entries starts, so that every shard gets its turn.
     pub(super) next_shard: AtomicU8,
     /// Cached due times. The lock also serializes claiming, because concurrent claims of one node would only
@@ -109,6 +112,7 @@ impl Queue {
             incarnation,
             sightings: Mutex::default(),
             lag: Mutex::default(),
+            settings: Mutex::default(),
             next_shard: AtomicU8::new(rand::random()),
             horizon: tokio::sync::Mutex::default(),
             wakeups: Mutex::default(),

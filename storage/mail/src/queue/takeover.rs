@@ -15,6 +15,7 @@ use tokio_util::task::TaskTracker;
 use super::entry::{self, CLAIMS, EntryHeader, Incarnation};
 use super::heartbeat::{self, HEARTBEATS};
 use super::late_entries::QUEUE_CLAIMED_BATCH;
+use super::node_settings::{self, NODE_SETTINGS, NodeSettings, NodeSettingsRecord, RunningNodes};
 use super::store::Queue;
 
 #[boxed]
@@ -72,6 +73,7 @@ impl Queue {
         for (incarnation, seen) in self.expired(clock, self.inner.config.takeover_timeout).await? {
             freed += self.take_over(incarnation, seen).await?;
         }
+        self.store_settings().await?;
         Ok(freed)
     }
 
@@ -104,6 +106,26 @@ impl Queue {
     pub async fn runs_earlier_release(&self) -> Result<bool> {
         let running = self.inner.db.run(async |tx| heartbeats(tx).await).await?;
         Ok(running.values().flatten().any(|value| heartbeat::is_of_earlier_release(value)))
+    }
+
+    /// Stores the status of this process. If that fails, or if another node takes this process for stopped and deletes
+    /// the status, the next heartbeat stores it again.
+    pub async fn publish_settings(&self, status: &NodeSettings) -> Result<()> {
+        *self.inner.settings.lock() = Some(NodeSettingsRecord::new(status));
+        self.store_settings().await
+    }
+
+    /// Returns what the running processes report about their settings, including this one.
+    pub async fn running_nodes(&self) -> Result<RunningNodes> {
+        self.inner.db.run(async |tx| node_settings::running(tx).await).await
+    }
+
+    async fn store_settings(&self) -> Result<()> {
+        let inner = &*self.inner;
+        if inner.settings.lock().is_none() {
+            return Ok(());
+        }
+        inner.db.run(async |tx| node_settings::store(tx, inner.incarnation, &inner.settings).await).await
     }
 
     /// Reads all heartbeats, and records the data formats that they state.
@@ -200,6 +222,7 @@ impl Queue {
         }
         if claims.is_empty() && seen.is_some() {
             tx.clear(heartbeat);
+            NODE_SETTINGS.at(incarnation).clear(tx);
         }
         Ok(FreedBatch { freed, last: claims.last().map(|(key, _)| key.clone()) })
     }

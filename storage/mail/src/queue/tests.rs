@@ -10,14 +10,15 @@ use proptest::prelude::*;
 use sterna_storage_bodies::{BodyStore, BodyStoreConfig, Owner};
 use sterna_storage_kv::testing::faulty::{CommitFault, FaultyEngine};
 use sterna_storage_kv::testing::intercepted::InterceptedEngine;
-use sterna_storage_kv::{CommonFormat, Database, MemoryEngine};
+use sterna_storage_kv::{CommonFormat, Database, MemoryEngine, RangeOptions};
 use sterna_storage_types::{DomainId, Error, QueueId, Secret, Timestamp};
 use tokio::time::Instant;
 
 use super::entry::Incarnation;
 use super::heartbeat::HEARTBEATS;
+use super::node_settings::NODE_SETTINGS;
 use super::store::QUEUE_LISTED_OCTETS;
-use super::{Claim, Counts, Entry, ListedEntry, Queue, QueueConfig};
+use super::{Claim, Counts, Entry, ListedEntry, NodeSettings, Queue, QueueConfig};
 
 pub(super) struct Fixture {
     pub(super) db: Database,
@@ -628,4 +629,57 @@ async fn only_unclaimed_entries_are_rewritten() {
     assert_eq!(claims.iter().map(|claim| &claim.entry.payload[..]).collect::<Vec<_>>(), [b"older"]);
     assert!(matches!(queue.rewrite(id, at(100), longer).await, Err(Error::Invalid(_))));
     assert_eq!(queue.entry(id).await.expect("is there").entry.payload, "older");
+}
+
+async fn publish(queue: &Queue, name: &str, node: u64) {
+    let status = NodeSettings { name: name.to_owned(), node: Some(node), ..NodeSettings::default() };
+    queue.publish_settings(&status).await.expect("stored");
+}
+
+async fn reported(queue: &Queue) -> Vec<String> {
+    queue.running_nodes().await.expect("reads").reports.into_iter().map(|report| report.name).collect()
+}
+
+#[tokio::test]
+async fn each_running_node_reports_once() {
+    let fixture = Fixture::new().await;
+    let records = async || {
+        fixture
+            .db
+            .begin()
+            .range(NODE_SETTINGS.all(), RangeOptions::SNAPSHOT)
+            .collect()
+            .await
+            .expect("reads")
+            .len()
+    };
+    let [one, killed, restarted] =
+        [fixture.queue(false).await, fixture.queue(false).await, fixture.queue(false).await];
+    publish(&one, "one", 1).await;
+    publish(&killed, "killed", 2).await;
+    publish(&restarted, "restarted", 2).await;
+    assert_eq!(reported(&one).await, ["one", "restarted"]);
+    restarted.release_claims().await.expect("released");
+    assert_eq!((reported(&one).await, records().await), (vec!["one".to_owned()], 2));
+
+    // A node of 1.1 runs, and deletes only the heartbeat of the killed process.
+    let mut tx = fixture.db.begin();
+    tx.set(HEARTBEATS.key(Incarnation(rand::random())), vec![20; 9]);
+    tx.clear(killed.heartbeat_key());
+    tx.commit().await.expect("commits");
+    publish(&fixture.queue(false).await, "three", 3).await;
+    assert_eq!((one.running_nodes().await.expect("reads").silent, records().await), (1, 2));
+}
+
+#[tokio::test]
+async fn node_taken_for_stopped_reports_again() {
+    let fixture = Fixture::new().await;
+    let slow = fixture.queue(false).await;
+    let in_file = [("outbound.route".to_owned(), "ä".repeat(100_000))].into();
+    let status = NodeSettings { name: "slow".to_owned(), in_file, ..NodeSettings::default() };
+    slow.publish_settings(&status).await.expect("stored");
+    let other = fixture.queue(true).await;
+    assert_eq!(reported(&other).await, [""; 0]);
+    slow.beat_and_take_over(Instant::now).await.expect("beats");
+    assert_eq!(reported(&other).await, ["slow"]);
 }
