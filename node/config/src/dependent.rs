@@ -92,7 +92,7 @@ fn checks(config: &Config, usual: &Config) -> Vec<Rule> {
         (
             "filters.learning.rspamd is not set",
             filters.learning.rspamd.is_none(),
-            vec![("filters.learning.rspamd_password_file", filters.learning.rspamd_password_file.is_some())],
+            vec![("filters.learning.rspamd_password", filters.learning.rspamd_password.is_some())],
         ),
         ("doctor.daily is false", !doctor.daily, vec![("doctor.hour", doctor.hour != usual.doctor.hour)]),
     ]

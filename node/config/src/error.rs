@@ -35,6 +35,17 @@ impl ConfigErrors {
         Self { file: None, errors }.within(path)
     }
 
+    pub(super) fn of_key(key: &str, message: &str) -> Self {
+        let errors = vec![ConfigError { line: None, key: key.to_owned(), message: message.to_owned() }];
+        Self { file: None, errors }
+    }
+
+    /// Removes the lines, for a text that nobody has written.
+    pub(super) fn without_lines(mut self) -> Self {
+        self.errors.iter_mut().for_each(|error| error.line = None);
+        self
+    }
+
     /// Converts an error of the TOML parser: syntax, types, unknown settings.
     pub(super) fn of_toml(text: &str, error: &toml::de::Error) -> Self {
         let span = error.span().unwrap_or(0..0);

@@ -4,7 +4,7 @@
 use std::path::PathBuf;
 
 use serde::Deserialize;
-use sterna_gateway_login::{LdapConfig, LdapIds, LdapUser};
+use sterna_gateway_login::{InlinePassword, LdapConfig, LdapIds, LdapUser, PasswordSource};
 use sterna_storage_types::DomainName;
 
 use super::ldap_sync::{LdapSource, LdapSyncSection};
@@ -14,8 +14,8 @@ use super::ldap_sync::{LdapSource, LdapSyncSection};
 #[serde(try_from = "LdapTable")]
 pub struct LdapSection {
     config: LdapConfig,
-    /// DN to bind as for searches, and the file with its password.
-    reader: Option<(String, PathBuf)>,
+    /// DN to bind as for searches, and its password.
+    reader: Option<(String, PasswordSource)>,
     sync: Option<LdapSyncSection>,
 }
 
@@ -33,6 +33,7 @@ struct LdapTable {
     search_base: Option<String>,
     search_filter: Option<String>,
     search_login: Option<String>,
+    search_password: Option<InlinePassword>,
     search_password_file: Option<PathBuf>,
     hash_attribute: Option<String>,
     sync: Option<LdapSyncSection>,
@@ -69,18 +70,18 @@ impl LdapSection {
 
     /// Returns the file with the bind password for LDAP searches, if one is configured.
     pub(super) fn password_file(&self) -> Option<PathBuf> {
-        self.reader.as_ref().map(|(_, file)| file.clone())
+        self.reader.as_ref()?.1.file()
     }
 
     /// Returns the paths in the table.
     pub(super) fn paths(&mut self) -> impl Iterator<Item = &mut PathBuf> {
         let reader = match &mut self.config.user {
-            LdapUser::Search { reader: Some((_, file)), .. } => Some(file),
-            _ => None,
+            LdapUser::Search { reader, .. } => reader.as_mut(),
+            LdapUser::Name(_) => None,
         };
         let for_ids = self.config.ids.as_mut().and_then(|ids| ids.reader.as_mut());
-        let for_sync = self.reader.iter_mut().chain(for_ids).map(|(_, file)| file);
-        reader.into_iter().chain(for_sync).chain(&mut self.config.authority)
+        let readers = self.reader.iter_mut().chain(reader).chain(for_ids);
+        readers.filter_map(|(_, password)| password.file_mut()).chain(&mut self.config.authority)
     }
 
     fn warning(&self) -> Option<String> {
@@ -145,31 +146,29 @@ fn is_url(text: &str) -> bool {
     rest.is_some_and(|host| !host.is_empty() && !host.contains(['/', '@', ' ', '?']))
 }
 
-fn reader(table: &LdapTable) -> Result<Option<(String, PathBuf)>, String> {
-    match (&table.search_login, &table.search_password_file) {
-        (Some(name), Some(file)) => Ok(Some((name.clone(), file.clone()))),
+fn reader(table: &LdapTable) -> Result<Option<(String, PasswordSource)>, String> {
+    let LdapTable { search_login, search_password: inline, search_password_file: file, .. } = table;
+    match (search_login, PasswordSource::either("search_password", inline.as_ref(), file.as_ref())?) {
+        (Some(name), Some(password)) => Ok(Some((name.clone(), password))),
         (None, None) => Ok(None),
-        _ => Err("set both search_login and search_password_file, or neither".into()),
+        _ => Err("set both search_login and search_password (or search_password_file), or neither".into()),
     }
 }
 
 fn user(table: &LdapTable) -> Result<LdapUser, String> {
-    let LdapTable { user, search_base, search_filter, search_login, search_password_file, .. } = table;
+    let LdapTable { user, search_base, search_filter, .. } = table;
+    let has_reader = table.search_login.is_some()
+        || table.search_password.is_some()
+        || table.search_password_file.is_some();
     let hash_attribute = table.hash_attribute.clone();
     match (user, search_base, search_filter) {
         (Some(_), ..) if hash_attribute.is_some() => {
             Err("hash_attribute needs search_base and search_filter in place of user".into())
         }
-        (Some(user), None, None)
-            if table.sync.is_some() || (search_login.is_none() && search_password_file.is_none()) =>
-        {
-            match names_user(user) {
-                true => Ok(LdapUser::Name(user.clone())),
-                false => {
-                    Err("user must contain {address} or {local}, which stand for the user's address".into())
-                }
-            }
-        }
+        (Some(user), None, None) if table.sync.is_some() || !has_reader => match names_user(user) {
+            true => Ok(LdapUser::Name(user.clone())),
+            false => Err("user must contain {address} or {local}, which stand for the user's address".into()),
+        },
         (Some(_), ..) => {
             Err("the setting user cannot be combined with the search_* settings: remove one or the other"
                 .into())

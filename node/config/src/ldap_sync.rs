@@ -1,9 +1,7 @@
 //! `[login.ldap.sync]`: which entries of an LDAP directory become accounts and groups.
 
-use std::path::PathBuf;
-
 use serde::Deserialize;
-use sterna_gateway_login::{LdapConfig, is_ldap_filter};
+use sterna_gateway_login::{LdapConfig, PasswordSource, is_ldap_filter};
 use sterna_storage_directory::GroupSenders;
 
 /// Longest name of a source, in characters.
@@ -141,8 +139,8 @@ impl LdapSyncSection {
 pub struct LdapSource {
     /// Its servers and domains.
     pub connection: LdapConfig,
-    /// DN to bind as, and the file with its password.
-    pub reader: Option<(String, PathBuf)>,
+    /// DN to bind as, and its password.
+    pub reader: Option<(String, PasswordSource)>,
     /// What is synced, and when.
     pub sync: LdapSyncSection,
 }

@@ -6,13 +6,15 @@
 //! `reports`, `dkim`, `doctor`, `ldap`, `sql`, `oidc`, `opentelemetry`, `audit` and `trace` (the modules from `sections` to
 //! `trace` define the sections of the file), `toml_text` and `load` (read a file), `environment` (variables
 //! that replace settings), `validate` (ranges, combinations, warnings), `trial` (what a trial copy ignores),
-//! `dependent` (settings without effect), `error`, `right_form` (how to write a value).
+//! `dependent` (settings without effect), `error`, `right_form` (how to write a value), `catalogue` (where a
+//! setting can be set), `cluster_values`, `layers` (file over cluster) and `live` (changes while a node runs).
 
 mod acme;
 mod audit;
 mod backup;
 mod bodies;
 mod bucket;
+mod cluster_values;
 mod dependent;
 mod dkim;
 mod doctor;
@@ -20,8 +22,10 @@ mod environment;
 mod error;
 mod failover;
 mod import;
+mod layers;
 mod ldap;
 mod ldap_sync;
+mod live;
 mod load;
 mod metadata;
 mod oidc;
@@ -52,6 +56,7 @@ mod validate;
 mod webhooks;
 
 pub mod body_storage;
+pub mod catalogue;
 pub mod cluster_key;
 pub mod data_folder;
 pub mod mail_servers;
@@ -63,6 +68,7 @@ pub use audit::AuditSection;
 pub use backup::{BackupLocation, BackupSection, BackupStore};
 pub use bodies::{BodiesSection, StoreKind};
 pub use bucket::CredentialsSource;
+pub use cluster_values::{ClusterValues, flatten};
 pub use dkim::{DkimSection, ZoneSection};
 pub use doctor::DoctorSection;
 pub use error::{ConfigError, ConfigErrors};
@@ -70,6 +76,7 @@ pub use failover::FailoverSection;
 pub use import::ImportSection;
 pub use ldap::LdapSection;
 pub use ldap_sync::{LdapSource, LdapSyncSection};
+pub use live::{Commit, LiveConfig};
 pub use metadata::{MetadataEngine, MetadataSection, NO_FOUNDATIONDB};
 pub use oidc::OidcSection;
 pub use opentelemetry::OpenTelemetrySection;
@@ -80,6 +87,7 @@ pub use push::PushSection;
 pub use repack::RepackSection;
 pub use reports::ReportsSection;
 pub use retention::RetentionSection;
+pub use right_form::typed_value;
 pub use scim::ScimSection;
 pub use scrub::ScrubSection;
 pub use search::SearchSection;

@@ -16,13 +16,18 @@ use super::{right_form, toml_text, trial, validate};
 impl Config {
     /// Reads and checks a file. Relative paths in it are resolved from the file's folder.
     pub fn load(path: &Path) -> Result<Self, ConfigErrors> {
+        Ok(Self::load_with_text(path)?.0)
+    }
+
+    /// Like [`Config::load`], and also returns the file's text.
+    pub(super) fn load_with_text(path: &Path) -> Result<(Self, String), ConfigErrors> {
         let text = std::fs::read_to_string(path)
             .map_err(|error| ConfigErrors::of_file(path, format!("cannot be read: {error}")))?;
         let mut config =
             Self::parse_with(&text, &Environment::read()).map_err(|errors| errors.within(path))?;
         let folder = path.parent().unwrap_or(Path::new("."));
         config.resolve_paths(folder);
-        Ok(config)
+        Ok((config, text))
     }
 
     /// Parses and checks a text. Leaves relative paths unchanged.
@@ -62,7 +67,7 @@ impl Config {
         }
     }
 
-    fn resolve_paths(&mut self, folder: &Path) {
+    pub(super) fn resolve_paths(&mut self, folder: &Path) {
         let paths = [
             &mut self.http.token_file,
             &mut self.metadata.cluster_file,
@@ -74,9 +79,10 @@ impl Config {
             &mut self.push.authority,
             &mut self.webhooks.authority,
             &mut self.import.authority,
-            &mut self.filters.learning.rspamd_password_file,
         ];
         let paths = paths.into_iter().flatten().chain([&mut self.server.data]);
+        let paths =
+            paths.chain(self.filters.learning.rspamd_password.as_mut().and_then(|source| source.file_mut()));
         let paths = paths.chain([&mut self.sendmail.spool, &mut self.sendmail.aliases]);
         let paths = paths.chain(self.dns.zone.iter_mut().map(|zone| &mut zone.key_file));
         let routes = self.outbound.route.iter_mut().flat_map(RouteSection::paths);

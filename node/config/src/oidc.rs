@@ -6,7 +6,8 @@ use std::time::Duration;
 
 use serde::Deserialize;
 use sterna_gateway_login::{
-    ClaimRules, ConsoleConfig, GroupRole, HostedDomain, IdentityProviderConfig, IntrospectionConfig,
+    ClaimRules, ConsoleConfig, GroupRole, HostedDomain, IdentityProviderConfig, InlinePassword,
+    IntrospectionConfig, PasswordSource,
 };
 use sterna_storage_types::DomainName;
 
@@ -40,10 +41,12 @@ struct OidcTable {
     source_id_claims: Option<Vec<String>>,
     authority: Option<PathBuf>,
     client_id: Option<String>,
+    client_secret: Option<InlinePassword>,
     client_secret_file: Option<PathBuf>,
     introspection_url: Option<String>,
     console_url: Option<String>,
     console_client_id: Option<String>,
+    console_secret: Option<InlinePassword>,
     console_secret_file: Option<PathBuf>,
     console_name: Option<String>,
     console_scopes: Option<Vec<String>>,
@@ -61,10 +64,15 @@ fn email() -> String {
 impl OidcTable {
     /// Returns the settings for the console, if the table has any.
     fn console(&self) -> Result<Option<ConsoleConfig>, String> {
+        let secret = PasswordSource::either(
+            "console_secret",
+            self.console_secret.as_ref(),
+            self.console_secret_file.as_ref(),
+        )?;
         let (Some(url), Some(client_id)) = (self.console_url.clone(), self.console_client_id.clone()) else {
             let texts = [&self.console_url, &self.console_client_id, &self.console_name, &self.groups_claim];
             let is_meant = texts.iter().any(|text| text.is_some())
-                || self.console_secret_file.is_some()
+                || secret.is_some()
                 || self.console_scopes.is_some()
                 || self.groups_claim_optional.is_some()
                 || self.role_seconds.is_some()
@@ -91,7 +99,7 @@ impl OidcTable {
         Ok(Some(ConsoleConfig {
             url,
             client_id,
-            secret_file: self.console_secret_file.clone(),
+            secret,
             name: self.console_name.clone().unwrap_or_else(|| host.to_owned()),
             scopes,
             groups_claim: self.groups_claim.clone().unwrap_or_else(|| "groups".into()),
@@ -128,7 +136,7 @@ impl OidcSection {
 
     /// Returns the file with the OAuth client secret, if one is configured.
     pub(super) fn secret_file(&self) -> Option<PathBuf> {
-        Some(self.0.introspection.as_ref()?.secret_file.clone())
+        self.0.introspection.as_ref()?.secret.file()
     }
 
     /// Returns the settings for the console, if it uses this provider.
@@ -138,9 +146,9 @@ impl OidcSection {
 
     /// Returns the paths in the table.
     pub(super) fn paths(&mut self) -> impl Iterator<Item = &mut PathBuf> {
-        let secret = self.0.introspection.iter_mut().map(|client| &mut client.secret_file);
-        let console = self.0.console.iter_mut().flat_map(|console| &mut console.secret_file);
-        secret.chain(console).chain(&mut self.0.authority)
+        let secret = self.0.introspection.iter_mut().map(|client| &mut client.secret);
+        let console = self.0.console.iter_mut().flat_map(|console| &mut console.secret);
+        secret.chain(console).filter_map(PasswordSource::file_mut).chain(&mut self.0.authority)
     }
 }
 
@@ -161,6 +169,7 @@ impl TryFrom<OidcTable> for OidcSection {
             source_id_claims,
             authority,
             client_id,
+            client_secret,
             client_secret_file,
             introspection_url: url,
             ..
@@ -178,14 +187,14 @@ impl TryFrom<OidcTable> for OidcSection {
         if url.as_ref().is_some_and(|url| !url.starts_with("https://")) {
             return Err("introspection_url must begin with https://".into());
         }
-        let introspection = match (client_id, client_secret_file, url) {
-            (Some(client_id), Some(secret_file), url) => {
-                Some(IntrospectionConfig { client_id, secret_file, url })
-            }
+        let secret =
+            PasswordSource::either("client_secret", client_secret.as_ref(), client_secret_file.as_ref())?;
+        let introspection = match (client_id, secret, url) {
+            (Some(client_id), Some(secret), url) => Some(IntrospectionConfig { client_id, secret, url }),
             (None, None, None) => None,
             _ => {
                 return Err(
-                    "to ask the provider about tokens, set both client_id and client_secret_file".into()
+                    "to ask the provider about tokens, set both client_id and client_secret (or client_secret_file)".into()
                 );
             }
         };

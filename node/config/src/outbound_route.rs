@@ -9,6 +9,7 @@ use sterna_gateway_delivery::outbound::{
     AddressFamily, DkimSignatures, DomainPattern, LoginConfig, RelayConfig, RouteConfig, SourceAddress,
     TlsPolicy,
 };
+use sterna_gateway_login::{InlinePassword, PasswordSource};
 use sterna_storage_types::DomainName;
 
 /// A validated `[[outbound.route]]` table.
@@ -24,6 +25,7 @@ struct RouteTable {
     host: Option<String>,
     port: Option<u16>,
     login: Option<String>,
+    password: Option<InlinePassword>,
     password_file: Option<PathBuf>,
     dkim_signatures: Option<DkimSignatures>,
     empty_sender: Option<bool>,
@@ -87,7 +89,7 @@ impl RouteSection {
     /// Returns the paths in the table.
     pub(super) fn paths(&mut self) -> impl Iterator<Item = &mut PathBuf> {
         let login = self.0.relay.as_mut().and_then(|relay| relay.login.as_mut());
-        login.map(|login| &mut login.password_file).into_iter().chain(&mut self.0.authority)
+        login.and_then(|login| login.password.file_mut()).into_iter().chain(&mut self.0.authority)
     }
 
     /// Returns a warning if the relay password would be sent over the network without TLS.
@@ -151,6 +153,7 @@ fn relay(table: &RouteTable) -> Result<Option<RelayConfig>, String> {
         let without_host = [
             ("port", table.port.is_some()),
             ("login", table.login.is_some()),
+            ("password", table.password.is_some()),
             ("password_file", table.password_file.is_some()),
             ("dkim_signatures", table.dkim_signatures.is_some()),
             ("empty_sender", table.empty_sender.is_some()),
@@ -161,13 +164,14 @@ fn relay(table: &RouteTable) -> Result<Option<RelayConfig>, String> {
             None => Ok(None),
         };
     };
-    let login = match (&table.login, &table.password_file) {
+    let password = PasswordSource::either("password", table.password.as_ref(), table.password_file.as_ref())?;
+    let login = match (&table.login, password) {
         (Some(name), _) if name.is_empty() || name.contains(char::is_control) => {
             return Err("login is empty or contains control characters".into());
         }
-        (Some(name), Some(file)) => Some(LoginConfig { name: name.clone(), password_file: file.clone() }),
-        (Some(_), None) => return Err("login needs password_file, a file that contains the password".into()),
-        (None, Some(_)) => return Err("password_file needs login, the name to log in with".into()),
+        (Some(name), Some(password)) => Some(LoginConfig { name: name.clone(), password }),
+        (Some(_), None) => return Err("login needs password or password_file".into()),
+        (None, Some(_)) => return Err("a password needs login, the name to log in with".into()),
         (None, None) => None,
     };
     let (host, port_of_host) = split_port(host)?;

@@ -19,7 +19,12 @@ pub struct ProxyProtocolSection {
 impl ProxyProtocolSection {
     /// Returns whether load balancers send a header to this listen port.
     pub fn applies_to(&self, port: u16) -> bool {
-        !self.networks.is_empty() && (self.ports.is_empty() || self.ports.contains(&port))
+        !self.networks.is_empty() && self.has_port(port)
+    }
+
+    /// Returns whether they would, if there were any.
+    pub fn has_port(&self, port: u16) -> bool {
+        self.ports.is_empty() || self.ports.contains(&port)
     }
 
     /// Checks that all ports are among `served`, the listen ports for mail clients and servers.

@@ -5,14 +5,13 @@ use std::net::{IpAddr, SocketAddr};
 
 use toml::de::DeTable;
 
+use super::catalogue::{self, names_secret, section_of};
 use super::error::ConfigError;
 use super::settings::Config;
 use super::toml_text;
 
-const EXAMPLE_FILE: &str = include_str!("../../sterna.example.toml");
-
 /// The usual value of each setting that takes an address with a port.
-const USUAL_ADDRESSES: [(&str, &str); 18] = [
+const USUAL_ADDRESSES: [(&str, &str); 19] = [
     ("smtp.mx", "[::]:25"),
     ("smtp.submission", "[::]:587"),
     ("smtp.submissions", "[::]:465"),
@@ -25,6 +24,7 @@ const USUAL_ADDRESSES: [(&str, &str); 18] = [
     ("public.https", "[::]:443"),
     ("public.http", "[::]:80"),
     ("http.listen", "127.0.0.1:8425"),
+    ("http.tls_listen", "[::]:8429"),
     ("monitoring.listen", "[::]:8427"),
     ("cluster.listen", "[::]:8426"),
     ("dns.servers", "192.0.2.53:53"),
@@ -63,7 +63,8 @@ pub(super) fn add_to(error: &mut ConfigError, text: &str) {
         error.key = section_of(header).map_or_else(|| name.to_owned(), |section| format!("{section}.{name}"));
     }
     // The parser also accepts a list for a table, which no user means.
-    let repaired = setting.filter(|_| expected.as_deref() != Some(A_TABLE)).and_then(|(name, value)| {
+    let setting = setting.filter(|(name, _)| expected.as_deref() != Some(A_TABLE) && !names_secret(name));
+    let repaired = setting.and_then(|(name, value)| {
         let mut lines = spellings(&error.key, value).into_iter().map(|value| format!("{name} = {value}"));
         lines.find(|line| is_accepted(header, line))
     });
@@ -72,6 +73,14 @@ pub(super) fn add_to(error: &mut ConfigError, text: &str) {
         (None, Some(line)) => error.message += &format!(", for example: {line}"),
         (None, None) => {}
     }
+}
+
+/// Returns what a person means by `text` as the value of a setting: TOML, or a form such as `50MB`, `yes` or bare words.
+pub fn typed_value(key: &str, text: &str) -> toml::Value {
+    let (section, name) = key.rsplit_once('.').unwrap_or_default();
+    let is_right = |value: &String| is_accepted(&format!("[{section}]"), &format!("{name} = {value}"));
+    let value = [text.to_owned()].into_iter().chain(spellings(key, text)).find(is_right);
+    value.as_deref().unwrap_or(text).parse().unwrap_or_else(|_| text.into())
 }
 
 /// Says in plain words what the parser has expected, if its message is about the form of a value.
@@ -102,16 +111,6 @@ fn without_comment(line: &str) -> &str {
     let is_outside_quotes = |at: &usize| line[..*at].matches('"').count().is_multiple_of(2);
     let end = line.match_indices('#').map(|(at, _)| at).take(16).find(is_outside_quotes);
     line[..end.unwrap_or(line.len())].trim().trim_start_matches('\u{feff}')
-}
-
-fn is_path(text: &str) -> bool {
-    !text.is_empty() && text.chars().all(|one| one.is_ascii_alphanumeric() || matches!(one, '_' | '.'))
-}
-
-/// Returns the name in a header such as `[acme]` or `[[login.ldap]]`.
-fn section_of(line: &str) -> Option<&str> {
-    let name = line.strip_prefix('[')?.strip_suffix(']')?.trim_matches(['[', ']', ' ']);
-    is_path(name).then_some(name)
 }
 
 /// Returns the header with the other number of brackets, if that is the right one.
@@ -206,15 +205,13 @@ fn as_string(_: &str, word: &str) -> Option<String> {
 }
 
 /// Returns header, path and line of each setting in the example file, also of those in comments.
-fn example_settings() -> Vec<(&'static str, String, &'static str)> {
+fn example_settings() -> Vec<(&'static str, String, String)> {
     let mut settings = Vec::new();
-    let mut header = "";
-    for line in EXAMPLE_FILE.lines().map(|line| line.trim_start_matches("# ")) {
-        if section_of(line).is_some() {
-            header = line;
-        } else if let Some((name, _)) = line.split_once(" = ").filter(|(name, _)| is_path(name)) {
-            settings.push((header, format!("{}.{name}", section_of(header).unwrap_or_default()), line));
-        }
+    for section in catalogue::sections() {
+        settings.extend(section.lines().map(|line| {
+            let name = line.name;
+            (section.header, format!("{}.{name}", section.name()), format!("{name} = {}", line.value))
+        }));
     }
     settings
 }
@@ -233,9 +230,7 @@ fn example(key: &str) -> Option<String> {
     let settings = example_settings();
     let setting = settings.iter().find(|(_, path, _)| key == path || key.starts_with(&format!("{path}.")));
     let section = || settings.iter().find(|(header, ..)| section_of(header) == Some(key));
-    setting
-        .map(|(.., line)| (*line).to_owned())
-        .or_else(|| section().map(|(header, ..)| (*header).to_owned()))
+    setting.map(|(.., line)| line.clone()).or_else(|| section().map(|(header, ..)| (*header).to_owned()))
 }
 
 /// Names the sections that have a setting which is unknown in its present one.
@@ -282,6 +277,22 @@ mod tests {
         ] {
             let shown = Config::parse(text).expect_err("invalid").to_string();
             assert!(shown.contains(expected), "{text}: {shown}");
+        }
+    }
+
+    #[test]
+    fn typed_values_get_type_of_setting() {
+        for (key, text, expected) in [
+            ("smtp.message_octets", "50MB", "50000000"),
+            ("queue.lifetime_seconds", "2d", "172800"),
+            ("policy.enabled", "no", "false"),
+            ("policy.greylisting", "off", "\"off\""),
+            ("log.level", "info,sterna_gateway=debug", "\"info,sterna_gateway=debug\""),
+            ("login.trusted_networks", "10.0.0.0/8, ::1", "[\"10.0.0.0/8\", \"::1\"]"),
+            ("login.trusted_networks", "[]", "[]"),
+            ("smtp.recipients", "many", "\"many\""),
+        ] {
+            assert_eq!(typed_value(key, text).to_string(), expected, "{key}");
         }
     }
 

@@ -238,6 +238,8 @@ pub struct HttpSection {
     /// Listen addresses for the admin API and health checks. These ports have no TLS, so use a loopback
     /// address or a reverse proxy with TLS.
     pub listen: Vec<SocketAddr>,
+    /// Further listen addresses for the admin API, with TLS whose key is derived from the admin token.
+    pub tls_listen: Vec<SocketAddr>,
     /// File with the admin API token, created if missing. Defaults to `admin.token` in the data folder.
     pub token_file: Option<PathBuf>,
     /// Origins of web pages that may upload files of any type by JMAP with a password, on any HTTP port.
@@ -251,6 +253,7 @@ impl Default for HttpSection {
     fn default() -> Self {
         Self {
             listen: vec![SocketAddr::from(([127, 0, 0, 1], 8425))],
+            tls_listen: Vec::new(),
             token_file: None,
             upload_origins: Vec::new(),
             cors_origins: Vec::new(),

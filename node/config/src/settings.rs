@@ -210,6 +210,7 @@ impl Config {
     pub fn listen_addresses(&self) -> Vec<(&'static str, SocketAddr)> {
         let internal = [
             ("http.listen", &self.http.listen),
+            ("http.tls_listen", &self.http.tls_listen),
             ("monitoring.listen", &self.monitoring.listen),
             ("cluster.listen", &self.cluster.listen),
         ];
@@ -254,12 +255,13 @@ impl Config {
 
     /// Returns the secret files in the configuration, as pairs of setting name and path.
     pub fn secret_files(&self) -> Vec<(&'static str, PathBuf)> {
+        let rspamd = self.filters.learning.rspamd_password.as_ref().and_then(|source| source.file());
         let fixed = [
             ("cluster.secret_file", &self.cluster.secret_file),
             ("failover.secret_file", &self.failover.secret_file),
             ("bodies.credentials_file", &self.bodies.credentials_file),
             ("backup.credentials_file", &self.backup.credentials_file),
-            ("filters.learning.rspamd_password_file", &self.filters.learning.rspamd_password_file),
+            ("filters.learning.rspamd_password_file", &rspamd),
             ("acme.account_key_file", &self.acme.account_key_file),
             ("acme.dns.key_file", &self.acme.dns.key_file),
         ];
@@ -269,14 +271,16 @@ impl Config {
         let standby =
             self.standby.credentials_file().map(|path| ("standby.bodies.credentials_file", path.into()));
         let routes = self.outbound.route.iter().filter_map(|route| route.route_config().relay?.login);
-        let routes = routes.map(|login| ("outbound.route.password_file", login.password_file));
+        let routes =
+            routes.filter_map(|login| Some(("outbound.route.password_file", login.password.file()?)));
         let directories = self.login.ldap.iter().filter_map(LdapSection::password_file);
         let directories = directories.map(|file| ("login.ldap.search_password_file", file));
         let databases = self.login.sql.iter().filter_map(SqlSection::password_file);
         let directories = directories.chain(databases.map(|file| ("login.sql.password_file", file)));
         let providers = self.login.oidc.iter().filter_map(OidcSection::secret_file);
         let directories = directories.chain(providers.map(|file| ("login.oidc.client_secret_file", file)));
-        let consoles = self.login.oidc.iter().filter_map(|provider| provider.console()?.secret_file.clone());
+        let consoles =
+            self.login.oidc.iter().filter_map(|provider| provider.console()?.secret.as_ref()?.file());
         let directories = directories.chain(consoles.map(|file| ("login.oidc.console_secret_file", file)));
         fixed.chain(standby).chain(routes).chain(directories).collect()
     }

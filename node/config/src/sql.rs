@@ -4,7 +4,7 @@
 use std::path::PathBuf;
 
 use serde::Deserialize;
-use sterna_gateway_login::{SqlConfig, SqlKind, SqlServer};
+use sterna_gateway_login::{InlinePassword, PasswordSource, SqlConfig, SqlKind, SqlServer};
 use sterna_storage_types::DomainName;
 use url::Url;
 
@@ -27,6 +27,7 @@ struct SqlTable {
     tls: TlsSetting,
     authority: Option<PathBuf>,
     login: String,
+    password: Option<InlinePassword>,
     password_file: Option<PathBuf>,
     query: String,
 }
@@ -39,12 +40,12 @@ impl SqlSection {
 
     /// Returns the file with the password for the database, if there is one.
     pub(super) fn password_file(&self) -> Option<PathBuf> {
-        self.0.password_file.clone()
+        self.0.password.as_ref()?.file()
     }
 
     /// Returns the paths in the table.
     pub(super) fn paths(&mut self) -> impl Iterator<Item = &mut PathBuf> {
-        self.0.password_file.iter_mut().chain(&mut self.0.authority)
+        self.0.password.iter_mut().filter_map(PasswordSource::file_mut).chain(&mut self.0.authority)
     }
 
     /// Returns a warning if password hashes are read from another machine without TLS.
@@ -58,7 +59,8 @@ impl TryFrom<SqlTable> for SqlSection {
     type Error = String;
 
     fn try_from(table: SqlTable) -> Result<Self, Self::Error> {
-        let SqlTable { domains, servers, tls, authority, login, password_file, query } = table;
+        let SqlTable { domains, servers, tls, authority, login, password, password_file, query } = table;
+        let password = PasswordSource::either("password", password.as_ref(), password_file.as_ref())?;
         // The error does not quote the URL, because the URL may contain a password.
         let servers = servers.iter().map(|url| server(url)).collect::<Option<Vec<_>>>();
         let servers = servers.filter(|servers| !servers.is_empty()).ok_or(
@@ -67,7 +69,7 @@ impl TryFrom<SqlTable> for SqlSection {
         )?;
         check_query(&query)?;
         let tls = tls == TlsSetting::Required;
-        Ok(Self(SqlConfig { domains, servers, tls, authority, login, password_file, query }))
+        Ok(Self(SqlConfig { domains, servers, tls, authority, login, password, query }))
     }
 }
 

@@ -273,9 +273,9 @@ fn contradicting_route_settings_are_refused() {
         ("port = 587".to_owned(), "port needs host"),
         ("login = \"us\"".to_owned(), "login needs host"),
         ("tls = \"implicit\"".to_owned(), "needs host"),
-        (of_host("login = \"us\""), "login needs password_file"),
-        (of_host("password_file = \"p\""), "password_file needs login"),
-        (of_host("password = \"secret\""), "unknown field `password`"),
+        (of_host("login = \"us\""), "login needs password or password_file"),
+        (of_host("password_file = \"p\""), "a password needs login"),
+        (of_host("password = \"secret\""), "a password needs login"),
         (of_host("port = 0"), "between 1 and 65535"),
         (of_host("port = 465\ntls = \"off\""), "port 465 always uses TLS"),
         (of_host("port = 587\ntls = \"implicit\""), "port 587 begins without TLS"),
@@ -519,6 +519,40 @@ fn relative_paths_resolve_from_configuration_folder() {
     assert_eq!(said, format!("{}:2: smtp.recipients: 5 is not between 100 and 10000", path.display()));
     let missing = Config::load(Path::new("/nowhere/sterna.toml")).expect_err("refused").to_string();
     assert!(missing.starts_with("/nowhere/sterna.toml: cannot be read"), "{missing}");
+}
+
+#[test]
+fn inline_secrets_replace_files_and_are_never_shown() {
+    let ldap = "[[login.ldap]]\nservers = [\"ldaps://a.example\"]\nsearch_base = \"o=a\"\n\
+                search_filter = \"(mail={address})\"\nsearch_login = \"cn=us\"";
+    let sql =
+        "[[login.sql]]\nservers = [\"mysql://a.example/mail\"]\nlogin = \"us\"\nquery = \"SELECT {local}\"";
+    let provider = "[[login.oidc]]\nissuer = \"https://a.example\"\naudience = [\"mail\"]";
+    for (table, name) in [
+        ("[[outbound.route]]\ndomain = \"*\"\nhost = \"a.example\"\nlogin = \"us\"", "password"),
+        (ldap, "search_password"),
+        (sql, "password"),
+        (&format!("{provider}\nclient_id = \"us\""), "client_secret"),
+        (
+            &format!("{provider}\nconsole_client_id = \"us\"\nconsole_url = \"https://b.example/\""),
+            "console_secret",
+        ),
+        ("[filters.learning]\nrspamd = \"127.0.0.1:11334\"", "rspamd_password"),
+    ] {
+        let parse = |value: &str| Config::parse(&format!("{table}\n{name}{value}\n"));
+        let config = parse(" = \"hush\"").expect(name);
+        assert!(config.secret_files().is_empty() && !format!("{config:?}").contains("hush"), "{name}");
+        assert_ne!(config, parse(" = \"other\"").expect(name));
+        assert_eq!(parse("_file = \"p\"").expect(name).secret_files().len(), 1, "{name}");
+        let both = format!(" = \"hush\"\n{name}_file = \"p\"");
+        assert!(parse(&both).expect_err(name).to_string().contains("are both set"), "{name}");
+        for value in
+            [&both, " = hush", " = 4711", " = [\"hush\"]", " = \"hush", " = \"hush\\nhush\"", " = \"\""]
+        {
+            let shown = parse(value).expect_err(value).to_string();
+            assert!(!shown.contains("hush") && !shown.contains("4711"), "{shown}");
+        }
+    }
 }
 
 #[test]

@@ -2,69 +2,12 @@
 //! compares the example's values with the defaults; the test here looks for settings that the example lacks.
 
 use std::collections::BTreeSet;
-use std::fs;
 
 use regex::Regex;
 use sterna_node_config::Config;
+use sterna_node_config::catalogue::{self, Line, Scope, Section, Setting};
 
-use super::page::{compare, row, workspace};
-
-/// One or more settings that share a description.
-#[derive(Default)]
-struct Entry {
-    description: String,
-    names: Vec<String>,
-    values: Vec<String>,
-}
-
-/// A section of the file.
-#[derive(Default)]
-struct Section {
-    /// The heading, such as `[smtp]`, or `[[outbound.route]]` for an array of tables.
-    heading: String,
-    introduction: String,
-    entries: Vec<Entry>,
-}
-
-/// Parses the example file. A setting that is commented out has no default; its value is only an example.
-fn sections(example: &str) -> Vec<Section> {
-    let setting = Regex::new(r"^(# )?([a-z_0-9.]+) = (.+)$").expect("a valid pattern");
-    let heading = Regex::new(r"^(?:# )?(\[\[?[a-z0-9_.]+\]\]?)$").expect("a valid pattern");
-    let mut sections = Vec::<Section>::new();
-    let mut comment = String::new();
-    let mut current = 0;
-    for line in example.lines() {
-        if let Some(found) = heading.captures(line) {
-            let introduction = std::mem::take(&mut comment);
-            // Some tables have several examples.
-            current = sections.iter().position(|one| one.heading == found[1]).unwrap_or(sections.len());
-            if current == sections.len() {
-                sections.push(Section { heading: found[1].to_owned(), introduction, entries: vec![] });
-            }
-        } else if let (Some(found), Some(section)) = (setting.captures(line), sections.get_mut(current)) {
-            let name = format!("`{}`", &found[2]);
-            let value = format!("`{}`", &found[3]);
-            if section.entries.iter().any(|entry| entry.names.contains(&name)) {
-                comment.clear();
-                continue;
-            }
-            if !comment.is_empty() || section.entries.is_empty() {
-                let description = std::mem::take(&mut comment);
-                section.entries.push(Entry { description, ..Entry::default() });
-            }
-            let entry = section.entries.last_mut().expect("just added");
-            entry.names.push(name);
-            entry.values.push(if found.get(1).is_some() { format!("such as {value}") } else { value });
-        } else if let Some(text) = line.strip_prefix('#').filter(|_| !sections.is_empty()) {
-            let text = text.trim();
-            comment += &match text.strip_prefix("- ") {
-                Some(item) => format!("<br>{item}"),
-                None => format!(" {text}"),
-            };
-        }
-    }
-    sections
-}
+use super::page::{compare, row};
 
 /// Returns the setting names that a section accepts. Takes them from the error message for an unknown name.
 fn accepted(heading: &str) -> BTreeSet<String> {
@@ -76,36 +19,56 @@ fn accepted(heading: &str) -> BTreeSet<String> {
     message.split('`').skip(3).step_by(2).map(str::to_owned).collect()
 }
 
+/// Says where the settings of a row can be set, and when a change applies.
+fn changes(settings: &[Setting], section: &Section, line: &Line) -> &'static str {
+    let key = format!("{}.{}", section.name(), line.name);
+    let setting = settings.iter().find(|one| one.key == key || one.key == section.name()).expect("listed");
+    match setting.scope {
+        Scope::Machine => "file",
+        Scope::Cluster if line.value.starts_with("\"/") => "file, at once",
+        Scope::Cluster if setting.needs_restart => "restart",
+        Scope::Cluster if setting.needs_token => "at once, token",
+        Scope::Cluster => "at once",
+    }
+}
+
 #[test]
 fn reference_page_of_settings_is_current() {
-    let example = fs::read_to_string(workspace().join("node/sterna.example.toml")).expect("the example");
-    let sections = sections(&example);
-    let headings: BTreeSet<&str> =
-        sections.iter().map(|section| section.heading.trim_matches(['[', ']'])).collect();
-    let mut page = "# Settings\n\nThe file `/etc/sterna/sterna.toml`, in TOML. An omitted setting has its default, and an unknown \
-                    one is an error; `sterna check` finds both. [`sterna.example.toml`](../../node/sterna.example.toml) has the \
-                    same settings in the form of a file.\n"
+    let sections = catalogue::sections();
+    let settings = catalogue::settings();
+    let headings: BTreeSet<&str> = sections.iter().map(Section::name).collect();
+    let mut page = "# Settings\n\nA node takes each setting from its file `/etc/sterna/sterna.toml`, else from \
+                    [the cluster](../operate/configuration.md), else its default. An unknown setting is an error, which \
+                    `sterna check` finds. [`sterna.example.toml`](../../node/sterna.example.toml) has the same settings in \
+                    the form of a file.\n\nThe column `changes` says `at once` if a change applies to running nodes, \
+                    `restart` if it needs a restart, and `token` if only the admin token may make it in the cluster. \
+                    `file` marks what only a node's file can have; without `at once`, that needs a restart too.\n"
         .to_owned();
-    for Section { heading, introduction, entries } in &sections {
-        let listed: BTreeSet<String> = entries
-            .iter()
-            .flat_map(|entry| &entry.names)
-            .filter_map(|name| name.trim_matches('`').split('.').next().map(str::to_owned))
-            .collect();
-        let name = heading.trim_matches(['[', ']']);
-        let missing = accepted(heading)
-            .into_iter()
-            .filter(|setting| !listed.contains(setting) && !headings.contains(&*format!("{name}.{setting}")));
-        let missing: Vec<String> = missing.collect();
-        assert!(missing.is_empty(), "sterna.example.toml does not describe {missing:?} in {heading}");
-        page += &format!("\n## `{heading}`\n\n");
+    for section in &sections {
+        let Section { header, introduction, entries } = section;
+        let listed: BTreeSet<&str> = section.lines().filter_map(|line| line.name.split('.').next()).collect();
+        let is_missing = |setting: &String| {
+            !listed.contains(setting.as_str())
+                && !headings.contains(&*format!("{}.{setting}", section.name()))
+        };
+        let missing: Vec<String> = accepted(header).into_iter().filter(is_missing).collect();
+        assert!(missing.is_empty(), "sterna.example.toml does not describe {missing:?} in {header}");
+        page += &format!("\n## `{header}`\n\n");
         if !introduction.is_empty() {
-            page += &format!("{}\n\n", introduction.trim());
+            page += &format!("{introduction}\n\n");
         }
-        page += &(row(&["setting", "default", ""]) + &row(&["---"; 3]));
-        for Entry { description, names, values } in entries {
-            page +=
-                &row(&[&names.join(", "), &values.join(", "), description.trim().trim_start_matches("<br>")]);
+        page += &(row(&["setting", "default", "changes", ""]) + &row(&["---"; 4]));
+        for (description, lines) in entries {
+            let names: Vec<_> = lines.iter().map(|line| format!("`{}`", line.name)).collect();
+            let value =
+                |line: &Line| format!("{}`{}`", if line.is_default { "" } else { "such as " }, line.value);
+            let values: Vec<_> = lines.iter().map(value).collect();
+            let mut kinds: Vec<_> = lines.iter().map(|line| changes(&settings, section, line)).collect();
+            if kinds.iter().all(|kind| *kind == kinds[0]) {
+                kinds.truncate(1);
+            }
+            let description = description.replace('\n', "<br>");
+            page += &row(&[&names.join(", "), &values.join(", "), &kinds.join("; "), &description]);
         }
     }
     let links = Regex::new(r"docs/([a-z]+)/([a-z-]+\.md)").expect("a valid pattern");

@@ -11,7 +11,7 @@ use sterna_storage_kv::data_loss::{IdAllocator, PendingSkip};
 use sterna_storage_kv::database::TransactionFn;
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{Database, KeyRange, PageOptions, Pager, Transaction};
-use sterna_storage_types::{Live, AccountId, ClusterKey, DomainId, Error, OperationId, Result, boxed};
+use sterna_storage_types::{AccountId, ClusterKey, DomainId, Error, Live, OperationId, Result, boxed};
 use tokio::sync::{Mutex, watch};
 use tokio_util::sync::{CancellationToken, DropGuard};
 

@@ -9,6 +9,7 @@ mod cluster_key;
 mod credential;
 mod flags;
 mod ids;
+mod live;
 mod schema;
 pub mod sealed;
 mod secret;
@@ -32,6 +33,7 @@ pub use flags::{FlagMask, Flags, Keyword, KeywordError, SystemFlag, SystemFlags}
 pub use ids::{
     AccountId, BodyId, DomainId, ImportId, MailboxId, MailboxKey, ModSeq, OperationId, QueueId, Uid,
 };
+pub use live::Live;
 #[doc(hidden)]
 pub use schemars;
 pub use secret::Secret;

@@ -63,14 +63,14 @@ impl Worker {
             let result =
                 if self.finishes_round { Some(round.await) } else { stop.run_until_cancelled(round).await };
             let pause = match result {
-                None => return,
+                None => break,
                 Some(Ok(outcome)) => {
                     self.backoff.reset();
                     match outcome.progress {
                         Progress::CaughtUp => shards.caught_up(place, Some(begun)),
                         Progress::CaughtUpTo(time) => shards.caught_up(place, Some(time)),
                         Progress::Behind => {}
-                        Progress::Ended => return shards.caught_up(place, None),
+                        Progress::Ended => break,
                     }
                     outcome.pause.unwrap_or(self.interval)
                 }
@@ -81,6 +81,7 @@ impl Worker {
             };
             stop.run_until_cancelled(self.pause(pause.min(longest), shards, owned)).await;
         }
+        shards.caught_up(place, None);
     }
 
     /// Waits for the next round. `owned` are the shards with which the last one has begun.
@@ -237,6 +238,17 @@ mod tests {
         stuck.results.send(Ok(Outcome::ENDED)).expect("open");
         stuck.run.await;
         assert_eq!(shards.caught_up_to(), Some(later));
+    }
+
+    #[tokio::test]
+    async fn stopped_worker_is_not_behind() {
+        let shards = Shards::all();
+        let mut worker = Running::new(&shards, |worker| worker);
+        worker.next_round().await;
+        assert!(shards.caught_up_to().is_some());
+        worker.stop.cancel();
+        assert_eq!(worker.poll().await, Some("last"));
+        assert_eq!(shards.caught_up_to(), None);
     }
 
     #[tokio::test]
