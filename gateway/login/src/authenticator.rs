@@ -6,6 +6,7 @@ mod first_sign_on;
 mod priority;
 mod removed_users;
 mod scram_login;
+mod settings;
 mod stored_hash;
 mod token_login;
 
@@ -22,12 +23,15 @@ use sterna_gateway_net::budget::{self, Payer};
 use sterna_gateway_net::ip_network::{Network, source_key, source_networks};
 use sterna_storage_directory::{Account, Directory, Rehash};
 use sterna_storage_types::{AccountId, Cache, Credential, DomainName, Login, Secret, Timestamp, boxed};
+use tokio::sync::watch;
 use tokio::time::timeout;
 
+pub use self::settings::LoginChange;
+use self::settings::Settings;
 use super::app_password;
 use super::error::LoginError;
-use super::external::{ExternalDirectories, GivenPassword, LOGIN_CACHE_ENTRIES, WatchedUser};
-use super::identity_provider::{IdentityProvider, IdentityProviderConfig};
+use super::external::{GivenPassword, Source, WatchedUser};
+use super::identity_provider::IdentityProviderConfig;
 use super::ldap::LdapConfig;
 use super::password::{CheckPriority, HashCost, PasswordError, PasswordPool, normalize};
 use super::protocol::Protocol;
@@ -35,7 +39,6 @@ use super::recent_logins::RecentLogins;
 use super::sasl::{Accepted, Credentials, Mechanisms, Proof};
 use super::session_validity::SessionKind;
 use super::shared_cache::SharedLoginCache;
-use super::single_sign_on::ConsoleProvider;
 use super::sql::SqlConfig;
 use super::throttle::{AttemptKeys, Decision, Key, Throttle, Verification};
 use crate::metrics;
@@ -47,8 +50,6 @@ const LOGIN_OCTETS: usize = 320;
 /// How long a login waits while the account's imported password hash is replaced. If the write cannot commit,
 /// for example without a quorum, the login stops waiting after this time and proceeds.
 const HASH_REPLACEMENT_TIMEOUT: Duration = Duration::from_secs(3);
-/// Lifetime of a cached login that must be verified again, however often it is used.
-const BRIEF_LOGIN_CACHE_TTL: Duration = Duration::from_secs(5 * 60);
 /// Interval by which the reply to a refused login is delayed. The response time thus does not depend on the
 /// cost of the password hash. The interval is longer than nearly all password checks.
 ///
@@ -91,6 +92,10 @@ impl LoginConfig {
             false => Mechanisms::PASSWORDS,
         }
     }
+
+    fn hash_cost(&self) -> HashCost {
+        HashCost { memory_kib: self.hash_memory_kib, passes: self.hash_passes }
+    }
 }
 
 impl Default for LoginConfig {
@@ -132,34 +137,20 @@ pub struct Authenticator {
 struct Shared {
     directory: Directory,
     passwords: PasswordPool,
-    external: ExternalDirectories,
-    identity_providers: Vec<IdentityProvider>,
-    console_providers: Vec<ConsoleProvider>,
-    mechanisms: Mechanisms,
-    /// Whether SCRAM keys are stored.
-    stores_scram_keys: bool,
+    /// Notifies the background tasks of a change.
+    settings: watch::Sender<Arc<Settings>>,
     /// Whether password hints are stored.
     stores_hints: bool,
     /// The accounts with a password in LDAP or SQL that have had a session on this node.
     watched_users: Mutex<BTreeMap<AccountId, WatchedUser>>,
-    /// The number of missing users that keep their sessions, by the index of their LDAP directory or SQL database.
-    spared_users: Mutex<BTreeMap<usize, usize>>,
     /// Whether SCRAM works for all accounts.
     offers_scram: AtomicBool,
     throttle: Mutex<Throttle>,
     recent_logins: RecentLogins,
-    /// Successful logins, keyed by `LoginAttempt::credential_hash`. That key is computed from the submitted
-    /// password and from the account's stored password hash. A password change therefore invalidates the
-    /// account's entries at once.
-    recent_successes: Cache<[u8; 32], VerifiedPassword>,
-    /// The same for a password from LDAP or SQL, where it can change unnoticed, and for accounts whose next
-    /// verification must replace the hash or add SCRAM keys.
-    brief_successes: Cache<[u8; 32], VerifiedPassword>,
     /// The passwords that any node has verified. A single server has none.
     shared_cache: OnceLock<Arc<SharedLoginCache>>,
     /// Random key for all keyed hashes of the authenticator. It lives as long as the process.
     key: [u8; 32],
-    shared_sources: Vec<Network>,
     /// The reply to a refused login is delayed until the time since the start of the login is a multiple of
     /// this interval.
     refusal_interval: Duration,
@@ -189,6 +180,8 @@ impl VerifiedPassword {
 /// One login attempt.
 #[derive(Clone)]
 struct LoginAttempt {
+    /// The settings at its beginning, so that the directory that checks the password is the one in `credential_hash`.
+    settings: Arc<Settings>,
     account: Option<Arc<Account>>,
     /// See [`Shared::whom`].
     whom: String,
@@ -200,33 +193,29 @@ struct LoginAttempt {
     source: IpAddr,
 }
 
+impl LoginAttempt {
+    /// Returns the LDAP directory or SQL database that checks the password, with the account.
+    fn external(&self) -> Option<(&Arc<Source>, &Account)> {
+        let account = self.account.as_deref()?;
+        Some((self.settings.external.password_source(account)?, account))
+    }
+}
+
 #[boxed]
 impl Authenticator {
     /// Creates an authenticator for the accounts of `directory`.
     pub fn new(directory: Directory, config: &LoginConfig) -> Result<Self, SetUpError> {
-        let cost = HashCost { memory_kib: config.hash_memory_kib, passes: config.hash_passes };
-        let successes = || Cache::builder().max_capacity(LOGIN_CACHE_ENTRIES).time_to_idle(config.cache_idle);
-        let identity_providers = config.identity_providers.iter().cloned().map(IdentityProvider::new);
-        let identity_providers = identity_providers.collect::<Result<Vec<_>, _>>()?;
         let shared = Shared {
             directory,
-            passwords: PasswordPool::new(cost, config.hash_threads)?,
-            external: ExternalDirectories::new(&config.ldap, &config.sql)?,
-            console_providers: identity_providers.iter().filter_map(ConsoleProvider::new).collect(),
-            identity_providers,
-            mechanisms: config.mechanisms(),
-            stores_scram_keys: config.scram,
+            passwords: PasswordPool::new(config.hash_cost(), config.hash_threads)?,
+            settings: watch::Sender::new(Arc::new(Settings::new(config, None)?)),
             stores_hints: config.stored_hints,
             watched_users: Mutex::default(),
-            spared_users: Mutex::default(),
             offers_scram: AtomicBool::new(false),
             throttle: Mutex::new(Throttle::new()),
             recent_logins: RecentLogins::new(config.stored_hints),
-            recent_successes: successes().build(),
-            brief_successes: successes().time_to_live(BRIEF_LOGIN_CACHE_TTL).build(),
             shared_cache: OnceLock::new(),
             key: rand::random(),
-            shared_sources: config.shared_sources.clone(),
             refusal_interval: LOGIN_REFUSAL_INTERVAL,
         };
         Ok(Self { shared: Arc::new(shared) })
@@ -260,28 +249,27 @@ impl Authenticator {
     /// Returns the SASL mechanisms to offer on a connection. `tls_exporter` is the connection's channel
     /// binding value, if it has one.
     pub fn mechanisms(&self, tls_exporter: Option<[u8; 32]>) -> Mechanisms {
-        match self.shared.offers_scram.load(Ordering::Relaxed) {
-            true => self.shared.mechanisms.with_scram(tls_exporter),
-            false => self.shared.mechanisms,
+        let settings = self.shared.settings();
+        match settings.allows_scram() && self.shared.offers_scram.load(Ordering::Relaxed) {
+            true => settings.mechanisms.with_scram(tls_exporter),
+            false => settings.mechanisms,
         }
     }
 
     /// Returns whether LDAP or SQL checks the password of this account.
     pub fn has_external_password(&self, account: &Account) -> bool {
-        account.password_hash.is_none() && self.has_external_passwords(account.address.domain())
+        self.shared.settings().external.password_source(account).is_some()
     }
 
     /// Returns whether LDAP or SQL checks the passwords of those accounts of a domain that have none here.
     pub fn has_external_passwords(&self, domain: &DomainName) -> bool {
-        self.shared.external.serves(domain)
+        self.shared.settings().external.source_of(domain).is_some()
     }
 
     /// Returns whether an identity provider issues tokens for the account's domain.
     pub fn has_identity_provider(&self, account: &Account) -> bool {
-        self.shared
-            .identity_providers
-            .iter()
-            .any(|provider| provider.config().serves(account.address.domain()))
+        let settings = self.shared.settings();
+        settings.identity_providers.iter().any(|provider| provider.config().serves(account.address.domain()))
     }
 
     /// Verifies the login of a mail program. Works like [`Authenticator::verify_own_password`], but also
@@ -445,7 +433,11 @@ impl Authenticator {
         let temporary = account.as_ref().and_then(|account| account.temporary_password.as_ref());
         let expires = temporary.map_or(String::new(), |password| password.expires.as_secs().to_string());
         let temporary = temporary.map_or("", |password| password.hash.expose().as_str());
-        let credential_hash = self.shared.keyed_hash(&[&whom, hash, temporary, &expires, prepared.expose()]);
+        let settings = self.shared.settings();
+        let external = account.as_ref().and_then(|account| settings.external.password_source(account));
+        let external = external.map_or(String::new(), |source| source.id.to_string());
+        let credential_hash =
+            self.shared.keyed_hash(&[&whom, hash, &external, temporary, &expires, prepared.expose()]);
         let fingerprint = u64::from_le_bytes(*credential_hash.first_chunk().expect("a hash has 32 octets"));
         // The throttle keeps this hint in memory, whereas `stored_hint` goes into the store. Unlike
         // `credential_hash`, the hint does not depend on the account's password hash, because the first login
@@ -457,11 +449,15 @@ impl Authenticator {
             AttemptKeys { hint, ..self.shared.attempt_keys(&whom, account.as_deref(), source, fingerprint) };
         let stored_hint =
             self.shared.stores_hints.then(|| self.shared.directory.password_hint(&whom, &prepared));
-        Ok(LoginAttempt { account, whom, prepared, credential_hash, keys, stored_hint, source })
+        Ok(LoginAttempt { settings, account, whom, prepared, credential_hash, keys, stored_hint, source })
     }
 }
 
 impl Shared {
+    fn settings(&self) -> Arc<Settings> {
+        self.settings.borrow().clone()
+    }
+
     /// Returns the name under which failed logins are counted: the account's id, or the normalized login name
     /// if the account does not exist.
     async fn whom(&self, account: Option<&Arc<Account>>, login: &str) -> Result<String, LoginError> {
@@ -481,7 +477,7 @@ impl Shared {
         source: IpAddr,
         fingerprint: u64,
     ) -> AttemptKeys {
-        let is_shared = self.shared_sources.iter().any(|network| network.contains(source));
+        let is_shared = self.settings().shared_sources.iter().any(|network| network.contains(source));
         let mut networks = source_networks(source);
         let counted =
             |(network, share): (Network, usize)| (short(self.keyed_hash(&[&network.to_string()])), share);
@@ -521,10 +517,10 @@ impl Shared {
         priority: CheckPriority,
     ) -> Result<Option<VerifiedPassword>, PasswordError> {
         let hash = attempt.account.as_ref().and_then(|account| account.password_hash.clone());
-        let external = match attempt.account.as_ref().filter(|_| hash.is_none()) {
-            Some(account) => {
+        let external = match attempt.external() {
+            Some((source, account)) => {
                 let given = GivenPassword { password: &attempt.prepared, pool: &self.passwords, priority };
-                self.external.check(&self.directory, account, given).await?
+                source.check(&self.directory, account, given).await?
             }
             None => None,
         };
@@ -595,8 +591,9 @@ impl Shared {
     }
 
     /// Returns the cache for the attempt's result.
-    fn successes(&self, attempt: &LoginAttempt) -> &Cache<[u8; 32], VerifiedPassword> {
-        if self.settled_hash(attempt).is_some() { &self.recent_successes } else { &self.brief_successes }
+    fn successes<'a>(&self, attempt: &'a LoginAttempt) -> &'a Cache<[u8; 32], VerifiedPassword> {
+        let successes = &attempt.settings.successes;
+        if self.settled_hash(attempt).is_some() { &successes.recent } else { &successes.brief }
     }
 
     /// Returns the account's stored hash, unless its next verification must replace it or add SCRAM keys.
@@ -737,7 +734,7 @@ mod tests {
         for (hash, is_long) in [(current, true), (foreign, false), (None, false)] {
             fixture.update(|account| account.password_hash.clone_from(&hash)).await;
             let attempt = fixture.authenticator.login_attempt("ann", &password, HOME).await.expect("reads");
-            assert_eq!(std::ptr::eq(shared.successes(&attempt), &shared.recent_successes), is_long);
+            assert_eq!(std::ptr::eq(shared.successes(&attempt), &attempt.settings.successes.recent), is_long);
         }
     }
 
@@ -1011,7 +1008,7 @@ mod tests {
         let fixture = Fixture::new().await;
         assert_eq!(fixture.login("ann", "right", HOME).await, Ok(()));
         let shared = &fixture.authenticator.shared;
-        shared.recent_successes.invalidate_all();
+        shared.settings().successes.recent.invalidate_all();
         let held = shared.passwords.hold_low_slots().await;
         let guess = |number: usize| {
             let source = Ipv4Addr::new(10, (number >> 8) as u8, number as u8, 1);

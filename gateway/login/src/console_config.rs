@@ -1,10 +1,11 @@
 //! Settings for logins to the console through an identity provider, and the roles that its groups grant.
 
-use std::path::PathBuf;
 use std::time::Duration;
 
 use serde::Deserialize;
 use sterna_storage_types::DomainName;
+
+use super::password_source::PasswordSource;
 
 /// The console as a client of one provider.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -13,8 +14,8 @@ pub struct ConsoleConfig {
     pub url: String,
     /// The console's client id at the provider.
     pub client_id: String,
-    /// File with the client's secret, which is read for each login; `None` for a public client.
-    pub secret_file: Option<PathBuf>,
+    /// The client's secret, which is read for each login; `None` for a public client.
+    pub secret: Option<PasswordSource>,
     /// Name of the provider on the login page.
     pub name: String,
     /// Scopes to request besides `openid`.

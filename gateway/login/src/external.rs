@@ -1,7 +1,8 @@
 //! Passwords that are kept outside of Sterna: in LDAP directories and SQL databases. Sterna never changes
 //! them.
 
-use std::ops::Range;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
 use sterna_gateway_net::TlsError;
@@ -9,6 +10,7 @@ use sterna_storage_directory::{Account, Directory};
 use sterna_storage_types::{Cache, DomainName, Secret};
 
 use super::ldap::{Attempt, LdapAnswer, LdapConfig, LdapDirectory};
+use super::metrics;
 use super::password::{CheckPriority, PasswordError, PasswordPool, is_usable_hash};
 use super::sql::{SqlConfig, SqlDirectory};
 
@@ -25,45 +27,91 @@ pub(super) const EXTERNAL_USER_TTL: Duration = Duration::from_secs(30);
 
 /// All configured directories. Each domain uses the first directory that serves it. LDAP directories are
 /// considered before SQL databases.
-pub(super) struct ExternalDirectories {
-    ldap: Vec<LdapDirectory>,
-    sql: Vec<SqlDirectory>,
+pub(super) struct ExternalDirectories(Vec<Arc<Source>>);
+
+/// One LDAP directory or SQL database, with all that this node knows about it. It lasts until its table changes.
+pub(super) struct Source {
+    /// Random, so that a changed table, or one that is added again, has another id.
+    pub(super) id: u64,
+    backend: Backend,
     /// Results of [`Self::has_user`], by the account's id and address.
     users: Cache<String, bool>,
+    /// The number of missing users that keep their sessions.
+    pub(super) spared_users: AtomicUsize,
+}
+
+enum Backend {
+    Ldap(Box<LdapDirectory>),
+    Sql(Box<SqlDirectory>),
 }
 
 impl ExternalDirectories {
-    pub(super) fn new(ldap: &[LdapConfig], sql: &[SqlConfig]) -> Result<Self, TlsError> {
-        Ok(Self {
-            ldap: ldap.iter().cloned().map(LdapDirectory::new).collect::<Result<_, _>>()?,
-            sql: sql.iter().cloned().map(SqlDirectory::new).collect::<Result<_, _>>()?,
-            users: Cache::builder().max_capacity(LOGIN_CACHE_ENTRIES).time_to_live(EXTERNAL_USER_TTL).build(),
-        })
+    /// Takes over each directory of `previous` whose configuration is the same.
+    pub(super) fn new(
+        ldap: &[LdapConfig],
+        sql: &[SqlConfig],
+        previous: Option<&Self>,
+    ) -> Result<Self, TlsError> {
+        let previous = previous.map(Self::sources).unwrap_or_default();
+        let mut sources = Vec::new();
+        for config in ldap {
+            let is_same = |backend: &Backend| matches!(backend, Backend::Ldap(old) if old.config() == config);
+            sources.push(match previous.iter().find(|source| is_same(&source.backend)) {
+                Some(source) => source.clone(),
+                None => Source::new(Backend::Ldap(Box::new(LdapDirectory::new(config.clone())?))),
+            });
+        }
+        for config in sql {
+            let is_same = |backend: &Backend| matches!(backend, Backend::Sql(old) if old.config() == config);
+            sources.push(match previous.iter().find(|source| is_same(&source.backend)) {
+                Some(source) => source.clone(),
+                None => Source::new(Backend::Sql(Box::new(SqlDirectory::new(config.clone())?))),
+            });
+        }
+        Ok(Self(sources))
     }
 
-    pub(super) fn is_empty(&self) -> bool {
-        self.ldap.is_empty() && self.sql.is_empty()
+    pub(super) fn sources(&self) -> &[Arc<Source>] {
+        &self.0
     }
 
-    /// Returns the indices of all directories.
-    pub(super) fn sources(&self) -> Range<usize> {
-        0..self.ldap.len() + self.sql.len()
+    /// Returns the directory that checks passwords for this domain.
+    pub(super) fn source_of(&self, domain: &DomainName) -> Option<&Arc<Source>> {
+        self.0.iter().find(|source| source.serves(domain))
     }
 
-    /// Returns the index of the directory that checks passwords for this domain.
-    pub(super) fn source_of(&self, domain: &DomainName) -> Option<usize> {
-        let ldap = self.ldap.iter().map(LdapDirectory::domains);
-        ldap.chain(self.sql.iter().map(SqlDirectory::domains)).position(|domains| includes(domains, domain))
+    /// Returns the directory that checks the password of this account. It has none if its password is stored here.
+    pub(super) fn password_source(&self, account: &Account) -> Option<&Arc<Source>> {
+        self.source_of(account.address.domain()).filter(|_| account.password_hash.is_none())
     }
 
-    /// Returns whether a directory checks passwords for this domain.
-    pub(super) fn serves(&self, domain: &DomainName) -> bool {
-        self.source_of(domain).is_some()
-    }
-
-    /// Returns whether the source with this name is one of the LDAP directories.
+    /// Returns whether the source of accounts with this name is one of the LDAP directories.
     pub(super) fn is_source(&self, name: &str) -> bool {
-        self.ldap.iter().any(|ldap| ldap.source() == Some(name))
+        self.0.iter().any(|one| matches!(&one.backend, Backend::Ldap(ldap) if ldap.source() == Some(name)))
+    }
+
+    /// Sets the metric to the sum of all [`Source::spared_users`].
+    pub(super) fn report_spared_users(&self) {
+        metrics::set_spared_users(
+            self.0.iter().map(|source| source.spared_users.load(Ordering::Relaxed)).sum(),
+        );
+    }
+}
+
+impl Source {
+    fn new(backend: Backend) -> Arc<Self> {
+        let users =
+            Cache::builder().max_capacity(LOGIN_CACHE_ENTRIES).time_to_live(EXTERNAL_USER_TTL).build();
+        Arc::new(Self { id: rand::random(), backend, users, spared_users: AtomicUsize::new(0) })
+    }
+
+    /// An empty list of domains includes all domains.
+    fn serves(&self, domain: &DomainName) -> bool {
+        let domains = match &self.backend {
+            Backend::Ldap(ldap) => &ldap.config().domains,
+            Backend::Sql(sql) => &sql.config().domains,
+        };
+        domains.is_empty() || domains.contains(domain)
     }
 
     /// Makes the next [`Self::has_user`] ask the directory again.
@@ -74,23 +122,29 @@ impl ExternalDirectories {
     /// Returns whether the user exists and is not disabled, or `None` if no server answers. An LDAP directory
     /// without a search can be asked only about accounts that follow it, so the other users count as existing.
     pub(super) async fn has_user(&self, directory: &Directory, account: &Account) -> Option<bool> {
-        let address = &account.address;
-        let serves = |domains: &[DomainName]| includes(domains, address.domain());
         let look_up = async {
-            let hashes = if let Some(ldap) = self.ldap.iter().find(|ldap| serves(ldap.domains())) {
-                let id = followed_id(ldap, directory, account).await?;
-                match Box::pin(ldap.check(address, Attempt { password: None, id: id.as_deref() })).await? {
-                    LdapAnswer::Checked(exists) => return Ok(exists),
-                    LdapAnswer::Hashes(hashes) => hashes,
-                }
-            } else if let Some(sql) = self.sql.iter().find(|sql| serves(sql.domains())) {
-                Vec::from_iter(sql.hash(address).await?)
-            } else {
-                return Ok(true);
-            };
-            Ok::<_, PasswordError>(hashes.iter().any(|hash| !is_locked(hash.expose())))
+            Ok::<_, PasswordError>(match self.ask(directory, account, None).await? {
+                LdapAnswer::Checked(exists) => exists,
+                LdapAnswer::Hashes(hashes) => hashes.iter().any(|hash| !is_locked(hash.expose())),
+            })
         };
         self.users.try_load(user_key(account), look_up).await.ok()
+    }
+
+    /// Asks a server about the user. An SQL database always answers with hashes.
+    async fn ask(
+        &self,
+        directory: &Directory,
+        account: &Account,
+        password: Option<&Secret<String>>,
+    ) -> Result<LdapAnswer, PasswordError> {
+        match &self.backend {
+            Backend::Ldap(ldap) => {
+                let id = followed_id(ldap, directory, account).await?;
+                Box::pin(ldap.check(&account.address, Attempt { password, id: id.as_deref() })).await
+            }
+            Backend::Sql(sql) => Ok(LdapAnswer::Hashes(Vec::from_iter(sql.hash(&account.address).await?))),
+        }
     }
 
     /// Returns `Some(true)` if the password is correct. Returns `Some(false)` if this node has compared the
@@ -104,19 +158,9 @@ impl ExternalDirectories {
         GivenPassword { password, pool, priority }: GivenPassword<'_>,
     ) -> Result<Option<bool>, PasswordError> {
         let address = &account.address;
-        let serves = |domains: &[DomainName]| includes(domains, address.domain());
-        let mut hashes = if let Some(ldap) = self.ldap.iter().find(|ldap| serves(ldap.domains())) {
-            let id = followed_id(ldap, directory, account).await?;
-            match Box::pin(ldap.check(address, Attempt { password: Some(password), id: id.as_deref() }))
-                .await?
-            {
-                LdapAnswer::Checked(is_right) => return Ok(is_right.then_some(true)),
-                LdapAnswer::Hashes(hashes) => hashes,
-            }
-        } else if let Some(sql) = self.sql.iter().find(|sql| serves(sql.domains())) {
-            Vec::from_iter(sql.hash(address).await?)
-        } else {
-            Vec::new()
+        let mut hashes = match self.ask(directory, account, Some(password)).await? {
+            LdapAnswer::Checked(is_right) => return Ok(is_right.then_some(true)),
+            LdapAnswer::Hashes(hashes) => hashes,
         };
         hashes.retain(|hash| !is_locked(hash.expose()));
         if hashes.is_empty() {
@@ -143,17 +187,16 @@ fn user_key(account: &Account) -> String {
 }
 
 /// An account that this node looks up regularly.
-#[derive(Clone, Copy)]
 pub(super) struct WatchedUser {
-    /// The index of its LDAP directory or SQL database.
-    pub(super) source: usize,
+    /// Its domain, which decides on the LDAP directory or SQL database at each check.
+    pub(super) domain: DomainName,
     /// Set while this node refuses its stored sessions, because the user was missing: the time of the last lookup.
     pub(super) refused: Option<Instant>,
 }
 
 impl WatchedUser {
-    pub(super) fn new(source: usize, is_refused: bool) -> Self {
-        Self { source, refused: is_refused.then(Instant::now) }
+    pub(super) fn new(account: &Account, is_refused: bool) -> Self {
+        Self { domain: account.address.domain().clone(), refused: is_refused.then(Instant::now) }
     }
 }
 
@@ -172,11 +215,6 @@ async fn followed_id(
 ) -> Result<Option<String>, PasswordError> {
     let Some(source) = ldap.source() else { return Ok(None) };
     Box::pin(directory.id_in_source(account.id, source)).await.map_err(|_| PasswordError::Unchecked)
-}
-
-/// An empty list of domains includes all domains.
-fn includes(domains: &[DomainName], domain: &DomainName) -> bool {
-    domains.is_empty() || domains.contains(domain)
 }
 
 /// Returns whether the value stands for "no password", as in `shadow(5)`.

@@ -1,7 +1,6 @@
 //! Asks an identity provider whether a token is valid (RFC 7662), and remembers its answers for a short time.
 
 use std::collections::BTreeMap;
-use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -11,7 +10,7 @@ use sterna_storage_types::{Cache, Secret, Timestamp};
 use tokio::sync::Semaphore;
 use tokio::time::timeout;
 
-use super::password_file;
+use super::password_source::PasswordSource;
 use super::provider_client::ProviderClient;
 use crate::provider_client::IDENTITY_PROVIDER_TIMEOUT;
 
@@ -33,8 +32,8 @@ const LEEWAY_SECONDS: f64 = 60.0;
 pub struct IntrospectionConfig {
     /// The OAuth client's id.
     pub client_id: String,
-    /// File with the OAuth client's secret. It is read for each request.
-    pub secret_file: PathBuf,
+    /// The OAuth client's secret. It is read for each request.
+    pub secret: PasswordSource,
     /// URL of the introspection endpoint. If `None`, the endpoint that the provider publishes is used.
     pub url: Option<String>,
 }
@@ -120,7 +119,7 @@ impl Introspection {
         token: &Secret<String>,
     ) -> Result<TokenInfo, String> {
         let _permit = self.requests.acquire().await.map_err(|error| error.to_string())?;
-        let IntrospectionConfig { client_id, secret_file, url } = &self.config;
+        let IntrospectionConfig { client_id, secret, url } = &self.config;
         let discover = async {
             let endpoint = client.discover(issuer).await?.introspection_endpoint;
             endpoint.ok_or_else(|| "provider has no introspection_endpoint: set introspection_url".to_owned())
@@ -129,8 +128,7 @@ impl Introspection {
             Some(url) => url.clone(),
             None => self.endpoint.try_load((), Box::pin(discover)).await.map_err(Arc::unwrap_or_clone)?,
         };
-        let secret = password_file::read(secret_file).await;
-        let secret = secret.map_err(|error| format!("{}: {error}", secret_file.display()))?;
+        let secret = secret.read().await.map_err(|error| format!("{secret}: {error}"))?;
         let form = [("token", token.expose().as_str()), ("token_type_hint", "access_token")];
         client.post(&url, client_id, secret.expose(), &form).await
     }

@@ -17,7 +17,7 @@ use tokio::time::timeout;
 use super::failover::Failover;
 use super::ldap_transport;
 use super::password::PasswordError;
-use super::password_file;
+use super::password_source::PasswordSource;
 use super::placeholders::fill_in;
 
 /// Maximum number of concurrent connections to an LDAP directory. Only logins that are not cached need a
@@ -73,8 +73,8 @@ pub struct LdapIds {
     pub attributes: Vec<String>,
     /// Base DN of the users that accounts follow.
     pub base: String,
-    /// DN that may read the ids, and a file with its password; `None` for an anonymous search.
-    pub reader: Option<(String, PathBuf)>,
+    /// DN that may read the ids, and its password; `None` for an anonymous search.
+    pub reader: Option<(String, PasswordSource)>,
 }
 
 /// Returns an id as text. A binary one, such as `objectGUID`, becomes hexadecimal.
@@ -106,8 +106,8 @@ pub enum LdapUser {
         base: String,
         /// Filter (RFC 4515).
         filter: String,
-        /// DN to bind as for the search, and a file with that DN's password; `None` for an anonymous search.
-        reader: Option<(String, PathBuf)>,
+        /// DN to bind as for the search, and that DN's password; `None` for an anonymous search.
+        reader: Option<(String, PasswordSource)>,
         /// Attribute that contains the password hashes. If it is set, Sterna reads the hashes and verifies
         /// the password itself. If it is `None`, Sterna checks the password by binding as the user.
         hash_attribute: Option<String>,
@@ -145,9 +145,8 @@ impl LdapDirectory {
         })
     }
 
-    /// Returns the domains that this LDAP directory serves. An empty list means all domains.
-    pub(super) fn domains(&self) -> &[DomainName] {
-        &self.config.domains
+    pub(super) fn config(&self) -> &LdapConfig {
+        &self.config
     }
 
     /// Returns the name of the source, if accounts follow this directory.
@@ -353,11 +352,13 @@ pub(super) async fn connect(
         .map_err(|error| error.to_string())
 }
 
-/// Binds as the DN for searches, with the password in its file. Without a DN, the connection stays anonymous.
-pub(super) async fn bind_reader(ldap: &mut Ldap, reader: Option<&(String, PathBuf)>) -> Result<(), String> {
-    let Some((name, file)) = reader else { return Ok(()) };
-    let password = password_file::read(file).await;
-    let password = password.map_err(|error| format!("{}: {error}", file.display()))?;
+/// Binds as the DN for searches. Without a DN, the connection stays anonymous.
+pub(super) async fn bind_reader(
+    ldap: &mut Ldap,
+    reader: Option<&(String, PasswordSource)>,
+) -> Result<(), String> {
+    let Some((name, source)) = reader else { return Ok(()) };
+    let password = source.read().await.map_err(|error| format!("{source}: {error}"))?;
     let bound = ldap.simple_bind(name, password.expose()).await.and_then(LdapResult::success);
     bound.map(drop).map_err(|error| format!("cannot bind as {name}: {error}"))
 }

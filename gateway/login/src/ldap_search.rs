@@ -2,7 +2,6 @@
 //! its entries or an error.
 
 use std::collections::HashMap;
-use std::path::PathBuf;
 use std::time::Duration;
 
 use ldap3::controls::{Control, ControlType, PagedResults};
@@ -15,6 +14,7 @@ use super::ldap::{
     DISABLING_ATTRIBUTES, KIND_ATTRIBUTES, LdapConfig, NO_SUCH_OBJECT, bind_reader, connect, hides_state,
     is_disabled,
 };
+use super::password_source::PasswordSource;
 
 /// Maximum entries of one LDAP search of a sync. A run keeps them in memory.
 ///
@@ -92,8 +92,11 @@ pub struct LdapSearcher {
 
 #[boxed]
 impl LdapSearcher {
-    /// Connects to the first server that answers. `reader` is the DN to bind as, and the file with its password.
-    pub async fn connect(config: &LdapConfig, reader: Option<&(String, PathBuf)>) -> Result<Self, String> {
+    /// Connects to the first server that answers. `reader` is the DN to bind as, and its password.
+    pub async fn connect(
+        config: &LdapConfig,
+        reader: Option<&(String, PasswordSource)>,
+    ) -> Result<Self, String> {
         let tls = tls::verified(config.authority.as_deref()).map_err(|error| error.to_string())?;
         let mut reasons = Vec::new();
         for server in &config.servers {

@@ -7,7 +7,7 @@ use argon2::password_hash::{Output, PasswordHash, PasswordHasher, SaltString};
 use argon2::{Algorithm, Argon2, Params, Version};
 use icu_normalizer::ComposingNormalizerBorrowed;
 use sterna_storage_directory::ScramVerifier;
-use sterna_storage_types::{Secret, boxed, spawn_blocking};
+use sterna_storage_types::{Live, Secret, boxed, spawn_blocking};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use zeroize::Zeroizing;
 
@@ -133,6 +133,22 @@ pub(super) struct Admission {
     _slot: Option<Slot>,
 }
 
+/// All that depends on the configured cost.
+pub(super) struct Hashing {
+    params: Params,
+    memory: Arc<Argon2Memory>,
+    /// Passwords for unknown accounts are checked against this hash, so that the response time does not
+    /// reveal whether an account exists.
+    dummy_hash: Secret<String>,
+}
+
+impl Hashing {
+    pub(super) fn new(cost: HashCost) -> Result<Self, PasswordError> {
+        let params = Params::new(cost.memory_kib, cost.passes, 1, None).map_err(|_| PasswordError::Cost)?;
+        Ok(Self { dummy_hash: Secret::new(dummy_hash(&params)?), memory: Argon2Memory::new(&params), params })
+    }
+}
+
 /// Bounded thread pool that hashes and verifies passwords; cheap to clone.
 #[derive(Clone)]
 pub struct PasswordPool {
@@ -144,11 +160,7 @@ pub struct PasswordPool {
     low_slots: Arc<RankedSlots>,
     /// One permit per hashing thread.
     running: Arc<Semaphore>,
-    params: Params,
-    memory: Arc<Argon2Memory>,
-    /// Passwords for unknown accounts are checked against this hash, so that the response time does not
-    /// reveal whether an account exists.
-    dummy_hash: Arc<Secret<String>>,
+    hashing: Live<Hashing>,
     /// Number of passwords that were compared with a hash.
     #[cfg(test)]
     pub(super) checks: Arc<std::sync::atomic::AtomicUsize>,
@@ -158,19 +170,21 @@ pub struct PasswordPool {
 impl PasswordPool {
     /// Creates a pool of `workers` threads, limited to the number of cores.
     pub fn new(cost: HashCost, workers: usize) -> Result<Self, PasswordError> {
-        let params = Params::new(cost.memory_kib, cost.passes, 1, None).map_err(|_| PasswordError::Cost)?;
         let cores = std::thread::available_parallelism().map_or(1, usize::from);
         let workers = workers.clamp(1, cores);
         Ok(Self {
             high_queue: Arc::new(Semaphore::new(PASSWORD_CHECKS_WAITING + workers)),
             low_slots: RankedSlots::new(workers.div_ceil(2), PASSWORD_CHECKS_WAITING),
             running: Arc::new(Semaphore::new(workers)),
-            dummy_hash: Arc::new(Secret::new(dummy_hash(&params)?)),
-            memory: Argon2Memory::new(&params),
-            params,
+            hashing: Live::new(Hashing::new(cost)?),
             #[cfg(test)]
             checks: Arc::default(),
         })
+    }
+
+    /// Changes the cost for all clones of the pool. The threads and queues stay.
+    pub(super) fn set_hashing(&self, hashing: Hashing) {
+        self.hashing.store(hashing);
     }
 
     /// Returns whether a check with low priority would have to wait.
@@ -188,7 +202,7 @@ impl PasswordPool {
     /// Hashes a new password; returns a PHC string.
     pub async fn hash(&self, password: &str) -> Result<Secret<String>, PasswordError> {
         let password = normalize(password)?;
-        let params = self.params.clone();
+        let params = self.hashing.load().params.clone();
         self.run(CheckPriority::High, move || {
             let argon2 = Argon2::new(Algorithm::Argon2id, Version::V0x13, params);
             let salt = salt()?;
@@ -214,7 +228,7 @@ impl PasswordPool {
         let Ok(parsed) = PasswordHash::new(without_prefix(hash)) else { return true };
         let work = |params: &Params| u64::from(params.m_cost()) * u64::from(params.t_cost());
         !is_usable(&parsed)
-            || Params::try_from(&parsed).is_ok_and(|params| work(&params) < work(&self.params))
+            || Params::try_from(&parsed).is_ok_and(|params| work(&params) < work(&self.hashing.load().params))
     }
 
     /// Returns whether the normalized password matches the hash. If there is no hash, it verifies a dummy
@@ -238,11 +252,11 @@ impl PasswordPool {
         crate::metrics::count_password_check();
         #[cfg(test)]
         self.checks.fetch_add(1, std::sync::atomic::Ordering::Relaxed);
-        let (dummy_hash, memory) = (self.dummy_hash.clone(), self.memory.clone());
+        let hashing = self.hashing.load();
         self.run_admitted(admission, move || match &hash {
-            Some(hash) if is_usable_hash(hash.expose()) => is_right(hash, &prepared, &memory),
+            Some(hash) if is_usable_hash(hash.expose()) => is_right(hash, &prepared, &hashing.memory),
             _ => {
-                is_right(&dummy_hash, &prepared, &memory);
+                is_right(&hashing.dummy_hash, &prepared, &hashing.memory);
                 false
             }
         })
@@ -419,7 +433,7 @@ mod tests {
 
     #[tokio::test]
     async fn hashes_of_directories_accept_only_their_password() {
-        let memory = cheap().memory;
+        let memory = cheap().hashing.load().memory.clone();
         let secret = |text: &str| Secret::new(text.to_owned());
         for hash in include_str!("../tests/data/hashes.txt").lines().skip(1) {
             assert!(is_usable_hash(hash), "{hash}");

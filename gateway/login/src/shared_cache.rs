@@ -12,7 +12,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use parking_lot::Mutex;
 use sterna_storage_types::circuit::{Circuit, Permit};
-use sterna_storage_types::{Cache, ClusterKey, Secret, boxed, spawn_detached};
+use sterna_storage_types::{Cache, ClusterKey, Live, Secret, boxed, spawn_detached};
 use tokio::time::Instant;
 
 use super::external::LOGIN_CACHE_ENTRIES;
@@ -49,7 +49,7 @@ pub trait LoginPeers: Send + Sync {
 pub struct SharedLoginCache {
     peers: Box<dyn LoginPeers>,
     cluster_key: ClusterKey,
-    digests: Cache<[u8; 32], ()>,
+    digests: Live<Cache<[u8; 32], ()>>,
     /// The circuit of each node, if the last call to it has failed.
     failing: Mutex<HashMap<u64, Circuit>>,
 }
@@ -73,8 +73,12 @@ pub(crate) struct Entry {
 impl SharedLoginCache {
     /// Creates an empty part. Its entries last for `idle` after their last use.
     pub fn new(peers: Box<dyn LoginPeers>, cluster_key: ClusterKey, idle: Duration) -> Arc<Self> {
-        let digests = Cache::builder().max_capacity(LOGIN_CACHE_ENTRIES).time_to_idle(idle).build();
-        Arc::new(Self { peers, cluster_key, digests, failing: Mutex::default() })
+        Arc::new(Self { peers, cluster_key, digests: Live::new(digests(idle)), failing: Mutex::default() })
+    }
+
+    /// Empties this part, and gives its future entries another lifetime.
+    pub(crate) fn restart(&self, idle: Duration) {
+        self.digests.store(digests(idle));
     }
 
     /// Handles a request of the node `from`. The response is empty if that node has no right to it, or if the
@@ -155,9 +159,14 @@ impl SharedLoginCache {
     }
 
     fn apply(&self, kind: u8, digest: [u8; 32]) -> bool {
+        let digests = self.digests.load();
         if kind == TELL {
-            self.digests.insert(digest, ());
+            digests.insert(digest, ());
         }
-        self.digests.get(&digest).is_some()
+        digests.get(&digest).is_some()
     }
+}
+
+fn digests(idle: Duration) -> Cache<[u8; 32], ()> {
+    Cache::builder().max_capacity(LOGIN_CACHE_ENTRIES).time_to_idle(idle).build()
 }

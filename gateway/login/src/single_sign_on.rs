@@ -18,11 +18,11 @@ use sterna_storage_types::{Cache, Secret, Timestamp, boxed};
 use url::Url;
 
 use super::console_config::{ConsoleConfig, GroupRole};
+use super::id_token;
 use super::identity_provider::{IdentityProvider, TokenError};
 use super::provider_client::Discovery;
 use super::sign_on_limits::{Denied, SignOnLimits};
 use super::token_claims::{Claims, TokenUser};
-use super::{id_token, password_file};
 
 /// How long a provider's discovery document is used.
 const DISCOVERY_LIFETIME: Duration = Duration::from_secs(10 * 60);
@@ -244,8 +244,8 @@ impl ConsoleProvider {
     ) -> Result<Tokens, SignOnError> {
         let url = discovery.token_endpoint.as_deref();
         let url = url.ok_or_else(|| SignOnError::Unavailable("the provider has no token_endpoint".into()))?;
-        let secret = match &self.config.secret_file {
-            Some(file) => Some(password_file::read(file).await.map_err(|error| {
+        let secret = match &self.config.secret {
+            Some(source) => Some(source.read().await.map_err(|error| {
                 SignOnError::Unavailable(format!("cannot read console_secret_file: {error}"))
             })?),
             None => None,

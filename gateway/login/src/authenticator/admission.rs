@@ -76,10 +76,9 @@ impl Authenticator {
     /// Fails with [`LoginError::Disabled`] if the account has its password in LDAP or SQL, and the user was
     /// removed or disabled there. Call this for a credential that works without that password.
     pub async fn check_external_user(&self, account: &Account) -> Result<(), LoginError> {
-        if !self.has_external_password(account) {
-            return Ok(());
-        }
-        match Box::pin(self.shared.external.has_user(&self.shared.directory, account)).await {
+        let settings = self.shared.settings();
+        let Some(source) = settings.external.password_source(account) else { return Ok(()) };
+        match Box::pin(source.has_user(&self.shared.directory, account)).await {
             Some(true) => Ok(()),
             Some(false) => {
                 // Meaning: an app password or API token was correct, but the lookup found no enabled user.

@@ -2,6 +2,7 @@
 //! the user's groups grant.
 
 use std::net::IpAddr;
+use std::sync::Arc;
 use std::time::Duration;
 
 use sterna_gateway_net::ip_network::source_networks;
@@ -17,13 +18,13 @@ use crate::single_sign_on::{
 #[boxed]
 impl Authenticator {
     /// Returns the providers at which users of the console can log in.
-    pub fn console_providers(&self) -> &[ConsoleProvider] {
-        &self.shared.console_providers
+    pub fn console_providers(&self) -> Vec<Arc<ConsoleProvider>> {
+        self.shared.settings().console_providers.clone()
     }
 
     /// Returns the provider with this id.
-    pub fn console_provider(&self, id: &str) -> Option<&ConsoleProvider> {
-        self.console_providers().iter().find(|provider| provider.id() == id)
+    pub fn console_provider(&self, id: &str) -> Option<Arc<ConsoleProvider>> {
+        self.console_providers().into_iter().find(|provider| provider.id() == id)
     }
 
     /// Returns the role of an API token or a webhook that a session from `provider` has created. A provider tells of a
@@ -53,7 +54,7 @@ impl Authenticator {
         let provider = self.console_provider(flow.provider());
         let provider =
             provider.ok_or_else(|| SignOnError::Refused("unknown provider: log in again".into()))?;
-        let is_shared = self.shared.shared_sources.iter().any(|network| network.contains(source));
+        let is_shared = self.shared.settings().shared_sources.iter().any(|network| network.contains(source));
         let networks: Vec<_> = if is_shared { Vec::new() } else { source_networks(source).collect() };
         let ProviderUser { user, roles, authenticated } =
             Box::pin(provider.finish(flow, response, &networks)).await?;

@@ -16,7 +16,6 @@ impl Authenticator {
         will_bind: bool,
     ) -> Result<(), LoginError> {
         let directory = &self.shared.directory;
-        let external = &self.shared.external;
         let Some(link) = directory.link_for_login(account.id).await.map_err(unavailable)? else {
             return Ok(());
         };
@@ -30,13 +29,15 @@ impl Authenticator {
         if is_other_user(&String::from_utf8_lossy(&link.data), ids) {
             return refuse("its externalId is not the id in the token");
         }
-        if !external.is_source(&link.source) {
+        let settings = self.shared.settings();
+        let source = settings.external.source_of(account.address.domain());
+        let Some(source) = source.filter(|_| settings.external.is_source(&link.source)) else {
             return Ok(());
-        }
+        };
         if will_bind {
-            external.forget_user(account);
+            source.forget_user(account);
         }
-        match Box::pin(external.has_user(directory, account)).await {
+        match Box::pin(source.has_user(directory, account)).await {
             Some(true) => Ok(()),
             Some(false) => refuse("its LDAP entry is missing or disabled, or has another name"),
             None => Err(LoginError::Unavailable),

@@ -52,10 +52,8 @@ impl Authenticator {
     /// a client that fails with SCRAM does not try another mechanism. If a check finds an account without
     /// keys, it stores the account's id in `known`, and the next check looks at that account first.
     pub async fn check_scram_keys(&self, known: &mut Option<AccountId>) {
-        let is_ready = match self.shared.external.is_empty() {
+        let is_ready = match self.shared.settings().allows_scram() {
             true => self.shared.directory.has_all_scram_keys(known).await,
-            // SCRAM cannot work with external directories, because an LDAP bind or a comparison with another
-            // server's hash needs the cleartext password.
             false => Ok(false),
         };
         match is_ready {
@@ -64,18 +62,24 @@ impl Authenticator {
         }
     }
 
-    /// Repeats [`Self::check_scram_keys`] after changes of the directory, until the server shuts down.
+    /// Repeats [`Self::check_scram_keys`] after changes of the directory or the settings, until the server shuts down.
     pub async fn follow_scram_keys(self, drain: Drain) {
         let mut changes = self.shared.directory.subscribe();
+        let mut settings = self.shared.settings.subscribe();
         let mut known = None;
         let follow = async {
             loop {
                 changes.borrow_and_update();
+                let follows_directory = settings.borrow_and_update().allows_scram();
                 let started = Instant::now();
                 self.check_scram_keys(&mut known).await;
                 let pause = SCRAM_CHECK_INTERVAL.max(started.elapsed() * SCRAM_CHECK_SHARE);
                 tokio::time::sleep(pause).await;
-                if changes.changed().await.is_err() {
+                let changed = tokio::select! {
+                    changed = changes.changed(), if follows_directory => changed,
+                    changed = settings.changed() => changed,
+                };
+                if changed.is_err() {
                     return;
                 }
             }
@@ -202,7 +206,7 @@ impl Shared {
         prepared: &Secret<String>,
         stored_hash: &[u8],
     ) -> Option<ScramKeys> {
-        let salt = self.directory.scram_salt_of(address).filter(|_| self.stores_scram_keys)?;
+        let salt = self.directory.scram_salt_of(address).filter(|_| self.settings().stores_scram_keys)?;
         let verifier = self.passwords.scram_verifier(prepared.clone(), salt).await.ok()?;
         self.directory.seal_scram_keys(address, stored_hash, &verifier)
     }
@@ -240,7 +244,7 @@ impl Shared {
 
     /// Returns whether SCRAM keys should be stored for the password with this hash.
     pub(super) fn lacks_scram_keys(&self, account: &Account, hash: &Secret<String>) -> bool {
-        self.stores_scram_keys
+        self.settings().stores_scram_keys
             && !account.scram_keys_of(hash).is_some_and(|keys| self.is_readable(account, keys))
             && self.directory.scram_salt_of(&account.address).is_some()
     }

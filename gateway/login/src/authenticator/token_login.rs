@@ -24,7 +24,8 @@ impl Authenticator {
         token: &Secret<String>,
         source: IpAddr,
     ) -> Result<Arc<Account>, LoginError> {
-        let provider = self.provider_of(login, token).await?;
+        let settings = self.shared.settings();
+        let provider = self.provider_of(&settings.identity_providers, login, token).await?;
         let issuer = &provider.config().issuer;
         let user = Box::pin(provider.check(token)).await.map_err(|error| match error {
             TokenError::Invalid(reason) => {
@@ -126,13 +127,13 @@ impl Authenticator {
     ///
     /// Fails if several providers qualify. Asking all of them would disclose the token to providers that did
     /// not issue it and could misuse it.
-    async fn provider_of(
+    async fn provider_of<'a>(
         &self,
+        providers: &'a [IdentityProvider],
         login: &str,
         token: &Secret<String>,
-    ) -> Result<&IdentityProvider, LoginError> {
-        let mut providers =
-            self.shared.identity_providers.iter().filter(|one| one.config().serves_mail_programs());
+    ) -> Result<&'a IdentityProvider, LoginError> {
+        let mut providers = providers.iter().filter(|one| one.config().serves_mail_programs());
         if let Some(issuer) = identity_provider::issuer(token) {
             return providers.find(|provider| provider.config().issuer == issuer).ok_or_else(|| {
                 tracing::info!(

@@ -5,6 +5,8 @@ use std::path::PathBuf;
 
 use sterna_storage_types::DomainName;
 
+use crate::password_source::PasswordSource;
+
 /// An SQL database with password hashes, and the accounts that use it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SqlConfig {
@@ -18,8 +20,8 @@ pub struct SqlConfig {
     pub authority: Option<PathBuf>,
     /// The database user that Sterna logs in as.
     pub login: String,
-    /// File with the database user's password. It is read for each new connection.
-    pub password_file: Option<PathBuf>,
+    /// The database user's password. It is read for each new connection.
+    pub password: Option<PasswordSource>,
     /// SQL query that returns the hash in its first column. `{address}`, `{local}` and `{domain}` become
     /// bound parameters.
     pub query: String,

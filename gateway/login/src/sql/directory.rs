@@ -6,7 +6,7 @@ use mysql_async::SslOpts;
 use parking_lot::Mutex;
 use rustls::ClientConfig;
 use sterna_gateway_net::{TlsError, client_tls as tls};
-use sterna_storage_types::{Address, DomainName, Secret};
+use sterna_storage_types::{Address, Secret};
 use tokio::sync::Semaphore;
 use tokio::time::timeout;
 
@@ -15,7 +15,6 @@ use super::mysql::{self, MySql};
 use super::postgres::{Postgres, SQL_TIMEOUT};
 use crate::failover::Failover;
 use crate::password::PasswordError;
-use crate::password_file;
 
 /// Maximum number of connections from a node to an SQL database with password hashes. A query takes about a
 /// millisecond.
@@ -57,9 +56,8 @@ impl SqlDirectory {
         })
     }
 
-    /// Returns the domains that this database serves. An empty list means all domains.
-    pub(crate) fn domains(&self) -> &[DomainName] {
-        &self.config.domains
+    pub(crate) fn config(&self) -> &SqlConfig {
+        &self.config
     }
 
     /// Returns the account's hash, or `None` if the query returns no row or a NULL value. Fails if no server
@@ -100,10 +98,8 @@ impl SqlDirectory {
     }
 
     async fn connect(&self, server: &SqlServer) -> Result<Connection, String> {
-        let password = match &self.config.password_file {
-            Some(file) => Some(
-                password_file::read(file).await.map_err(|error| format!("{}: {error}", file.display()))?,
-            ),
+        let password = match &self.config.password {
+            Some(source) => Some(source.read().await.map_err(|error| format!("{source}: {error}"))?),
             None => None,
         };
         let tls = self.tls.as_ref();
@@ -154,7 +150,7 @@ mod tests {
             tls: false,
             authority: None,
             login: "reader".into(),
-            password_file: None,
+            password: None,
             query: "SELECT {address}".into(),
         };
         let directory = SqlDirectory::new(config).expect("valid");

@@ -23,7 +23,7 @@ use tokio_rustls::TlsAcceptor;
 
 use super::*;
 use crate::provider_client::IDENTITY_PROVIDER_OCTETS;
-use crate::{ClaimRules, IdentityProviderConfig, IntrospectionConfig, LoginConfig};
+use crate::{ClaimRules, IdentityProviderConfig, IntrospectionConfig, LoginConfig, PasswordSource};
 
 const DISCOVERY: &str = "/.well-known/openid-configuration";
 
@@ -100,7 +100,7 @@ impl Provider {
     }
 
     fn config(&self, domain: &str) -> IdentityProviderConfig {
-        let secret_file = self.folder.path().join("secret");
+        let secret = PasswordSource::File(self.folder.path().join("secret"));
         IdentityProviderConfig {
             issuer: self.issuer.clone(),
             rules: ClaimRules {
@@ -115,7 +115,7 @@ impl Provider {
             console: None,
             domains: vec![domain.parse().expect("a name")],
             authority: Some(self.folder.path().join("ca.pem")),
-            introspection: Some(IntrospectionConfig { client_id: "sterna".into(), secret_file, url: None }),
+            introspection: Some(IntrospectionConfig { client_id: "sterna".into(), secret, url: None }),
         }
     }
 
