@@ -6,11 +6,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use sterna_gateway_message::{header, offload};
-use sterna_gateway_net::Drain;
 use sterna_gateway_net::dns::Resolver;
 use sterna_gateway_net::ip_network::Network;
 use sterna_gateway_smtp::codec::{MailDomain, ReversePath, SmtpAddress};
-use sterna_storage_auxiliary::spam::SpamStore;
 use sterna_storage_directory::{Directory, Domain, QuarantineDigest, RuleAction};
 use sterna_storage_kv::Database;
 use sterna_storage_types::{AccountId, DomainId, DomainName, Result, boxed};
@@ -36,9 +34,6 @@ use super::verdict::{AccountVerdict, Action, DomainVerdict, Verdict, VirusScan};
 use super::{account_verdicts, gateway_facts, greylist, header_fields, spam_fields};
 use crate::filters::{Filters, FiltersConfig};
 use crate::gather::AUTHOR_DOMAINS;
-
-/// Interval at which a node checks whether a switched-off list is due for its next test.
-const BLOCKLIST_WATCH_INTERVAL: Duration = Duration::from_secs(60);
 
 /// Timeout for the lookup of a client's name, for which filters and milters wait.
 const CLIENT_NAME_TIMEOUT: Duration = Duration::from_secs(10);
@@ -194,29 +189,15 @@ impl Judge {
 
     /// Makes the judge apply the users' lists, and what the built-in spam filter has learned.
     #[must_use]
-    pub fn with_spam_filter(self, store: SpamStore) -> Self {
-        Self { advisor: Some(Advisor::new(store, self.policy.learning)), ..self }
+    pub fn with_spam_filter(self, advisor: Advisor) -> Self {
+        Self { advisor: Some(advisor), ..self }
     }
 
-    /// Returns the reader of the users' lists, so that submission can share its cache.
-    pub fn advisor(&self) -> Option<Advisor> {
-        self.advisor.clone()
-    }
-
-    /// Periodically retests the DNS lists that were switched off after an error. Runs until shutdown starts.
-    pub async fn watch_lists(self, drain: Drain) {
+    /// Retests the DNS lists that were switched off after an error.
+    pub async fn retest_lists(&self) {
         let Sources { resolver, blocklists, allow_lists, .. } = &*self.sources;
-        let watch = async {
-            loop {
-                tokio::time::sleep(BLOCKLIST_WATCH_INTERVAL).await;
-                tokio::join!(blocklists.test_switched_off(resolver), allow_lists.test_switched_off(resolver));
-                self.inspector.lists().test_switched_off(resolver).await;
-            }
-        };
-        tokio::select! {
-            () = drain.started() => {}
-            () = watch => {}
-        }
+        tokio::join!(blocklists.test_switched_off(resolver), allow_lists.test_switched_off(resolver));
+        self.inspector.lists().test_switched_off(resolver).await;
     }
 
     /// Returns whether mail from this client is judged.

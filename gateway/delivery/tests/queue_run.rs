@@ -111,7 +111,7 @@ impl TestQueue {
             queue: queue.clone(),
             directory: directory.clone(),
             deliverer: deliverer.clone(),
-            outbound,
+            outbound: outbound.into(),
             budget: budget.clone(),
             filter: MailFilter::new(
                 directory.clone(),
@@ -121,7 +121,7 @@ impl TestQueue {
             ),
             unsubscribe_url: Some("https://mx.us.test/lists".into()),
         };
-        let worker = Worker::new(parts, worker);
+        let worker = Worker::new(parts, worker.clone().into());
         let running = drain.clone();
         drain.spawn(async move { worker.run(running).await });
         Self {

@@ -35,7 +35,7 @@ use sterna_storage_kv::local::{LocalConfig, LocalEngine};
 use sterna_storage_kv::{Database, Engine};
 use sterna_storage_mail::mailstore::{MailStore, MailStoreConfig};
 use sterna_storage_mail::queue::{Queue, QueueConfig};
-use sterna_storage_types::{Address, Secret, Timestamp};
+use sterna_storage_types::{Address, Live, Secret, Timestamp};
 use tokio::io::{AsyncBufReadExt, AsyncRead, AsyncWrite, AsyncWriteExt, BufReader};
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
@@ -131,17 +131,17 @@ impl TestServer {
         let names = vec!["mail.a.example".parse().expect("a name")];
         let judge = Judge::new(resolver, directory.clone(), policy, &FiltersConfig::default(), names);
         let probing = ProbingLimit::new(0);
-        let mx = Arc::new(Mx {
+        let mx = Live::new(Mx {
             recipients: recipients.clone(),
             acceptor: deliverer.clone().into(),
             judge,
             probing,
-            rates: RateLimits::default(),
+            rates: RateLimits::new(Live::default()),
             observer: Observer::default(),
             milters: Milters::default(),
         });
         let signers = Arc::new(dkim::SignerCache::default());
-        let submission = Arc::new(Submission {
+        let submission = Live::new(Submission {
             may_send_meetings: None,
             intake: None,
             advisor: None,
@@ -158,7 +158,7 @@ impl TestServer {
         let (tls, connector) = certificate();
         let budget = Budget::new(budget_octets);
         let service = |role| ServerContext {
-            config: Arc::new(Config {
+            config: Live::new(Config {
                 role,
                 host_name: "mail.a.example".into(),
                 message_octets: 10 << 20,

@@ -4,6 +4,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
+use sterna_storage_types::Live;
 
 use super::ip_network::Network;
 
@@ -15,7 +16,7 @@ const HIDDEN_CLIENTS: usize = 100;
 #[derive(Debug, Clone, Default)]
 pub struct AddressMonitor {
     /// Networks in which many clients are expected to share an address.
-    shared_sources: Arc<[Network]>,
+    shared_sources: Live<Vec<Network>>,
     seen: Arc<Mutex<Seen>>,
 }
 
@@ -33,7 +34,7 @@ enum Seen {
 
 impl AddressMonitor {
     /// Creates a monitor that expects shared addresses in these networks.
-    pub fn new(shared_sources: Arc<[Network]>) -> Self {
+    pub fn new(shared_sources: Live<Vec<Network>>) -> Self {
         Self { shared_sources, seen: Arc::default() }
     }
 
@@ -65,7 +66,7 @@ impl AddressMonitor {
             Seen::One { address, clients } if address == client => clients + 1,
             Seen::One { .. } => 0,
         };
-        let is_expected = self.shared_sources.iter().any(|network| network.contains(client));
+        let is_expected = self.shared_sources.load().iter().any(|network| network.contains(client));
         let may_be_hidden = clients > 0 && is_private(client) && !is_expected;
         *seen = match may_be_hidden && clients < HIDDEN_CLIENTS {
             true => Seen::One { address: client, clients },
@@ -93,7 +94,9 @@ mod tests {
 
     /// Returns the number of clients after which the warning is logged, or `None` if it is never logged.
     fn warned_after(shared: &[&str], clients: impl Iterator<Item = &'static str>) -> Option<usize> {
-        let monitor = AddressMonitor::new(shared.iter().map(|one| one.parse().expect("a network")).collect());
+        let monitor = AddressMonitor::new(Live::new(
+            shared.iter().map(|one| one.parse().expect("a network")).collect(),
+        ));
         let warnings: Vec<usize> = clients
             .enumerate()
             .filter(|(_, client)| monitor.is_hidden(client.parse().expect("an address")))

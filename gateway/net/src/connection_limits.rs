@@ -15,7 +15,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use sterna_storage_types::AccountId;
+use sterna_storage_types::{AccountId, Live};
 
 use super::eviction::Eviction;
 use super::ip_network::{Network, source_networks};
@@ -44,10 +44,10 @@ pub struct ConnectionLimits {
 
 #[derive(Debug)]
 struct Inner {
-    total: usize,
-    per_source: usize,
-    /// Networks in which many clients share an address: `per_source` does not apply there.
-    shared_sources: Arc<[Network]>,
+    /// Maximum connections in total, and from one source.
+    sizes: Live<(usize, usize)>,
+    /// Networks in which many clients share an address: the limit per source does not apply there.
+    shared_sources: Live<Vec<Network>>,
     /// What happens to a new connection if its source is at the limit. If `true`, it evicts an idle
     /// connection of that source. If `false`, it is refused.
     replaces_in_source: bool,
@@ -228,10 +228,14 @@ fn decrement<K: Eq + Hash>(counts: &mut HashMap<K, usize>, key: &K) {
 impl ConnectionLimits {
     /// Allows `total` connections, at most `per_source` of them from one source.
     pub fn new(total: usize, per_source: usize) -> Self {
+        Self::following(Live::new((total, per_source)))
+    }
+
+    /// Like [`Self::new`], with numbers that can change. They apply to new connections.
+    pub fn following(sizes: Live<(usize, usize)>) -> Self {
         Self::from_inner(Inner {
-            total,
-            per_source,
-            shared_sources: Arc::default(),
+            sizes,
+            shared_sources: Live::default(),
             replaces_in_source: false,
             held: Mutex::default(),
             whole: None,
@@ -240,7 +244,7 @@ impl ConnectionLimits {
 
     /// Returns new limits with the same values, but without a per-source limit for `networks`. This is meant
     /// for networks in which many clients share an address.
-    pub fn with_shared_sources(&self, networks: Arc<[Network]>) -> Self {
+    pub fn with_shared_sources(&self, networks: Live<Vec<Network>>) -> Self {
         Self::from_inner(Inner { shared_sources: networks, ..self.inner.without_connections() })
     }
 
@@ -266,7 +270,8 @@ impl ConnectionLimits {
     }
 
     fn admit(&self, peer: IpAddr, eviction: Eviction) -> Option<ConnectionPermit> {
-        let Inner { total, per_source, replaces_in_source, whole, .. } = &*self.inner;
+        let Inner { sizes, replaces_in_source, whole, .. } = &*self.inner;
+        let (total, per_source) = *sizes.load();
         let mut held = self.inner.held.lock();
         if !self.inner.is_shared(peer) {
             for (network, share) in source_networks(peer) {
@@ -276,7 +281,7 @@ impl ConnectionLimits {
                 }
             }
         }
-        if held.connections.len() >= *total && !held.evict_from_busiest(peer) {
+        if held.connections.len() >= total && !held.evict_from_busiest(peer) {
             return None;
         }
         let of_whole = match whole {
@@ -295,14 +300,13 @@ impl ConnectionLimits {
 
 impl Inner {
     fn is_shared(&self, peer: IpAddr) -> bool {
-        self.shared_sources.iter().any(|network| network.contains(peer))
+        self.shared_sources.load().iter().any(|network| network.contains(peer))
     }
 
     fn without_connections(&self) -> Self {
         Self {
-            total: self.total,
-            per_source: self.per_source,
-            shared_sources: Arc::clone(&self.shared_sources),
+            sizes: self.sizes.clone(),
+            shared_sources: self.shared_sources.clone(),
             replaces_in_source: self.replaces_in_source,
             held: Mutex::default(),
             whole: self.whole.clone(),
@@ -330,7 +334,8 @@ impl ConnectionPermit {
         let inner = &*self.permits.inner;
         let held = inner.held.lock();
         let Some(peer) = held.connections.get(&self.number).map(|one| one.peer) else { return false };
-        let usable = inner.per_source - inner.per_source.div_ceil(SOURCE_RESERVE_SHARE);
+        let (_, per_source) = *inner.sizes.load();
+        let usable = per_source - per_source.div_ceil(SOURCE_RESERVE_SHARE);
         let has_room = |(network, share)| held.count(&network) <= usable.saturating_mul(share);
         inner.is_shared(peer) || source_networks(peer).all(has_room)
     }
@@ -410,7 +415,7 @@ mod tests {
         let whole = ConnectionLimits::new(9, usize::MAX);
         let shared = ["192.0.2.0/24".parse().expect("a network")];
         let permits =
-            ConnectionLimits::new(4, 1).with_shared_sources(shared.into()).with_shared_total(&whole);
+            ConnectionLimits::new(4, 1).with_shared_sources(shared.to_vec().into()).with_shared_total(&whole);
         let _held = [(); 3].map(|()| permits.acquire(ip("192.0.2.1")).expect("free"));
         let _other = permits.acquire(ip("198.51.100.1")).expect("free");
         assert!(permits.acquire(ip("192.0.2.1")).is_none(), "at the total limit, with nothing to evict");

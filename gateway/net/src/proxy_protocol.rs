@@ -3,6 +3,7 @@
 use std::net::{IpAddr, SocketAddr};
 use std::time::{Duration, Instant};
 
+use sterna_storage_types::Live;
 use tokio::io::AsyncReadExt as _;
 use tokio::net::TcpStream;
 
@@ -29,7 +30,7 @@ const PROXY_WARNING_INTERVAL: Duration = Duration::from_secs(60);
 /// treated as ordinary protocol input.
 #[derive(Debug)]
 pub struct ProxyProtocol {
-    balancers: Vec<Network>,
+    balancers: Live<Vec<Network>>,
     waiting: ConnectionLimits,
     warnings: LogRateLimit,
     is_optional: bool,
@@ -50,7 +51,7 @@ enum HeaderFailure {
 impl ProxyProtocol {
     /// Trusts PROXY headers from the networks in `balancers`. A connection that has not sent its header yet
     /// counts towards the total limit of `clients`.
-    pub fn new(balancers: Vec<Network>, clients: &ConnectionLimits) -> Self {
+    pub fn new(balancers: Live<Vec<Network>>, clients: &ConnectionLimits) -> Self {
         let waiting = ConnectionLimits::new(PROXY_HEADERS_WAITING, usize::MAX).with_shared_total(clients);
         Self { balancers, waiting, warnings: LogRateLimit::new(PROXY_WARNING_INTERVAL), is_optional: false }
     }
@@ -63,7 +64,7 @@ impl ProxyProtocol {
 
     /// Returns whether connections from this address must begin with a header.
     pub(super) fn is_balancer(&self, peer: IpAddr) -> bool {
-        self.balancers.iter().any(|network| network.contains(peer))
+        self.balancers.load().iter().any(|network| network.contains(peer))
     }
 
     /// Returns a permit for a connection that has not sent its header yet, or `None` if too many connections

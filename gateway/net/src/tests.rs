@@ -141,7 +141,7 @@ fn serve_behind(
     tls: &ServerTls,
 ) -> SocketAddr {
     let networks = balancers.iter().map(|network| network.parse().expect("a network")).collect();
-    let proxies = ProxyProtocol::new(networks, &ConnectionLimits::new(9, 9));
+    let proxies = ProxyProtocol::new(sterna_storage_types::Live::new(networks), &ConnectionLimits::new(9, 9));
     let (listener, address) = listen(mode, permits.clone());
     serve_on((listener.behind(Arc::new(proxies)), address), tls).0
 }

@@ -9,8 +9,8 @@ use bytes::BytesMut;
 use sterna_gateway_net::budget::{self, Budget, Payer, Reservation};
 use sterna_gateway_net::metrics::command_ended;
 use sterna_gateway_net::{CLOSE_TIMEOUT, Connection, Drain, ServerTls};
-use sterna_storage_types::Timestamp;
 use sterna_storage_types::spans::span;
+use sterna_storage_types::{Live, Timestamp};
 use tokio::io::AsyncWriteExt;
 use tracing::Instrument;
 
@@ -28,8 +28,8 @@ pub const MEMORY_TIMEOUT: Duration = Duration::from_secs(30);
 /// State shared by all connections of a listener. Cheap to clone.
 #[derive(Debug, Clone)]
 pub struct ServerContext {
-    /// Session settings; `starttls` must be false if `tls` is `None`.
-    pub config: Arc<Config>,
+    /// Session settings; `starttls` must be false if `tls` is `None`. A session takes changes between messages.
+    pub config: Live<Config>,
     /// Certificates for STARTTLS.
     pub tls: Option<ServerTls>,
     /// Clients with a recent failed TLS handshake. Port 25 does not offer STARTTLS to them.
@@ -49,6 +49,8 @@ enum Flow {
 
 struct ServerConnection<P: Policy> {
     context: ServerContext,
+    /// The listener's settings, as the session has last taken them.
+    config: Arc<Config>,
     connection: Connection,
     policy: P,
     peer: Peer,
@@ -59,20 +61,22 @@ struct ServerConnection<P: Policy> {
 
 /// Serves one connection until it closes.
 pub async fn serve<P: Policy>(context: ServerContext, connection: Connection, policy: P) {
-    if context.config.role == Role::Lmtp {
+    let config = context.config.load();
+    if config.role == Role::Lmtp {
         // One LMTP client relays the mail of many senders.
         budget::charge_to(Payer::Node);
     }
     let peer = Peer { address: connection.peer, tls: connection.stream.tls_facts() };
-    let channel = context.config.channel(connection.stream.is_tls(), connection.peer.ip());
-    let mut session = Session::open(session_config(&context, connection.peer.ip()), channel, Instant::now());
+    let channel = config.channel(connection.stream.is_tls(), connection.peer.ip());
+    let own_config = session_config(&context, &config, connection.peer.ip());
+    let mut session = Session::open(own_config, channel, Instant::now());
     if let Some(mechanisms) = policy.mechanisms(&connection.stream) {
         session.offer_mechanisms(mechanisms);
     }
     session.offer_future_release(Timestamp::now());
     let input = BytesMut::new();
     let memory = context.budget.empty_reservation();
-    let mut dialogue = ServerConnection { context, connection, policy, peer, session, input, memory };
+    let mut dialogue = ServerConnection { context, config, connection, policy, peer, session, input, memory };
     while let Flow::On = dialogue.step().await {}
     let goodbye = dialogue.connection.stream.shutdown();
     // The peer may already be gone, so closing has a timeout and errors are ignored.
@@ -81,11 +85,10 @@ pub async fn serve<P: Policy>(context: ServerContext, connection: Connection, po
 
 /// Returns the session settings for a client. On port 25, STARTTLS is not offered to a client after a failed
 /// handshake, so that the client can deliver its mail without TLS.
-fn session_config(context: &ServerContext, client: IpAddr) -> Arc<Config> {
-    let config = Arc::clone(&context.config);
+fn session_config(context: &ServerContext, config: &Arc<Config>, client: IpAddr) -> Arc<Config> {
     match config.role == Role::Mx && context.failed_handshakes.contains(client) {
-        true => Arc::new(Config { starttls: false, ..Config::clone(&config) }),
-        false => config,
+        true => Arc::new(Config { starttls: false, ..Config::clone(config) }),
+        false => Arc::clone(config),
     }
 }
 
@@ -96,6 +99,9 @@ impl<P: Policy> ServerConnection<P> {
         // With pipelined input, this task might never wait for I/O and would starve other tasks. So it yields
         // here from time to time.
         tokio::task::consume_budget().await;
+        if !self.session.has_transaction() {
+            self.follow_config();
+        }
         let step = self.session.handle(&mut self.input, Instant::now());
         if let Some(refused) = self.session.take_refused() {
             self.policy.message_refused(&self.peer, &refused);
@@ -148,7 +154,7 @@ impl<P: Policy> ServerConnection<P> {
                 let replies = Box::pin(accepted).instrument(span("smtp", "message")).await;
                 command_ended("smtp", "message", started.elapsed());
                 if replies.iter().any(Reply::is_positive) {
-                    metrics::message_accepted(self.context.config.role);
+                    metrics::message_accepted(self.config.role);
                 }
                 self.session.message_answered(&replies);
                 // Flush the reply before processing more input, because a client that misses the reply sends
@@ -157,6 +163,14 @@ impl<P: Policy> ServerConnection<P> {
             }
         }
         Flow::On
+    }
+
+    fn follow_config(&mut self) {
+        let config = self.context.config.load();
+        if !Arc::ptr_eq(&config, &self.config) {
+            self.session.config = session_config(&self.context, &config, self.peer.address.ip());
+            self.config = config;
+        }
     }
 
     /// Sends the output, then waits for input until the deadline. On shutdown the session ends here, unless a
@@ -183,7 +197,7 @@ impl<P: Policy> ServerConnection<P> {
     async fn start_tls(&mut self) -> Flow {
         let Some(tls) = &self.context.tls else { return Flow::End };
         let output = self.session.take_output();
-        if self.connection.write(&output, self.context.config.reply_timeout).await.is_err() {
+        if self.connection.write(&output, self.config.reply_timeout).await.is_err() {
             return Flow::End;
         }
         if let Err(error) = self.connection.start_tls(tls, &mut self.input).await {
@@ -205,9 +219,7 @@ impl<P: Policy> ServerConnection<P> {
 
     async fn flush(&mut self) -> Flow {
         let output = self.session.take_output();
-        match output.is_empty()
-            || self.connection.write(&output, self.context.config.reply_timeout).await.is_ok()
-        {
+        match output.is_empty() || self.connection.write(&output, self.config.reply_timeout).await.is_ok() {
             true => Flow::On,
             false => Flow::End,
         }

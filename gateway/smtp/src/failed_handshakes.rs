@@ -2,11 +2,10 @@
 //! because some of them would try it on every connection and never deliver their mail.
 
 use std::net::IpAddr;
-use std::sync::Arc;
 use std::time::Duration;
 
 use sterna_gateway_net::ip_network::Network;
-use sterna_storage_types::Cache;
+use sterna_storage_types::{Cache, Live};
 
 /// Maximum number of hosts and destinations for which a status is kept in memory.
 pub const HOSTS_TRACKED: usize = 10_000;
@@ -22,18 +21,18 @@ pub struct FailedHandshakes {
     clients: Cache<IpAddr, ()>,
     /// Networks in which many clients share an address. Failures are not recorded there, because one client's
     /// failure says nothing about the other clients.
-    shared_sources: Arc<[Network]>,
+    shared_sources: Live<Vec<Network>>,
 }
 
 impl Default for FailedHandshakes {
     fn default() -> Self {
-        Self::new(Arc::default())
+        Self::new(Live::default())
     }
 }
 
 impl FailedHandshakes {
     /// Creates an empty list. Clients in the networks `shared_sources` are never added to it.
-    pub fn new(shared_sources: Arc<[Network]>) -> Self {
+    pub fn new(shared_sources: Live<Vec<Network>>) -> Self {
         let cache = Cache::builder();
         let clients = cache.max_capacity(HOSTS_TRACKED as u64).time_to_live(STARTTLS_FAILURE_TTL).build();
         Self { clients, shared_sources }
@@ -45,7 +44,7 @@ impl FailedHandshakes {
     }
 
     pub(super) fn record_failure(&self, client: IpAddr) {
-        if !self.shared_sources.iter().any(|network| network.contains(client)) {
+        if !self.shared_sources.load().iter().any(|network| network.contains(client)) {
             self.clients.insert(client.to_canonical(), ());
         }
     }
@@ -62,7 +61,7 @@ mod tests {
     #[test]
     fn failure_of_shared_address_is_not_recorded() {
         let shared: [Network; 1] = ["192.0.2.0/24".parse().expect("a network")];
-        let failed = FailedHandshakes::new(shared.into());
+        let failed = FailedHandshakes::new(shared.to_vec().into());
         for (client, is_recorded) in [("192.0.2.1", false), ("198.51.100.1", true)] {
             let client = client.parse().expect("an address");
             failed.record_failure(client);

@@ -7,7 +7,7 @@ use sterna_gateway_net::ip_network::Network;
 use sterna_node_driver::Permits;
 use sterna_node_groupware::Groupware;
 use sterna_storage_groupware::GroupwareStore;
-use sterna_storage_types::{AccountId, DomainName};
+use sterna_storage_types::{AccountId, DomainName, Live};
 
 /// Maximum concurrent requests of one account on one node.
 ///
@@ -40,13 +40,13 @@ pub struct DavServices {
 /// State shared by all requests.
 pub struct DavContext {
     pub(crate) services: DavServices,
-    pub(crate) config: DavConfig,
+    pub(crate) config: Live<DavConfig>,
     pub(crate) requests: Permits<AccountId>,
 }
 
 impl DavContext {
     /// Creates the state.
-    pub fn new(services: DavServices, config: DavConfig) -> Self {
-        Self { services, config, requests: Permits::new(DAV_CONCURRENT_REQUESTS) }
+    pub fn new(services: DavServices, config: impl Into<Live<DavConfig>>) -> Self {
+        Self { services, config: config.into(), requests: Permits::new(DAV_CONCURRENT_REQUESTS) }
     }
 }

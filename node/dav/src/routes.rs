@@ -49,7 +49,7 @@ const FIELDS: [(&str, &str); 3] = [
 pub fn routes(context: Arc<DavContext>, is_public: bool) -> Router {
     let mut router = Router::new();
     for start in ["/.well-known/caldav", "/.well-known/carddav"] {
-        let target = match &context.config.calendar_host {
+        let target = match &context.config.load().calendar_host {
             Some(host) if is_public => format!("https://{host}{start}"),
             _ => "/dav/".to_owned(),
         };
@@ -98,7 +98,7 @@ async fn log_in_and_run(
     let services = &context.services;
     let login = HttpLogin {
         authenticator: &services.authenticator,
-        trusted_networks: &context.config.trusted_networks,
+        trusted_networks: &context.config.load().trusted_networks,
         protocol: Protocol::Dav,
         is_public,
     };

@@ -64,7 +64,7 @@ impl<'c> Driver<'c> {
             input: BytesMut::new(),
             connection,
             context,
-            deadline: Instant::now() + context.config.login_timeout,
+            deadline: Instant::now() + context.config.load().login_timeout,
             checked_at: None,
             login: None,
         }
@@ -77,7 +77,7 @@ impl<'c> Driver<'c> {
 
     /// Returns the present properties of the connection.
     pub fn info(&self) -> ConnectionInfo {
-        let networks = &self.context.config.trusted_networks;
+        let networks = &self.context.config.load().trusted_networks;
         ConnectionInfo {
             is_secure: self.connection.stream.is_tls(),
             offers_tls: self.context.tls.is_some(),
@@ -136,7 +136,7 @@ impl<'c> Driver<'c> {
         self.connection.count_for_source();
         self.connection.set_protected(false);
         budget::charge_to_client();
-        self.deadline = Instant::now() + self.context.config.login_timeout;
+        self.deadline = Instant::now() + self.context.config.load().login_timeout;
     }
 
     /// Reads the account again, and returns whether the login is still valid. Returns `Revoked` if the client
@@ -167,7 +167,7 @@ impl<'c> Driver<'c> {
     /// Restarts the idle timeout. The login timeout is not extended by commands.
     pub(super) fn command_done(&mut self) {
         if self.login.is_some() {
-            self.deadline = Instant::now() + self.context.config.idle_timeout;
+            self.deadline = Instant::now() + self.context.config.load().idle_timeout;
         }
     }
 
@@ -207,7 +207,7 @@ impl<'c> Driver<'c> {
         if self.output.is_empty() {
             return Ok(());
         }
-        self.connection.write(&self.output, self.context.config.write_timeout).await?;
+        self.connection.write(&self.output, self.context.config.load().write_timeout).await?;
         self.output.clear();
         Ok(())
     }

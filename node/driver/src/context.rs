@@ -6,6 +6,7 @@ use sterna_gateway_login::Authenticator;
 use sterna_gateway_net::ip_network::Network;
 use sterna_gateway_net::{Drain, ServerTls};
 use sterna_storage_directory::Directory;
+use sterna_storage_types::Live;
 
 /// Settings of the driver.
 #[derive(Debug, Clone)]
@@ -24,7 +25,7 @@ pub struct DriverConfig {
 /// State shared by the connections of one protocol.
 pub struct DriverContext {
     /// Timeouts and trusted networks.
-    pub config: DriverConfig,
+    pub config: Live<DriverConfig>,
     /// Certificates for STARTTLS; `None` if STARTTLS is not offered.
     pub tls: Option<ServerTls>,
     /// Verifies logins.

@@ -11,6 +11,7 @@ use sterna_node_mailbox::context::MailboxContext;
 use sterna_storage_bodies::BodyStore;
 use sterna_storage_directory::Directory;
 use sterna_storage_mail::mailstore::MailStore;
+use sterna_storage_types::Live;
 
 use crate::config::ImapConfig;
 
@@ -31,7 +32,7 @@ pub struct ImapContext {
     /// Signals a graceful shutdown.
     pub drain: Drain,
     /// IMAP settings.
-    pub config: ImapConfig,
+    pub config: Live<ImapConfig>,
     /// Receives the messages that users move, mark and upload; `None` unless spam filters learn from these.
     pub trainer: Option<FilterTrainer>,
     /// Cache of the values by which SEARCH, SORT and THREAD compare messages.
@@ -45,12 +46,12 @@ impl ImapContext {
             store: &self.store,
             budget: &self.budget,
             columns: &self.columns,
-            search_index: self.config.search_index,
+            search_index: self.config.load().search_index,
         }
     }
 
     /// Whether a client at this address may log in without TLS.
     pub fn trusts(&self, peer: IpAddr) -> bool {
-        self.config.trusted_networks.iter().any(|network| network.contains(peer))
+        self.config.load().trusted_networks.iter().any(|network| network.contains(peer))
     }
 }

@@ -112,7 +112,7 @@ impl Node {
             tls,
             budget,
             drain,
-            config,
+            config: config.into(),
             trainer: None,
             columns: Default::default(),
         };

@@ -1,7 +1,5 @@
 //! State that all JMAP requests of a node share.
 
-use std::sync::Arc;
-
 use serde_json::Value;
 use sterna_gateway_checks::filters::learning::FilterTrainer;
 use sterna_gateway_delivery::inbound::submission::Submission;
@@ -17,7 +15,7 @@ use sterna_node_mailbox::context::MailboxContext;
 use sterna_storage_bodies::BodyStore;
 use sterna_storage_directory::Directory;
 use sterna_storage_mail::mailstore::{MailStore, max_stored_octets};
-use sterna_storage_types::{AccountId, Cache};
+use sterna_storage_types::{AccountId, Cache, Live};
 use tokio::sync::OwnedSemaphorePermit;
 
 use crate::protocol::error::{MethodError, MethodResult};
@@ -87,7 +85,7 @@ pub struct JmapServices {
     /// The node's cache of the header fields that searches compare.
     pub columns: ColumnCache,
     /// Sends messages.
-    pub submission: Arc<Submission>,
+    pub submission: Live<Submission>,
     /// Verifies push subscriptions; `None` if push is turned off.
     pub push: Option<PushClient>,
 }
@@ -95,7 +93,7 @@ pub struct JmapServices {
 /// State shared by all requests.
 pub struct JmapContext {
     pub(crate) services: JmapServices,
-    pub(crate) config: JmapConfig,
+    pub(crate) config: Live<JmapConfig>,
     /// The states of session objects, by a hash of their inputs.
     pub(crate) session_states: Cache<[u8; 32], Value>,
     pub(crate) folders: FolderCache,
@@ -107,10 +105,10 @@ pub struct JmapContext {
 
 impl JmapContext {
     /// Creates the state.
-    pub fn new(services: JmapServices, config: JmapConfig) -> Self {
+    pub fn new(services: JmapServices, config: impl Into<Live<JmapConfig>>) -> Self {
         Self {
             services,
-            config,
+            config: config.into(),
             session_states: Cache::new(CACHED_SESSION_STATES),
             folders: FolderCache::new(),
             requests: Permits::new(JMAP_CONCURRENT_REQUESTS),
@@ -128,7 +126,7 @@ impl JmapContext {
     /// Returns the parts through which mailboxes are read.
     pub(crate) fn mailboxes(&self) -> MailboxContext<'_> {
         let JmapServices { store, budget, columns, .. } = &self.services;
-        MailboxContext { store, budget, columns, search_index: self.config.search_index }
+        MailboxContext { store, budget, columns, search_index: self.config.load().search_index }
     }
 
     /// Waits until the account may run another request.
@@ -154,12 +152,12 @@ impl JmapContext {
 
     /// Maximum size of a message that is composed or sent, in octets.
     pub(crate) fn message_octets(&self) -> u64 {
-        self.config.message_octets
+        self.config.load().message_octets
     }
 
     /// Maximum size of an upload, which may be a message that was received, in octets.
     pub(crate) fn upload_octets(&self) -> u64 {
-        max_stored_octets(self.config.message_octets)
+        max_stored_octets(self.config.load().message_octets)
     }
 }
 

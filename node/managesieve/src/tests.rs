@@ -46,7 +46,7 @@ impl Server {
         };
         let drain = Drain::new();
         let context = Arc::new(DriverContext {
-            config,
+            config: config.into(),
             tls: None,
             authenticator,
             directory: directory.clone(),

@@ -72,7 +72,7 @@ impl Server {
             trusted_networks: vec!["127.0.0.0/8".parse().expect("a network")],
         };
         let driver = DriverContext {
-            config,
+            config: config.into(),
             tls: None,
             authenticator,
             directory: directory.clone(),

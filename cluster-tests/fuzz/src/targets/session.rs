@@ -111,7 +111,7 @@ impl Node {
             tls: None,
             budget,
             drain,
-            config,
+            config: config.into(),
             trainer: None,
             columns: Default::default(),
         };

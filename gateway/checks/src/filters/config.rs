@@ -4,6 +4,7 @@ use std::fmt;
 use std::path::PathBuf;
 
 use serde::{Deserialize, Deserializer};
+use sterna_gateway_login::{InlinePassword, PasswordSource};
 
 /// The filters that are in use.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Deserialize)]
@@ -26,14 +27,34 @@ pub struct FiltersConfig {
 
 /// The filters that are trained with the messages that users move to and from Junk.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Deserialize)]
-#[serde(default, deny_unknown_fields)]
+#[serde(try_from = "LearningTable")]
 pub struct LearningConfig {
     /// rspamd's controller.
     pub rspamd: Option<FilterAddress>,
-    /// File with the controller's password.
-    pub rspamd_password_file: Option<PathBuf>,
+    /// The controller's password.
+    pub rspamd_password: Option<PasswordSource>,
     /// SpamAssassin's spamd, started with `--allow-tell`.
     pub spamd: Option<FilterAddress>,
+}
+
+/// [`LearningConfig`] as written in the file.
+#[derive(Default, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+struct LearningTable {
+    rspamd: Option<FilterAddress>,
+    rspamd_password: Option<InlinePassword>,
+    rspamd_password_file: Option<PathBuf>,
+    spamd: Option<FilterAddress>,
+}
+
+impl TryFrom<LearningTable> for LearningConfig {
+    type Error = String;
+
+    fn try_from(table: LearningTable) -> Result<Self, Self::Error> {
+        let LearningTable { rspamd, rspamd_password: inline, rspamd_password_file: file, spamd } = table;
+        let rspamd_password = PasswordSource::either("rspamd_password", inline.as_ref(), file.as_ref())?;
+        Ok(Self { rspamd, rspamd_password, spamd })
+    }
 }
 
 /// Settings of a filter.

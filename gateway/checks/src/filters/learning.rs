@@ -2,15 +2,14 @@
 
 use std::collections::BTreeMap;
 use std::io;
-use std::path::Path;
-use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use sterna_gateway_login::PasswordSource;
 use sterna_storage_auxiliary::spam::PENDING_MOVES;
 use sterna_storage_directory::Directory;
 use sterna_storage_mail::mailstore::MailStore;
-use sterna_storage_types::{AccountId, BodyId, Cache, Result, boxed};
+use sterna_storage_types::{AccountId, BodyId, Cache, Live, Result, boxed};
 use tokio::sync::mpsc;
 use tokio::time::timeout;
 
@@ -53,7 +52,8 @@ struct Command {
 #[derive(Clone)]
 pub struct FilterTrainer {
     built_in: Option<Intake>,
-    actions: Option<mpsc::Sender<Command>>,
+    config: Live<LearningConfig>,
+    actions: mpsc::Sender<Command>,
 }
 
 /// Reads reported messages and sends them to the filters.
@@ -61,27 +61,22 @@ pub struct Lessons {
     actions: mpsc::Receiver<Command>,
     mail: MailStore,
     directory: Directory,
-    config: Arc<LearningConfig>,
+    config: Live<LearningConfig>,
     taught: Cache<(AccountId, BodyId), Class>,
 }
 
 impl FilterTrainer {
-    /// Creates the handle. Also returns the task that trains other programs, if any is configured.
+    /// Creates the handle. Also returns the task that trains other programs.
     pub fn new(
-        config: &LearningConfig,
+        config: Live<LearningConfig>,
         mail: MailStore,
         directory: Directory,
         built_in: Option<Intake>,
-    ) -> (Self, Option<Lessons>) {
-        if *config == LearningConfig::default() {
-            return (Self { built_in, actions: None }, None);
-        }
+    ) -> (Self, Lessons) {
         let (sender, actions) = mpsc::channel(LEARNING_MOVES);
         let taught = Cache::new(REMEMBERED_LESSONS);
-        (
-            Self { built_in, actions: Some(sender) },
-            Some(Lessons { actions, mail, directory, config: Arc::new(config.clone()), taught }),
-        )
+        let trainer = Self { built_in, config: config.clone(), actions: sender };
+        (trainer, Lessons { actions, mail, directory, config, taught })
     }
 
     /// Queues the last things that `user` has done with messages of `account` in one command. Does no I/O. If a
@@ -100,9 +95,9 @@ impl FilterTrainer {
         if let Some(intake) = &self.built_in {
             intake.acted(account, user, &last);
         }
-        if let Some(queue) = &self.actions {
+        if *self.config.load() != LearningConfig::default() {
             let actions = last.split_off(last.len().saturating_sub(LEARNED_MESSAGES));
-            let _ = queue.try_send(Command { account, user, actions });
+            let _ = self.actions.try_send(Command { account, user, actions });
         }
     }
 }
@@ -154,9 +149,9 @@ impl Lessons {
     }
 
     async fn learn(&self, class: Class, message: &Bytes) {
-        let LearningConfig { rspamd, rspamd_password_file, spamd } = &*self.config;
+        let LearningConfig { rspamd, rspamd_password, spamd } = &*self.config.load();
         if let Some(address) = rspamd {
-            let lesson = learn_rspamd(address, rspamd_password_file.as_deref(), class, message);
+            let lesson = learn_rspamd(address, rspamd_password.as_ref(), class, message);
             report("rspamd", timeout(LEARNING_TIMEOUT, lesson).await);
         }
         if let Some(address) = spamd {
@@ -177,16 +172,15 @@ fn report(filter: &str, learned: std::result::Result<io::Result<()>, tokio::time
 /// Trains rspamd by sending `POST /learnspam` or `POST /learnham` to its controller.
 async fn learn_rspamd(
     address: &FilterAddress,
-    password_file: Option<&Path>,
+    password: Option<&PasswordSource>,
     class: Class,
     message: &Bytes,
 ) -> io::Result<()> {
     let path = if class == Class::Spam { "learnspam" } else { "learnham" };
     let mut header = format!("POST /{path} HTTP/1.0\r\nContent-Length: {}\r\n", message.len());
-    if let Some(file) = password_file {
-        let password = tokio::fs::read_to_string(file).await?;
-        let line = password.lines().next().unwrap_or_default().trim_end();
-        header.push_str(&format!("Password: {line}\r\n"));
+    if let Some(source) = password {
+        let password = source.read().await?;
+        header.push_str(&format!("Password: {}\r\n", password.expose()));
     }
     header.push_str("\r\n");
     let reply = exchange(address, &[header.into(), message.clone()], RequestEnd::Length).await?;

@@ -14,7 +14,7 @@ use sterna_storage_auxiliary::spam::{
 use sterna_storage_directory::Directory;
 use sterna_storage_kv::shards::{Outcome, Shards, Work, Worker};
 use sterna_storage_mail::mailstore::MailStore;
-use sterna_storage_types::{AccountId, Address, Cache, Error, Result, Timestamp, boxed};
+use sterna_storage_types::{AccountId, Address, Cache, Error, Live, Result, Timestamp, boxed};
 
 use super::actions::{UserAction, lessons, trusted};
 use super::example::{LIMITS, Label, example, seconds};
@@ -76,6 +76,7 @@ struct Shared {
     store: SpamStore,
     mail: MailStore,
     directory: Directory,
+    learns: Live<bool>,
     batches: Mutex<HashMap<AccountId, Batch>>,
     recent_senders: Cache<AccountId, ()>,
 }
@@ -94,16 +95,16 @@ impl Work for Intake {
 }
 
 impl Intake {
-    /// Creates the intake. [`Self::worker`] stores what it takes.
-    pub fn new(store: SpamStore, mail: MailStore, directory: Directory) -> Self {
+    /// Creates the intake. [`Self::worker`] stores what it takes. It takes nothing while `learns` is false.
+    pub fn new(store: SpamStore, mail: MailStore, directory: Directory, learns: Live<bool>) -> Self {
         let recent_senders =
             Cache::builder().max_capacity(100_000).time_to_live(SENT_EXAMPLE_INTERVAL).build();
-        Self(Arc::new(Shared { store, mail, directory, batches: Mutex::default(), recent_senders }))
+        Self(Arc::new(Shared { store, mail, directory, learns, batches: Mutex::default(), recent_senders }))
     }
 
     fn add(&self, account: AccountId, batch: Batch) {
         let mut batches = self.0.batches.lock();
-        if batches.len() < INTAKE_ACCOUNTS || batches.contains_key(&account) {
+        if *self.0.learns.load() && (batches.len() < INTAKE_ACCOUNTS || batches.contains_key(&account)) {
             batches.entry(account).or_default().append(batch);
         }
     }

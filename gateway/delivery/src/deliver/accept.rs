@@ -19,7 +19,7 @@ use sterna_storage_kv::Database;
 use sterna_storage_mail::mailstore::MailStore;
 use sterna_storage_mail::queue::{Entry, Queue, SentRecipients};
 use sterna_storage_mail::submissions::NewSubmission;
-use sterna_storage_types::{AccountId, Error, QueueId, Result, Timestamp, boxed};
+use sterna_storage_types::{AccountId, Error, Live, QueueId, Result, Timestamp, boxed};
 use tokio::sync::oneshot;
 
 use super::envelope::{DeliveryTarget, Envelope, LOCAL_PROTOCOL, Recipient};
@@ -80,8 +80,8 @@ pub struct DelivererParts {
 #[derive(Clone)]
 pub struct Deliverer {
     inner: Arc<Inner>,
-    domain_checks: Option<DomainChecks>,
-    blocked_senders: Option<Arc<BlockedSenders>>,
+    domain_checks: Live<Option<DomainChecks>>,
+    blocked_senders: Live<Option<BlockedSenders>>,
 }
 
 struct Inner {
@@ -92,20 +92,20 @@ struct Inner {
     drain: Drain,
     trace: Trace,
     handoff: Handoff,
-    limits: SendingLimits,
+    limits: Live<SendingLimits>,
 }
 
 #[boxed]
 impl Deliverer {
     /// Creates a deliverer without daily limits for scripts and groups.
     pub fn new(parts: DelivererParts) -> Self {
-        Self::with_settings(parts, SendingLimits::default(), None)
+        Self::with_settings(parts, Live::default(), None)
     }
 
     /// Creates a deliverer from its dependencies. Without `has_calendars`, mail changes no calendar.
     pub fn with_settings(
         parts: DelivererParts,
-        limits: SendingLimits,
+        limits: Live<SendingLimits>,
         has_calendars: Option<HasCalendars>,
     ) -> Self {
         let DelivererParts { database, bodies, mail, queue, drain, trace } = parts;
@@ -121,31 +121,31 @@ impl Deliverer {
                 handoff: Handoff::default(),
                 limits,
             }),
-            domain_checks: None,
-            blocked_senders: None,
+            domain_checks: Live::default(),
+            blocked_senders: Live::default(),
         }
     }
 
     /// Sets the checks for mail between the domains of this system.
     #[must_use]
-    pub fn with_domain_checks(self, domain_checks: Option<DomainChecks>) -> Self {
+    pub fn with_domain_checks(self, domain_checks: Live<Option<DomainChecks>>) -> Self {
         Self { domain_checks, ..self }
     }
 
     /// Returns the checks for mail between the domains of this system, unless they are switched off.
-    pub(crate) fn domain_checks(&self) -> Option<&DomainChecks> {
-        self.domain_checks.as_ref()
+    pub(crate) fn domain_checks(&self) -> Option<DomainChecks> {
+        Option::clone(&self.domain_checks.load())
     }
 
     /// Sets the lists of blocked senders for the recipients that groups and scripts add.
     #[must_use]
-    pub fn with_blocked_senders(self, lists: Option<BlockedSenders>) -> Self {
-        Self { blocked_senders: lists.map(Arc::new), ..self }
+    pub fn with_blocked_senders(self, blocked_senders: Live<Option<BlockedSenders>>) -> Self {
+        Self { blocked_senders, ..self }
     }
 
     /// Returns the lists of blocked senders, unless they are switched off.
-    pub(crate) fn blocked_senders(&self) -> Option<&BlockedSenders> {
-        self.blocked_senders.as_deref()
+    pub(crate) fn blocked_senders(&self) -> Option<BlockedSenders> {
+        Option::clone(&self.blocked_senders.load())
     }
 
     /// Returns the message trace.
@@ -159,8 +159,8 @@ impl Deliverer {
     }
 
     /// Returns the settings of the daily limits.
-    pub(crate) fn limits(&self) -> &SendingLimits {
-        &self.inner.limits
+    pub(crate) fn limits(&self) -> SendingLimits {
+        *self.inner.limits.load()
     }
 
     /// Returns whether the route's daily limits allow this many further recipients at other systems now. It
@@ -174,7 +174,7 @@ impl Deliverer {
         if recipients == 0 {
             return Ok(true);
         }
-        let limits = self.inner.limits.of(directory, route).await?;
+        let limits = self.limits().of(directory, route).await?;
         Ok(sending_limits::allowed(&mut self.inner.database.begin(), &limits, recipients).await?
             == recipients)
     }

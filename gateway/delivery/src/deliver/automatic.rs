@@ -64,7 +64,7 @@ impl AutomaticMail {
             ..Envelope::new(sender, recipients, body_domain, Origin::here(written))
         };
         let octets = async { Ok((message.clone(), ())) };
-        further_domains::check(deliverer.domain_checks(), directory, &mut envelope, octets).await?;
+        further_domains::check(deliverer.domain_checks().as_ref(), directory, &mut envelope, octets).await?;
         marking::mark(directory, &mut envelope).await?;
         let id = QueueId::new(written);
         deliverer

@@ -16,7 +16,7 @@ use sterna_gateway_smtp::driver::{self, ServerContext};
 use sterna_gateway_smtp::session::{RcptCommand, ReceivedMessage, RefusedMessage, Role, Transaction};
 use sterna_gateway_smtp::{Peer, Policy};
 use sterna_storage_directory::is_role;
-use sterna_storage_types::{AccountId, DomainId, QueueId, boxed};
+use sterna_storage_types::{AccountId, DomainId, Live, QueueId, boxed};
 
 use super::acceptor::Acceptor;
 use super::group_rules::{self, Submitted};
@@ -62,14 +62,23 @@ pub struct Mx {
 
 /// Serves one connection on port 25 ([`Role::Mx`]) or LMTP ([`Role::Lmtp`]).
 #[boxed]
-pub async fn serve(service: ServerContext, mx: Arc<Mx>, connection: Connection) {
-    let role = service.config.role;
-    // Milters are not used for LMTP, because the sending program has already checked the mail.
-    let milters = if role == Role::Mx { mx.milters.session() } else { Milters::default().session() };
-    driver::serve(service, connection, MxPolicy { mx, role, milters, client_name: None }).await;
+pub async fn serve(service: ServerContext, latest: Live<Mx>, connection: Connection) {
+    let role = service.config.load().role;
+    let mx = latest.load();
+    let milters = mx.milter_session(role);
+    driver::serve(service, connection, MxPolicy { latest, mx, role, milters, client_name: None }).await;
+}
+
+impl Mx {
+    fn milter_session(&self, role: Role) -> MilterSession {
+        // Milters are not used for LMTP, because the sending program has already checked the mail.
+        if role == Role::Mx { self.milters.session() } else { Milters::default().session() }
+    }
 }
 
 struct MxPolicy {
+    latest: Live<Mx>,
+    /// What `latest` was at MAIL, so that one message meets one policy.
     mx: Arc<Mx>,
     role: Role,
     milters: MilterSession,
@@ -87,6 +96,11 @@ impl Policy for MxPolicy {
 
     /// Accepts every sender that no milter refuses. The null reverse-path must be accepted (RFC 5321 §4.5.5).
     async fn check_sender(&mut self, peer: &Peer, transaction: &Transaction<Admission>) -> Result<(), Reply> {
+        let latest = self.latest.load();
+        if !Arc::ptr_eq(&latest, &self.mx) {
+            self.milters = latest.milter_session(self.role);
+            self.mx = latest;
+        }
         if self.mx.judge.trusts(peer.address.ip()) {
             return Ok(());
         }

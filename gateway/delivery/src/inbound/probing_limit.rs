@@ -7,7 +7,7 @@ use std::net::IpAddr;
 use sterna_gateway_net::source_key;
 use sterna_storage_auxiliary::counters::{COUNTER_LIFE, SharedCounters};
 use sterna_storage_kv::shards::Worker;
-use sterna_storage_types::OperationId;
+use sterna_storage_types::{Live, OperationId};
 
 use super::shared_counts::SharedCounts;
 
@@ -15,31 +15,32 @@ use super::shared_counts::SharedCounts;
 #[derive(Clone)]
 pub struct ProbingLimit {
     /// Number of unknown recipients at which a client must wait; 0 means no limit.
-    limit: u32,
+    limit: Live<u32>,
     /// For each client, the number of unknown recipients minus the number of valid recipients.
     sources: SharedCounts<IpAddr>,
 }
 
 impl ProbingLimit {
     /// Creates a limit with all counts at zero.
-    pub fn new(limit: u32) -> Self {
+    pub fn new(limit: impl Into<Live<u32>>) -> Self {
         // The label is part of stored keys: do not rename it.
         let id =
             |client: &IpAddr| OperationId::derived(&[b"unknown recipients", client.to_string().as_bytes()]);
-        Self { limit, sources: SharedCounts::new(COUNTER_LIFE, id) }
+        Self { limit: limit.into(), sources: SharedCounts::new(COUNTER_LIFE, id) }
     }
 
     /// Returns whether the client has tried too many unknown recipients.
     pub(super) fn is_reached(&self, client: IpAddr) -> bool {
-        self.limit > 0
-            && self.sources.find(&source_key(client)).is_some_and(|count| count.value() >= self.limit.into())
+        let limit = *self.limit.load();
+        limit > 0 && self.sources.find(&source_key(client)).is_some_and(|count| count.value() >= limit.into())
     }
 
     /// Counts a recipient. Returns `true` if the client has just reached the limit.
     pub(super) fn record(&self, client: IpAddr, is_unknown: bool) -> bool {
+        let limit = *self.limit.load();
         let key = source_key(client);
         let count = match is_unknown {
-            _ if self.limit == 0 => return false,
+            _ if limit == 0 => return false,
             true => self.sources.entry(key),
             // A valid recipient never creates an entry, so most clients have none. It only lowers a count.
             false => match self.sources.find(&key) {
@@ -48,12 +49,12 @@ impl ProbingLimit {
             },
         };
         count.add(if is_unknown { 1 } else { -1 });
-        is_unknown && count.value() == i64::from(self.limit)
+        is_unknown && count.value() == i64::from(limit)
     }
 
-    /// Returns the worker that shares the counts with other nodes; `None` if there is no limit.
-    pub fn worker(&self, counters: &SharedCounters) -> Option<Worker> {
-        (self.limit > 0).then(|| self.sources.clone().worker(counters.clone()))
+    /// Returns the worker that shares the counts with other nodes.
+    pub fn worker(&self, counters: &SharedCounters) -> Worker {
+        self.sources.clone().worker(counters.clone())
     }
 }
 

@@ -10,7 +10,7 @@ use sterna_gateway_net::ip_network::{network_key, source_key};
 use sterna_gateway_smtp::codec::{EnhancedCode, Reply, ReversePath};
 use sterna_storage_auxiliary::counters::SharedCounters;
 use sterna_storage_kv::shards::Worker;
-use sterna_storage_types::{OperationId, Timestamp};
+use sterna_storage_types::{Live, OperationId, Timestamp};
 
 use super::shared_counts::SharedCounts;
 use crate::deliver::metrics;
@@ -18,18 +18,19 @@ use crate::deliver::metrics;
 const HOUR_MS: i64 = 60 * 60 * 1000;
 
 /// The configured rate limits. Clones share the counts.
-#[derive(Clone, Default)]
+#[derive(Clone)]
 pub struct RateLimits {
-    limits: Vec<Limit>,
+    config: Live<MessagesPerHour>,
+    /// Each scope has its own cache of counts, so that a client cannot evict the count for its IP address by filling
+    /// the cache with many sender addresses.
+    counts: [SharedCounts<OperationId>; 4],
 }
 
-/// One limit. Each limit has its own cache of counts, so that a client cannot evict the count for its IP
-/// address by filling the cache with many sender addresses.
-#[derive(Clone)]
-struct Limit {
+/// One limit that is set.
+struct Limit<'a> {
     scope: Scope,
     messages: u32,
-    counts: SharedCounts<OperationId>,
+    counts: &'a SharedCounts<OperationId>,
 }
 
 /// The property by which a limit groups messages.
@@ -87,33 +88,39 @@ impl Scope {
 
 impl RateLimits {
     /// Creates the limits with all counts at zero.
-    pub fn new(config: &MessagesPerHour) -> Self {
+    pub fn new(config: Live<MessagesPerHour>) -> Self {
+        let life = Duration::from_millis(HOUR_MS.cast_unsigned());
+        Self { config, counts: std::array::from_fn(|_| SharedCounts::new(life, |id| *id)) }
+    }
+
+    fn limits(&self) -> impl Iterator<Item = Limit<'_>> {
+        let config = self.config.load();
         let all = [
             (Scope::Client, config.client),
             (Scope::Network, config.network),
             (Scope::Sender, config.sender),
             (Scope::SenderDomain, config.sender_domain),
         ];
-        let life = Duration::from_millis(HOUR_MS.cast_unsigned());
-        let limit = |(scope, messages)| Limit { scope, messages, counts: SharedCounts::new(life, |id| *id) };
-        Self { limits: all.into_iter().filter(|(_, messages)| *messages > 0).map(limit).collect() }
+        let all = all.into_iter().zip(&self.counts);
+        all.map(|((scope, messages), counts)| Limit { scope, messages, counts })
+            .filter(|limit| limit.messages > 0)
     }
 
     /// Returns whether no limit is set.
     pub(super) fn is_empty(&self) -> bool {
-        self.limits.is_empty()
+        self.limits().next().is_none()
     }
 
     /// Refuses a further message with `450 4.7.1` if a limit is reached.
     pub(super) fn check(&self, source: Source<'_>) -> Result<(), Reply> {
-        let is_reached = |limit: &&Limit| {
+        let is_reached = |limit: &Limit<'_>| {
             // Whether the sender is confirmed is known only after the message has arrived, so check both the
             // key for a confirmed sender and the key for an unconfirmed sender.
             let keys =
                 [true, false].into_iter().filter_map(|is_confirmed| limit.scope.key(source, is_confirmed));
             keys.filter_map(|key| limit.counts.find(&key)).any(|count| count.value() >= limit.messages.into())
         };
-        let Some(Limit { scope, messages, .. }) = self.limits.iter().find(is_reached) else { return Ok(()) };
+        let Some(Limit { scope, messages, .. }) = self.limits().find(is_reached) else { return Ok(()) };
         metrics::rate_limit_reached(scope.name());
         let next_hour =
             date::rfc5322(Timestamp::from_millis((source.now.as_millis() / HOUR_MS + 1) * HOUR_MS));
@@ -126,7 +133,7 @@ impl RateLimits {
 
     /// Counts a message.
     pub(super) fn record(&self, source: Source<'_>, is_sender_confirmed: bool) {
-        for limit in &self.limits {
+        for limit in self.limits() {
             if let Some(key) = limit.scope.key(source, is_sender_confirmed) {
                 limit.counts.entry(key).add(1);
             }
@@ -135,7 +142,7 @@ impl RateLimits {
 
     /// Returns the workers that share the counts with other nodes.
     pub fn workers(&self, counters: &SharedCounters) -> Vec<Worker> {
-        self.limits.iter().map(|limit| limit.counts.clone().worker(counters.clone())).collect()
+        self.counts.iter().map(|counts| counts.clone().worker(counters.clone())).collect()
     }
 }
 
@@ -206,7 +213,7 @@ mod tests {
                 "sender domain",
             ),
         ] {
-            let limits = RateLimits::new(&config);
+            let limits = RateLimits::new(config.into());
             assert_eq!(
                 [first, first].map(|from| send(&limits, from, true, HALF_PAST)),
                 [None, None],
@@ -219,12 +226,13 @@ mod tests {
             assert_eq!(send(&limits, other, true, HALF_PAST), None, "{name}");
             assert_eq!(send(&limits, same, true, HALF_PAST + 1800), None, "{name}: the next hour");
         }
-        assert!(RateLimits::new(&none).is_empty());
+        assert!(RateLimits::new(none.into()).is_empty());
     }
 
     #[test]
     fn forger_does_not_use_up_senders_limit() {
-        let limits = RateLimits::new(&MessagesPerHour { sender: 1, sender_domain: 1, ..Default::default() });
+        let limits =
+            RateLimits::new(MessagesPerHour { sender: 1, sender_domain: 1, ..Default::default() }.into());
         let forger = ("192.0.2.1", "ann@a.example");
         let genuine = ("198.51.100.1", "ann@a.example");
         assert_eq!(send(&limits, forger, false, HALF_PAST), None);
@@ -237,11 +245,12 @@ mod tests {
     #[tokio::test]
     async fn messages_are_counted_over_all_nodes() {
         let counters = SharedCounters::new(Database::new(MemoryEngine::new()));
-        let nodes = [(); 2].map(|()| RateLimits::new(&MessagesPerHour { client: 4, ..Default::default() }));
+        let nodes =
+            [(); 2].map(|()| RateLimits::new(MessagesPerHour { client: 4, ..Default::default() }.into()));
         let from = ("192.0.2.1", "ann@a.example");
         for node in &nodes {
             assert_eq!([from, from].map(|from| send(node, from, true, HALF_PAST)), [None, None]);
-            node.limits[0].counts.share_once(&counters).await.expect("shared");
+            node.counts[0].share_once(&counters).await.expect("shared");
         }
         assert!(send(&nodes[1], from, true, HALF_PAST).is_some());
     }

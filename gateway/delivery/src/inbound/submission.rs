@@ -23,7 +23,7 @@ use sterna_gateway_smtp::session::{
 use sterna_gateway_smtp::{Peer, Policy};
 use sterna_storage_directory::{Account, Tenure};
 use sterna_storage_mail::submissions::NewSubmission;
-use sterna_storage_types::{AccountId, Address, DomainName, QueueId, Result as StorageResult, boxed};
+use sterna_storage_types::{AccountId, Address, DomainName, Live, QueueId, Result as StorageResult, boxed};
 
 use super::acceptor::Acceptor;
 use super::blocked_senders;
@@ -88,10 +88,12 @@ pub struct Submission {
 
 /// Serves one connection to port 587 or 465.
 #[boxed]
-pub async fn serve(service: ServerContext, submission: Arc<Submission>, connection: Connection) {
-    let host = service.config.host_name.clone();
+pub async fn serve(service: ServerContext, latest: Live<Submission>, connection: Connection) {
+    let host = service.config.load().host_name.clone();
+    let submission = latest.load();
     let milters = submission.milters.session();
     let policy = SubmissionPolicy {
+        latest: Some(latest),
         shared: submission,
         host,
         account: None,
@@ -199,6 +201,8 @@ impl Submission {
 }
 
 pub(super) struct SubmissionPolicy {
+    /// The source of `shared` at each MAIL; `None` for a single message.
+    latest: Option<Live<Submission>>,
     shared: Arc<Submission>,
     host: String,
     account: Option<Arc<Account>>,
@@ -254,6 +258,12 @@ impl Policy for SubmissionPolicy {
     }
 
     async fn check_sender(&mut self, peer: &Peer, transaction: &Transaction<Admission>) -> Result<(), Reply> {
+        if let Some(latest) =
+            self.latest.as_ref().map(Live::load).filter(|one| !Arc::ptr_eq(one, &self.shared))
+        {
+            self.milters = latest.milters.session();
+            self.shared = latest;
+        }
         let directory = self.shared.recipients.directory();
         let known = self.account.as_ref().ok_or(LOGIN_FIRST)?;
         let account = match self.validity(known).await {
@@ -344,6 +354,7 @@ impl SubmissionPolicy {
         let milters = shared.milters.session();
         let host = host.to_owned();
         Self {
+            latest: None,
             shared,
             host,
             account: Some(account),
@@ -419,7 +430,7 @@ impl SubmissionPolicy {
                 Some(resent::judge(directory, &self.shared.policy, &domains).await.map_err(|_| TRY_AGAIN)?);
         }
         if let Acceptor::Deliverer(deliverer) = &self.shared.acceptor
-            && let Some(checks) = deliverer.domain_checks()
+            && let Some(checks) = &deliverer.domain_checks()
         {
             let advisor = self.shared.advisor.as_ref().filter(|_| author.named == NamedAuthors::Own);
             other_domains::check(checks, advisor, directory, author.address.domain(), &mut message)

@@ -2,7 +2,6 @@
 //! after many wrong passwords.
 
 use parking_lot::Mutex;
-use sterna_gateway_login::password_file;
 use sterna_gateway_smtp::client::ClientCredentials;
 use sterna_storage_types::{Backoff, Secret};
 use tokio::time::Instant;
@@ -32,11 +31,11 @@ impl RelayLogin {
     /// Reads the password and returns the credentials. While the login is in backoff, returns the reason for
     /// the last failure instead. A changed password ends the backoff.
     pub(super) async fn credentials(&self) -> Result<ClientCredentials, String> {
-        let file = &self.config.password_file;
-        let password = match password_file::read(file).await {
+        let source = &self.config.password;
+        let password = match source.read().await {
             Ok(password) => password,
             Err(error) => {
-                let reason = format!("cannot read the password from {}: {error}", file.display());
+                let reason = format!("cannot read the password from {source}: {error}");
                 self.record_failure(None, &reason);
                 return Err(reason);
             }
@@ -73,24 +72,27 @@ impl RelayLogin {
         let until = now + backoff.next_delay();
         *failed = Some(FailedLogin { password, reason: reason.to_owned(), until, backoff });
         let login = &self.config.name;
-        let file = self.config.password_file.display();
+        let source = &self.config.password;
         // Meaning: the relay host refused the login, or the password cannot be read (see `reason`). No mail
         // is returned to its sender. The next login is tried after a backoff of 30 seconds to 15 minutes, or
         // earlier if the password changes.
-        // Remedy: correct `login` or the password file.
-        tracing::warn!(login, password_file = %file, reason, "login at the relay host failed, mail deferred");
+        // Remedy: correct `login` or the password.
+        tracing::warn!(login, password_file = %source, reason, "login at the relay host failed, mail deferred");
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use sterna_gateway_login::PasswordSource;
+
     use super::*;
 
     #[tokio::test]
     async fn new_password_ends_login_backoff() {
         let folder = tempfile::tempdir().expect("a folder");
         let password_file = folder.path().join("password");
-        let login = RelayLogin::new(LoginConfig { name: "us".into(), password_file: password_file.clone() });
+        let password = PasswordSource::File(password_file.clone());
+        let login = RelayLogin::new(LoginConfig { name: "us".into(), password });
         let read = async || login.credentials().await.map(|found| found.password.expose().clone());
         let write = |text: &str| std::fs::write(&password_file, text).expect("written");
         assert!(read().await.is_err_and(|reason| reason.contains("No such file")));

@@ -6,6 +6,7 @@ use std::path::PathBuf;
 use std::str::FromStr;
 
 use serde::Deserialize;
+use sterna_gateway_login::PasswordSource;
 use sterna_gateway_smtp::codec::MailDomain;
 use sterna_storage_types::DomainName;
 
@@ -92,8 +93,8 @@ pub enum DkimSignatures {
 pub struct LoginConfig {
     /// Login name.
     pub name: String,
-    /// File that contains the password. Read for each connection, so that a change applies at once.
-    pub password_file: PathBuf,
+    /// The password. It is read for each connection, so that a change of its file applies at once.
+    pub password: PasswordSource,
 }
 
 /// When to use TLS with another server.

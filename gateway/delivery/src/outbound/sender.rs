@@ -6,7 +6,7 @@ use std::time::Duration;
 use sterna_gateway_net::dns::{Resolver, RouteError};
 use sterna_gateway_net::{Drain, TlsError};
 use sterna_gateway_smtp::codec::parameter::SenderTls;
-use sterna_storage_types::boxed;
+use sterna_storage_types::{Live, boxed};
 
 use super::bulk::{BulkMail, SenderPermit};
 use super::concurrency::{Busy, Concurrency, ConcurrencyLimits, DeliveryPermit};
@@ -144,15 +144,15 @@ impl Outbound {
     }
 
     /// Closes connections that were idle for too long. When shutdown starts, closes all idle connections,
-    /// stops caching connections, and returns.
-    pub async fn close_idle_connections(self, drain: Drain) {
-        let connections = &self.inner.servers.connections;
-        let mut ticks = tokio::time::interval(connections.max_idle() / 2);
+    /// stops caching connections, and returns. The connections of a replaced sender close when it is dropped.
+    pub async fn close_idle_connections(outbound: Live<Self>, drain: Drain) {
+        let mut ticks = tokio::time::interval(outbound.load().inner.servers.connections.max_idle() / 2);
         loop {
             let is_last = tokio::select! {
                 () = drain.started() => true,
                 _ = ticks.tick() => false,
             };
+            let connections = &outbound.load().inner.servers.connections;
             let old = if is_last { connections.close() } else { connections.expired() };
             futures::future::join_all(old.into_iter().map(ClientConnection::quit)).await;
             if is_last {

@@ -349,7 +349,7 @@ async fn pooled_connection_closes_after_timeout_and_on_shutdown() {
         tokio::time::timeout(Duration::from_secs(60), said).await.expect("QUIT arrives within 60 s");
     };
     let drain = Drain::new();
-    drain.spawn(outbound.clone().close_idle_connections(drain.clone()));
+    drain.spawn(Outbound::close_idle_connections(outbound.clone().into(), drain.clone()));
     let begin = tokio::time::Instant::now();
     assert_eq!(run(&outbound, &["b@x.test"]).await, ["x.test"]);
     goodbyes(1).await;
@@ -596,7 +596,8 @@ async fn refused_relay_login_defers_mail() {
     std::fs::write(&password_file, "wrong\n").expect("written");
     let port = free_port().await;
     let mut route = relay("*", 2, port);
-    let login = LoginConfig { name: "us".into(), password_file: password_file.clone() };
+    let password = sterna_gateway_login::PasswordSource::File(password_file.clone());
+    let login = LoginConfig { name: "us".into(), password };
     route.relay.as_mut().expect("a relay host").login = Some(login);
     let (outbound, _zone) = with_routes(port, &[], vec![route]).await;
     let answers = Answers { offers: &["AUTH PLAIN"], password: Some("right"), ..Answers::default() };

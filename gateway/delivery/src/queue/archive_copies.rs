@@ -36,7 +36,7 @@ impl Worker {
         entries: &[ArchiveEntry],
     ) -> Result<()> {
         for ArchiveEntry { entry, key } in entries {
-            if served::record(tx, std::slice::from_ref(key), self.inner.schedule.give_up_after).await? {
+            if served::record(tx, std::slice::from_ref(key), self.schedule().give_up_after).await? {
                 reserve_queue_id(tx, entry).await?;
                 self.inner.parts.queue.put(tx, entry)?;
             }

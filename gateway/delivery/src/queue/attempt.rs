@@ -243,6 +243,7 @@ impl Worker {
     async fn check_and_mark(&self, entry: &Entry, envelope: &mut Envelope) -> Result<()> {
         let parts = &self.inner.parts;
         let checks = parts.deliverer.domain_checks();
+        let checks = checks.as_ref();
         further_domains::check(checks, &parts.directory, envelope, self.read_message(entry)).await?;
         marking::mark(&parts.directory, envelope).await
     }
@@ -373,7 +374,7 @@ impl Worker {
     async fn end_attempt(&self, claim: &Claim, envelope: Envelope, servers: &MailboxServers) {
         let next = self.next_attempt(claim, &envelope, servers);
         let age = self.inner.parts.queue.now().since(claim.entry.created);
-        let due = bounce::due_reports(&envelope, &self.inner.schedule, age);
+        let due = bounce::due_reports(&envelope, &self.schedule(), age);
         let mut reported = envelope.clone();
         bounce::mark_reported(&mut reported, &due);
         // Save the recipients' state first, because creating the DSN can be slow. If another node takes over

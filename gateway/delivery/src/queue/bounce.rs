@@ -108,8 +108,8 @@ impl Worker {
         // it is used for scheduling.
         let now = Timestamp::now();
         let due_at = parts.queue.now();
-        let facts =
-            ReportContext { host: &parts.outbound.config().host, now, schedule: &self.inner.schedule };
+        let outbound = parts.outbound.load();
+        let facts = ReportContext { host: &outbound.config().host, now, schedule: &self.schedule() };
         let Some(mut composed) = compose(envelope, due, &Bytes::from(message), &facts) else {
             return Ok(None);
         };
@@ -146,7 +146,8 @@ impl Worker {
     /// §3.1.1). The result is empty if there is no such domain.
     async fn sign_report(&self, report: Bytes) -> Result<String> {
         let parts = &self.inner.parts;
-        let mut name = parts.outbound.config().host.as_str();
+        let outbound = parts.outbound.load();
+        let mut name = outbound.config().host.as_str();
         loop {
             let Ok(domain) = name.parse::<DomainName>() else { return Ok(String::new()) };
             let signed =

@@ -259,9 +259,10 @@ impl Worker {
     ) -> Result<()> {
         let parts = &self.inner.parts;
         let octets = async { Ok((mailing.message.clone(), ())) };
-        further_domains::check(parts.deliverer.domain_checks(), &parts.directory, envelope, octets).await?;
+        further_domains::check(parts.deliverer.domain_checks().as_ref(), &parts.directory, envelope, octets)
+            .await?;
         let arrived = Original { sender: &original.sender, octets: &mailing.arrived };
-        blocked_senders::apply(parts.deliverer.blocked_senders(), arrived, envelope, 0).await
+        blocked_senders::apply(parts.deliverer.blocked_senders().as_ref(), arrived, envelope, 0).await
     }
 
     /// Loads the message in the form that members get.
@@ -325,7 +326,8 @@ impl Worker {
         };
         let copy =
             if message.len() >= OFFLOAD_FROM_OCTETS { budget::compute(compose).await } else { compose() };
-        let resolver = self.inner.parts.outbound.router().resolver();
+        let outbound = self.inner.parts.outbound.load();
+        let resolver = outbound.router().resolver();
         list_copy::fails_dmarc(resolver, copy.into(), list.address.domain(), Timestamp::now()).boxed().await
     }
 
@@ -385,7 +387,7 @@ impl Worker {
         let payload = page.original.payload();
         let archived = self.archive_entries(claim, page.archived)?;
         let commit = parts.database.run_once(OperationId::random(), async |tx| {
-            if !served::record(tx, page.served, self.inner.schedule.give_up_after).await? {
+            if !served::record(tx, page.served, self.schedule().give_up_after).await? {
                 return Ok(false);
             }
             for MemberEntry { entry, .. } in page.entries {

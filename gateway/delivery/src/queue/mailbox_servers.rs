@@ -134,11 +134,11 @@ impl Worker {
         sender: &ReversePath,
         recipient: &Recipient,
         servers: &MailboxServers,
-    ) -> &RetrySchedule {
+    ) -> RetrySchedule {
         match servers.destination(recipient) {
-            Some(_) => &self.inner.relay_schedule,
-            None if is_report_sender(sender) => &self.inner.report_schedule,
-            None => &self.inner.schedule,
+            Some(_) => self.schedule().for_mailbox_servers(),
+            None if is_report_sender(sender) => self.schedule().for_reports(),
+            None => self.schedule(),
         }
     }
 }

@@ -23,7 +23,7 @@ use super::worker::Worker;
 use crate::deliver::envelope::{DeliveryTarget, Envelope, RecipientState};
 use crate::deliver::group_delivery::ListCopy;
 use crate::deliver::{RecipientFailure, metrics, signatures};
-use crate::outbound::{Content, DeliveryRequest, DeliveryResult, Destination, RecipientResult};
+use crate::outbound::{Content, DeliveryRequest, DeliveryResult, Destination, Outbound, RecipientResult};
 use crate::tally::Party;
 use crate::trace::steps;
 
@@ -97,7 +97,9 @@ impl Worker {
         due: &DueRecipients,
         slot: Slot,
     ) -> bool {
-        let groups = self.groups(envelope, due);
+        // A destination names its route by a position, which is valid only in one sender.
+        let outbound = &*self.inner.parts.outbound.load();
+        let groups = Self::groups(outbound, envelope, due);
         if groups.is_empty() {
             return true;
         }
@@ -123,7 +125,7 @@ impl Worker {
             let positions = group.positions.clone();
             let edited = EditedHeader::of(envelope, &group);
             let copy = group.copy.clone();
-            let via = self.replacing_author(envelope, &group);
+            let via = Self::replacing_author(outbound, envelope, &group);
             let mut request = self.request(claim, envelope, group, content.clone());
             if let (Some(copy), Some(message)) = (copy, &list_message) {
                 request = match self.with_copy(request, &copy, message).await {
@@ -149,7 +151,7 @@ impl Worker {
         let total = requests.len();
         let mut running = stream::iter(requests)
             .map(|(positions, edited, via, request)| async move {
-                let delivery = self.deliver_group(request, edited, via).await;
+                let delivery = self.deliver_group(outbound, request, edited, via).await;
                 GroupResult { positions, delivery }
             })
             .buffer_unordered(QUEUE_GROUPS_PARALLEL);
@@ -166,8 +168,8 @@ impl Worker {
     }
 
     /// Returns the address that passes a message on to a group, if the group's route takes no foreign author.
-    fn replacing_author(&self, envelope: &Envelope, group: &Group) -> Option<Address> {
-        if self.inner.parts.outbound.router().takes_foreign_authors(&group.destination) {
+    fn replacing_author(outbound: &Outbound, envelope: &Envelope, group: &Group) -> Option<Address> {
+        if outbound.router().takes_foreign_authors(&group.destination) {
             return None;
         }
         let forwarder = group.forwarded_by.as_ref().and_then(|address| address.parse().ok());
@@ -179,6 +181,7 @@ impl Worker {
     /// Delivers to one group. A changed header is built only now, so that few are in memory at once.
     async fn deliver_group(
         &self,
+        outbound: &Outbound,
         mut request: DeliveryRequest,
         edited: Option<EditedHeader>,
         via: Option<Address>,
@@ -205,13 +208,12 @@ impl Worker {
         if matches!(request.destination, Destination::MailboxServer { .. }) {
             Box::pin(self.add_relay_mark(&mut request)).await;
         }
-        self.inner.parts.outbound.deliver(&request).instrument(span("smtp", "delivery")).await
+        outbound.deliver(&request).instrument(span("smtp", "delivery")).await
     }
 
     /// Groups the recipients that can share a transaction because they have the same destination and get the
     /// same header. The size of a group is limited.
-    fn groups(&self, envelope: &Envelope, due: &DueRecipients) -> Vec<Group> {
-        let outbound = &self.inner.parts.outbound;
+    fn groups(outbound: &Outbound, envelope: &Envelope, due: &DueRecipients) -> Vec<Group> {
         let forwarders = envelope.forwarders();
         let mut by_destination: BTreeMap<_, Vec<usize>> = BTreeMap::new();
         for at in &due.positions {

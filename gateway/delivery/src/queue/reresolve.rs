@@ -106,7 +106,7 @@ impl Worker {
         // Remedy: see the lines on storage.
         tracing::warn!(id = %entry.id, %error, "recipient lookup failed, delivery postponed");
         let now = self.inner.parts.queue.now();
-        let first_backoff = self.inner.schedule.first_backoff;
+        let first_backoff = self.schedule().first_backoff;
         // Older mail follows the retry schedule, because the error may last.
         if now.since(entry.created) >= first_backoff {
             return Some((at, RecipientFailure::from(error).into_temporary()));

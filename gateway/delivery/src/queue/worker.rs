@@ -11,7 +11,7 @@ use sterna_storage_bodies::BodyStore;
 use sterna_storage_directory::Directory;
 use sterna_storage_kv::Database;
 use sterna_storage_mail::queue::{Claim, Queue};
-use sterna_storage_types::{Timestamp, boxed};
+use sterna_storage_types::{Live, Timestamp, boxed};
 use tokio::sync::mpsc::Receiver;
 use tokio::sync::{Mutex, Semaphore};
 use tokio::time::Instant;
@@ -87,7 +87,7 @@ pub struct WorkerParts {
     /// Delivers to local accounts.
     pub deliverer: Deliverer,
     /// Delivers to other servers.
-    pub outbound: Outbound,
+    pub outbound: Live<Outbound>,
     /// Meters the work on each entry, and limits the memory of messages that are read whole.
     pub budget: Budget,
     /// Runs the Sieve scripts of group members.
@@ -105,11 +105,7 @@ pub struct Worker {
 
 pub(super) struct Inner {
     pub(super) parts: WorkerParts,
-    pub(super) schedule: RetrySchedule,
-    /// Retry schedule for recipients on the mailbox server of a relay domain.
-    pub(super) relay_schedule: RetrySchedule,
-    /// Retry schedule for DMARC and TLS reports to other domains.
-    pub(super) report_schedule: RetrySchedule,
+    config: Live<WorkerConfig>,
     /// DKIM signers for reports.
     pub(super) signers: SignerCache,
     /// The key for the marks of relayed mail. It is read when it is first needed.
@@ -127,20 +123,14 @@ pub(super) struct Inner {
 
 #[boxed]
 impl Worker {
-    /// Creates a worker. It processes nothing until [`Self::run`] is called.
-    pub fn new(parts: WorkerParts, config: &WorkerConfig) -> Self {
-        let schedule = config.schedule();
-        let signers = SignerCache::default();
-        let relay_schedule = schedule.for_mailbox_servers();
-        let report_schedule = schedule.for_reports();
+    /// Creates a worker. It processes nothing until [`Self::run`] is called. It ignores changes of `entries`.
+    pub fn new(parts: WorkerParts, config: Live<WorkerConfig>) -> Self {
         let inner = Inner {
             parts,
-            schedule,
-            relay_schedule,
-            report_schedule,
-            signers,
+            signers: SignerCache::default(),
             relay_marks: std::sync::OnceLock::new(),
-            slots: Slots::new(config.entries.max(1)),
+            slots: Slots::new(config.load().entries.max(1)),
+            config,
             counting: Default::default(),
             created: Instant::now(),
             suspects_turn: Mutex::default(),
@@ -149,10 +139,15 @@ impl Worker {
         Self { inner: Arc::new(inner) }
     }
 
+    /// Returns the retry schedule.
+    pub(super) fn schedule(&self) -> RetrySchedule {
+        self.inner.config.load().schedule()
+    }
+
     /// Runs until shutdown starts. Each entry in progress is a task of `drain`, so that shutdown waits for
     /// it. Idle outbound connections are closed by another task of `drain`.
     pub async fn run(&self, drain: Drain) {
-        drain.spawn(self.inner.parts.outbound.clone().close_idle_connections(drain.clone()));
+        drain.spawn(Outbound::close_idle_connections(self.inner.parts.outbound.clone(), drain.clone()));
         drain.spawn_until_shutdown(downtime::make_up(self.inner.parts.queue.clone()));
         let permits = self.inner.slots.all.clone();
         let handed = self.inner.parts.deliverer.handoff().open();

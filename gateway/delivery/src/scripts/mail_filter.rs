@@ -209,7 +209,7 @@ impl MailFilter {
                 let sender = message.envelope.sender.clone();
                 let original = Original { sender: &sender, octets: &message.octets };
                 blocked_senders::apply(
-                    self.deliverer.blocked_senders(),
+                    self.deliverer.blocked_senders().as_ref(),
                     original,
                     &mut message.envelope,
                     before,
@@ -242,7 +242,8 @@ impl MailFilter {
     async fn check_and_mark(&self, message: &mut PreparedMessage) -> Result<()> {
         let PreparedMessage { envelope, octets, .. } = message;
         let octets = async { Ok((octets.clone(), ())) };
-        further_domains::check(self.deliverer.domain_checks(), &self.directory, envelope, octets).await?;
+        further_domains::check(self.deliverer.domain_checks().as_ref(), &self.directory, envelope, octets)
+            .await?;
         marking::mark(&self.directory, envelope).await
     }
 

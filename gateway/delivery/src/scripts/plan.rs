@@ -338,6 +338,7 @@ impl Plan<'_> {
         let change =
             || Bytes::from(apply_edits(envelope.added_header_in(header_domain).as_bytes(), octets, edits));
         let checks = self.deliverer.domain_checks();
+        let checks = checks.as_ref();
         let check = further_domains::object_to(checks, self.directory, envelope, others, compute(change));
         on_behalf_of(Payer::Account(self.account.id), copying(octets.len(), check)).await
     }

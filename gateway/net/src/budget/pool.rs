@@ -13,6 +13,7 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use parking_lot::Mutex;
+use sterna_storage_types::Live;
 use tokio::sync::Semaphore;
 
 use super::kept::{Kept, KeptShare};
@@ -40,7 +41,7 @@ pub struct Budget {
     pub(super) pools: Arc<Pools>,
     /// Networks in which many clients share an address. The limits for a single payer do not apply to them
     /// before login.
-    shared_sources: Arc<[Network]>,
+    shared_sources: Live<Vec<Network>>,
 }
 
 #[derive(Debug)]
@@ -89,18 +90,18 @@ impl Budget {
             processors: Processors::new(processors),
             shares: Mutex::default(),
         };
-        Self { pools: Arc::new(pools), shared_sources: Arc::default() }
+        Self { pools: Arc::new(pools), shared_sources: Live::default() }
     }
 
     /// Exempts clients in these networks from the limits for a single payer until they log in, because many
     /// of them share one IP address.
-    pub fn with_shared_sources(self, networks: Arc<[Network]>) -> Self {
+    pub fn with_shared_sources(self, networks: Live<Vec<Network>>) -> Self {
         Self { shared_sources: networks, ..self }
     }
 
     /// Returns the payer for a client that has not logged in.
     pub fn client(&self, address: IpAddr) -> Payer {
-        let is_shared = self.shared_sources.iter().any(|network| network.contains(address));
+        let is_shared = self.shared_sources.load().iter().any(|network| network.contains(address));
         let network = source_networks(address).last().filter(|_| !is_shared);
         network.map_or(Payer::Node, |(network, _)| Payer::Client(network))
     }

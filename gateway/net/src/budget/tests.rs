@@ -72,7 +72,7 @@ async fn failed_growth_keeps_existing_reservation() {
 #[tokio::test]
 async fn client_gets_quarter_of_large_memory() {
     let shared = ["192.0.2.0/24".parse().expect("a network")];
-    let budget = Budget::new(64 * MIB).with_shared_sources(shared.into());
+    let budget = Budget::new(64 * MIB).with_shared_sources(shared.to_vec().into());
     let reserve = async |client: &str, octets| {
         let payer = budget.client(client.parse().expect("an address"));
         budget.metered(payer, budget.reserve(octets, TIMEOUT)).await

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use axum::http::{HeaderMap, header};
 use sterna_gateway_login::Authenticator;
 use sterna_storage_directory::{Account, Directory, Domain, WebSession};
-use sterna_storage_types::{Result, boxed};
+use sterna_storage_types::{Live, Result, boxed};
 
 use super::secret::{SessionScope, SessionSecret};
 use super::validity::{is_old, is_temporary, is_valid, opens_mail};
@@ -18,7 +18,7 @@ pub struct BrowserSessions {
     /// Checks that LDAP or SQL still has their users.
     pub authenticator: Authenticator,
     /// Whether accounts may log in with a password.
-    pub allows_passwords: bool,
+    pub allows_passwords: Live<bool>,
 }
 
 /// A valid session.
@@ -45,7 +45,7 @@ impl BrowserSessions {
         let Some(session) = self.directory.web_session(secret.account, secret.id()).await? else {
             return Ok(None);
         };
-        if !self.allows_passwords && session.single_sign_on.is_none() {
+        if !*self.allows_passwords.load() && session.single_sign_on.is_none() {
             return Ok(None);
         }
         let found = self.directory.account_with_domain(secret.account).await?.found;

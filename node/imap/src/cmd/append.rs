@@ -54,7 +54,7 @@ pub(crate) async fn admit(
     }
     // The size of a message that consists of several parts (CATENATE) is known only later.
     let announced = literal.map_or(0, |literal| literal.octets);
-    if announced > context.imap.config.append_limit_octets {
+    if announced > context.imap.config.load().append_limit_octets {
         return Err(StatusResponse::too_big().into());
     }
     if announced == 0 && options.urls.is_none() {

@@ -84,7 +84,7 @@ pub(super) async fn write(
         let first = context.imap.store.first_recent(subject.mailbox, counters.uid_next).await?;
         recent = (counters.uid_next - first).min(counters.messages);
     }
-    let append_limit = context.imap.config.append_limit_octets;
+    let append_limit = context.imap.config.load().append_limit_octets;
     let names = context.session.enabled.names();
     let out = &mut *context.out.buffer;
     out.extend_from_slice(b"* STATUS ");

@@ -62,7 +62,7 @@ impl ImapConnection {
         let mut form = options.literal_form;
         let mut message = Vec::new();
         let mut repairs = Repairs::default();
-        let limit = self.imap.config.append_limit_octets;
+        let limit = self.imap.config.load().append_limit_octets;
         loop {
             for url in std::mem::take(&mut urls) {
                 // A part that is in memory is added without a wait.
@@ -135,7 +135,7 @@ impl ImapConnection {
     ) -> Result<(), CommandError> {
         let part = cmd::find_part(&mut self.command_context(tag), url).await?;
         let octets = message.len() as u64 + part.octets();
-        make_room(message, held, octets, self.imap.config.append_limit_octets).await?;
+        make_room(message, held, octets, self.imap.config.load().append_limit_octets).await?;
         part.read(message, &self.imap.budget).await
     }
 

@@ -252,9 +252,9 @@ impl ImapConnection {
 
     pub(super) fn command_deadline(&self) -> Instant {
         if self.session.state() == State::NotAuthenticated {
-            return self.opened + Duration::from_secs(self.imap.config.login_timeout_s);
+            return self.opened + Duration::from_secs(self.imap.config.load().login_timeout_s);
         }
-        let idle = Duration::from_secs(self.imap.config.idle_timeout_s);
+        let idle = Duration::from_secs(self.imap.config.load().idle_timeout_s);
         self.active + if self.input.is_empty() { idle } else { IMAP_COMMAND_TIMEOUT }
     }
 
@@ -295,7 +295,7 @@ impl ImapConnection {
         if self.output.is_empty() {
             return Ok(());
         }
-        let timeout = Duration::from_secs(self.imap.config.write_timeout_s);
+        let timeout = Duration::from_secs(self.imap.config.load().write_timeout_s);
         Output::new(&mut self.connection, &mut self.output, timeout).flush().await
     }
 
@@ -392,7 +392,7 @@ impl ImapConnection {
     /// Returns the context for running a command.
     pub(super) fn command_context<'c>(&'c mut self, tag: &'c str) -> CommandContext<'c> {
         self.is_reading = false;
-        let timeout = Duration::from_secs(self.imap.config.write_timeout_s);
+        let timeout = Duration::from_secs(self.imap.config.load().write_timeout_s);
         let out = Output::new(&mut self.connection, &mut self.output, timeout);
         CommandContext {
             session: &mut self.session,
@@ -446,7 +446,7 @@ impl ImapConnection {
             mechanisms: self.mechanisms(),
             is_compressed: self.connection.is_compressed(),
             may_start_tls: !self.connection.stream.is_tls() && self.imap.tls.is_some(),
-            append_limit_octets: self.imap.config.append_limit_octets,
+            append_limit_octets: self.imap.config.load().append_limit_octets,
         })
     }
 
@@ -496,7 +496,7 @@ impl ImapConnection {
         self.watches = None;
         self.opened = Instant::now();
         self.finish_command(tag, Ok(StatusResponse::ok("UNAUTHENTICATE completed")))?;
-        let timeout = Duration::from_secs(self.imap.config.write_timeout_s);
+        let timeout = Duration::from_secs(self.imap.config.load().write_timeout_s);
         Ok(self.connection.end_compression(&std::mem::take(&mut self.output), timeout).await?)
     }
 }

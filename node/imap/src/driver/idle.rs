@@ -20,11 +20,11 @@ pub(super) const RETRY: Duration = Duration::from_secs(1);
 impl ImapConnection {
     pub(super) async fn idle(&mut self, tag: &str) -> Result<(), CloseReason> {
         self.output.extend_from_slice(b"+ idling\r\n");
-        let deadline = Instant::now() + Duration::from_secs(self.imap.config.idle_timeout_s);
+        let deadline = Instant::now() + Duration::from_secs(self.imap.config.load().idle_timeout_s);
         if self.session.notify.is_some() {
             return Box::pin(self.idle_with_notifications(tag, deadline)).await;
         }
-        let interval = Duration::from_secs(self.imap.config.idle_notice_s);
+        let interval = Duration::from_secs(self.imap.config.load().idle_notice_s);
         let mut notice = Instant::now() + interval;
         let mut mailbox = self.open_mailbox();
         let mut changes = self.changes();

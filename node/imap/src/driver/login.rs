@@ -90,7 +90,7 @@ impl ImapConnection {
     /// Returns whether JMAP is public and accepts the credential. An app password can be limited to other
     /// protocols.
     async fn has_jmap_access(imap: &ImapContext, account: AccountId, credential: Credential) -> bool {
-        if imap.config.jmap_url.is_none() {
+        if imap.config.load().jmap_url.is_none() {
             return false;
         }
         let Credential::AppPassword(id) = credential else { return true };

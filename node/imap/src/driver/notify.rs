@@ -39,7 +39,7 @@ impl ImapConnection {
     ) -> Result<(), CloseReason> {
         let mut open = self.changes();
         let mut account = self.imap.directory.subscribe_to(self.session.account().id);
-        let interval = Duration::from_secs(self.imap.config.idle_notice_s);
+        let interval = Duration::from_secs(self.imap.config.load().idle_notice_s);
         let mut notice = (waiting == Waiting::Idle).then(|| Instant::now() + interval);
         let mut recheck = Instant::now() + IMAP_NOTIFY_RECHECK;
         let mut due = Vec::new();

@@ -127,7 +127,7 @@ async fn check_origin(
     next: Next,
 ) -> Response {
     let base = base(&context, is_public, request.headers());
-    match other_sites.refusal(request.headers(), &base, &context.config) {
+    match other_sites.refusal(request.headers(), &base, &context.config.load()) {
         Some(reason) => problem(StatusCode::FORBIDDEN, reason),
         None => next.run(request).await,
     }
@@ -169,7 +169,7 @@ async fn allow_other_sites(
     next: Next,
 ) -> Response {
     let is_preflight = request.method() == Method::OPTIONS;
-    let fields = cross_site::response_fields(&context.config, request.headers(), is_preflight);
+    let fields = cross_site::response_fields(&context.config.load(), request.headers(), is_preflight);
     let mut response =
         if is_preflight { StatusCode::NO_CONTENT.into_response() } else { next.run(request).await };
     response.headers_mut().extend(fields);
@@ -221,7 +221,7 @@ async fn authenticate(
     }
     let login = HttpLogin {
         authenticator: &context.services.authenticator,
-        trusted_networks: &context.config.trusted_networks,
+        trusted_networks: &context.config.load().trusted_networks,
         protocol: Protocol::Jmap,
         is_public,
     };
@@ -241,7 +241,8 @@ async fn authenticate(
 
 /// Returns this server's base URL, as the client addressed it.
 fn base(context: &JmapContext, is_public: bool, headers: &HeaderMap) -> String {
-    let host = requested_host(is_public, headers).unwrap_or(&context.config.host_name);
+    let config = context.config.load();
+    let host = requested_host(is_public, headers).unwrap_or(&config.host_name);
     let scheme = if is_secure(is_public, headers) { "https" } else { "http" };
     format!("{scheme}://{host}")
 }

@@ -54,7 +54,7 @@ async fn start(database: Database, folder: &TempDir) -> JmapContext {
         drain: drain.clone(),
         trace: Trace::default(),
     });
-    let submission = Arc::new(Submission {
+    let submission = sterna_storage_types::Live::new(Submission {
         authenticator: authenticator.clone(),
         recipients: RecipientResolver::new(directory.clone(), store.clone(), HOST.parse().expect("a name")),
         acceptor: deliverer.into(),

@@ -23,7 +23,7 @@ pub(crate) struct PrincipalIds {
 
 impl PrincipalIds {
     pub(crate) async fn of(context: &JmapContext, user: AccountId) -> Result<Self> {
-        if context.config.list_principals {
+        if context.config.load().list_principals {
             return Ok(Self { user, key: None });
         }
         let secret = context.services.directory.mail_secret().await?;

@@ -132,7 +132,7 @@ async fn update(request: &Request<'_>, id: &str, patch: Value) -> Result<String,
     if !invalid.is_empty() {
         return Err(SetError::invalid(invalid, "only undoStatus can be changed, and only to canceled"));
     }
-    if wanted && !request.context.services.submission.cancel(request.id(), id).await? {
+    if wanted && !request.context.services.submission.load().cancel(request.id(), id).await? {
         // Another request may have cancelled it since it was read.
         let record = request.store().submissions().records(request.id(), &[id]).await?.pop().flatten();
         if record.is_none_or(|record| record.undo != UndoStatus::Canceled) {
@@ -221,9 +221,9 @@ async fn create(
     let is_generated = envelope.is_none();
     let envelope =
         envelope.unwrap_or_else(|| generated(&ImapEnvelope::from_header(section), &identity_address));
-    if envelope.rcpt_to.len() > context.config.recipients {
+    if envelope.rcpt_to.len() > context.config.load().recipients {
         let error = SetError::new(ErrorType::TooManyRecipients, "the message has too many recipients");
-        return Err(error.with("maxRecipients", context.config.recipients));
+        return Err(error.with("maxRecipients", context.config.load().recipients));
     }
     let stored = serde_json::to_vec(&envelope).ok().filter(|text| text.len() <= SUBMISSION_ENVELOPE_OCTETS);
     let stored = stored.ok_or_else(|| SetError::invalid(["envelope"], "the envelope is too large"))?;
@@ -246,12 +246,9 @@ async fn create(
         if_position,
     };
     let outgoing = OutgoingMessage { sender, parameters, recipients, message, memory, submission };
-    let sent = context.services.submission.send(
-        &context.config.host_name,
-        request.peer,
-        request.account.clone(),
-        outgoing,
-    );
+    let service = context.services.submission.load();
+    let config = context.config.load();
+    let sent = service.send(&config.host_name, request.peer, request.account.clone(), outgoing);
     let id = Box::pin(sent).await.map_err(|error| refusal(error, &envelope.rcpt_to, is_generated))?;
     // The message is accepted, so the call succeeds even if its submission cannot be read.
     let mut created = submission_get::object(request, id).await.ok().flatten().unwrap_or_else(|| {

@@ -7,7 +7,7 @@ use reqwest::StatusCode;
 use reqwest::header::{AUTHORIZATION, CONTENT_ENCODING, CONTENT_TYPE};
 use sterna_gateway_net::guarded_http::{GuardedClient, PostError};
 use sterna_storage_kv::shards::FairSlots;
-use sterna_storage_types::{DomainId, boxed};
+use sterna_storage_types::{DomainId, Live, boxed};
 
 use super::encryption::{Keys, encrypt};
 use super::vapid::VapidKey;
@@ -23,7 +23,7 @@ const PUSH_DOMAIN_REQUESTS: usize = 128;
 /// Posts push messages. Cheap to clone.
 #[derive(Clone)]
 pub struct PushClient {
-    client: GuardedClient,
+    client: Live<GuardedClient>,
     requests: Arc<FairSlots>,
     key: Arc<VapidKey>,
     /// The watches of all subscriptions that this node serves.
@@ -57,7 +57,7 @@ pub enum PushError {
 #[boxed]
 impl PushClient {
     /// Creates a client that signs its requests with `key`.
-    pub fn new(client: GuardedClient, key: VapidKey) -> Self {
+    pub fn new(client: Live<GuardedClient>, key: VapidKey) -> Self {
         Self {
             watches: WatchLimit::new(PUSH_WATCHES),
             client,
@@ -74,7 +74,7 @@ impl PushClient {
     /// Checks whether messages may be sent to a URL, without connecting to it. The error gives the reason for
     /// a refusal.
     pub async fn check(&self, url: &str) -> Result<(), String> {
-        self.client.check(url).await
+        self.client.load().check(url).await
     }
 
     /// Posts a message for an account of `domain`. It is encrypted if the subscription has keys.
@@ -87,7 +87,8 @@ impl PushClient {
     ) -> Result<(), PushError> {
         let PushMessage { text, topic, is_urgent } = message;
         let _slot = self.requests.take(Some(domain)).await;
-        let post = self.client.post(url, |url, request| {
+        let client = self.client.load();
+        let post = client.post(url, |url, request| {
             let signed = self.key.authorization(url).ok_or_else(|| PostError::new("cannot sign"))?;
             let request = request.header(CONTENT_TYPE, "application/json");
             let mut request = request.header("TTL", PUSH_TTL.as_secs()).header(AUTHORIZATION, signed);
