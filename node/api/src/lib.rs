@@ -21,6 +21,7 @@ mod checks;
 pub mod client;
 mod cluster;
 mod collection;
+mod configuration;
 mod console_fields;
 mod damage;
 mod deleted;
@@ -70,6 +71,7 @@ mod statistics;
 mod sync;
 mod text;
 pub mod text_schemas;
+pub mod token_tls;
 mod trace;
 mod typed_address;
 mod webhook;
@@ -114,6 +116,10 @@ pub use collection::{
     CollectionKindView, CollectionShareChange, CollectionShareView, CollectionView, CollectionsQuery,
     ComponentView, DeletedExportQuery, DeletedObjectView, NewCollectionView, ObjectImportQuery,
     ObjectImportView, RestoredObjectView, ShareLevel, WiderShare,
+};
+pub use configuration::{
+    ConfigChange, ConfigChangedView, ConfigDifferenceView, ConfigNodeView, ConfigRevisionView,
+    ConfigRollback, ConfigSettingView, ConfigValueView, ConfigVariantView, ConfigView,
 };
 pub use console_fields::console_fields;
 pub use damage::{DamageAcceptance, DamageView, ScrubView, ScrubsView};

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use anyhow::{Context, bail};
 use sterna_gateway_delivery::backup_mx::PrimaryStores;
-use sterna_node_config::{Config, body_storage, cluster_key};
+use sterna_node_config::{Config, LiveConfig, body_storage, cluster_key};
 use sterna_storage_auxiliary::certificates::CertificateStore;
 use sterna_storage_auxiliary::spam::SpamStore;
 use sterna_storage_bodies::{BodyStore, BodyStoreConfig, Problem};
@@ -53,7 +53,8 @@ pub struct Stores {
 #[boxed]
 impl Stores {
     /// Opens all stores, and recovers the state that the previous run left behind.
-    pub async fn open(config: &Config, metadata: Metadata) -> anyhow::Result<Self> {
+    pub async fn open(live: &LiveConfig, metadata: Metadata) -> anyhow::Result<Self> {
+        let config = &*live.current();
         refuse_to_serve(config, &metadata.database).await?;
         let bodies = open_bodies(config, &metadata).await.context("opening the bodies")?;
         if metadata.database.is_external() {
@@ -92,7 +93,8 @@ impl Stores {
         // its state in the same transaction in which it last looks for servers, so this check detects the
         // migration.
         refuse_to_serve(config, &database).await?;
-        let directory = Directory::open_with(config_database.clone(), config.directory_config()).await;
+        let directory =
+            Directory::open_with(config_database.clone(), live.map(Config::directory_config)).await;
         let directory = directory.context("opening the directory")?.with_cluster_key(cluster_key.clone());
         let directory = directory.with_lease_check(lease_check);
         mail.use_groups_of(directory.clone());
@@ -166,6 +168,11 @@ pub struct Metadata {
 
 #[boxed]
 impl Metadata {
+    /// Opens the directory for reading the cluster's settings, on which the other stores depend.
+    pub async fn directory(&self) -> sterna_storage_types::Result<Directory> {
+        Ok(Directory::open(self.config.clone()).await?.with_cluster_key(self.cluster_key.clone()))
+    }
+
     /// Opens the databases of the configured engine. In a Raft cluster, waits for a quorum first.
     pub async fn open(config: &Config, cluster: Option<&Arc<ClusterNode>>) -> anyhow::Result<Self> {
         if let Some(cluster) = cluster {

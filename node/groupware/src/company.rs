@@ -57,7 +57,7 @@ fn token_of(head: &ListingHead) -> String {
 impl Groupware {
     /// Returns whether an account has the company's address book among its own.
     pub(crate) fn has_company_book(&self, account: &Account) -> bool {
-        self.config.list_principals && !account.shared
+        self.config.load().list_principals && !account.shared
     }
 
     /// Returns the directory's state, and the token if the store knows that state. Reads a few keys.
@@ -108,7 +108,7 @@ impl Groupware {
     /// Returns how full a company's address book is, in percent; 100 if addresses are missing from it.
     #[boxed]
     pub async fn company_book_percent(&self, domain: DomainId) -> sterna_storage_types::Result<usize> {
-        if !self.config.list_principals {
+        if !self.config.load().list_principals {
             return Ok(0);
         }
         let key = (domain, self.directory.listing_state(domain).await?);

@@ -61,7 +61,7 @@ impl Groupware {
                 let Some(account) = self.directory.account(id).await? else { return Ok(None) };
                 let is_colleague = self.directory.are_colleagues(user.domain, account.domain).await?;
                 let mut entry = ListingEntry::from(&*account);
-                let is_in_book = self.config.list_principals && entry.is_listed && is_colleague;
+                let is_in_book = self.config.load().list_principals && entry.is_listed && is_colleague;
                 if !is_in_book && account.id != user.id {
                     for detail in
                         [&mut entry.phone, &mut entry.mobile, &mut entry.title, &mut entry.department]
@@ -110,7 +110,7 @@ impl Groupware {
     /// Returns the accounts and groups that the user may list. With `list_principals` off, that is only its own.
     pub async fn principals(&self, user: AccountId) -> Result<Arc<Book>> {
         let user = self.account(user).await?;
-        if self.config.list_principals {
+        if self.config.load().list_principals {
             return self.company_book(user.domain).await;
         }
         let mut book = Book::new(user.domain);

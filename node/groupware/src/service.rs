@@ -11,7 +11,7 @@ use sterna_storage_groupware::{
 };
 use sterna_storage_kv::Transaction;
 use sterna_storage_mail::mailstore::Rights;
-use sterna_storage_types::{AccountId, Cache, DomainId, boxed};
+use sterna_storage_types::{AccountId, Cache, DomainId, Live, boxed};
 
 use crate::book::Book;
 use crate::error::{Error, Result};
@@ -62,7 +62,7 @@ pub struct Groupware {
     pub(crate) store: GroupwareStore,
     pub(crate) directory: Directory,
     pub(crate) budget: Budget,
-    pub(crate) config: GroupwareConfig,
+    pub(crate) config: Live<GroupwareConfig>,
     /// The companies' address books, by the directory's state and by their token.
     pub(crate) books: Cache<(DomainId, String, String), Arc<Book>>,
     /// How full they are, by the directory's state.
@@ -79,7 +79,7 @@ pub struct Groupware {
 #[boxed]
 impl Groupware {
     /// Creates the service.
-    pub fn new(services: GroupwareServices, config: GroupwareConfig) -> Self {
+    pub fn new(services: GroupwareServices, config: impl Into<Live<GroupwareConfig>>) -> Self {
         let GroupwareServices { store, directory, budget } = services;
         let books = Cache::builder()
             .max_capacity(CACHED_BOOKS_OCTETS)
@@ -91,7 +91,7 @@ impl Groupware {
             store,
             directory,
             budget,
-            config,
+            config: config.into(),
             books,
             book_percents: Cache::new(CACHED_BOOK_PERCENTS),
             book_octets: COMPANY_BOOK_OCTETS,
@@ -123,13 +123,13 @@ impl Groupware {
 
     /// Sets where changes of proxies are recorded.
     #[must_use]
-    pub fn with_proxy_log(self, proxy_log: Option<Arc<dyn ProxyLog>>) -> Self {
-        Self { proxy_log, ..self }
+    pub fn with_proxy_log(self, proxy_log: Arc<dyn ProxyLog>) -> Self {
+        Self { proxy_log: Some(proxy_log), ..self }
     }
 
     /// Returns whether calendars and contacts are on for an account: for all, or because it has used them.
     pub async fn is_enabled_for(&self, account: AccountId) -> Result<bool> {
-        Ok(self.config.has_calendars || self.store.is_used(account).await?)
+        Ok(self.config.load().has_calendars || self.store.is_used(account).await?)
     }
 
     /// Returns whether invitations go into an account's calendar. A room always has one.

@@ -12,6 +12,7 @@ pub mod doctor;
 pub mod domain_rules;
 pub mod folder_access;
 pub mod forwardings;
+pub mod guarded_client;
 pub mod host_records;
 pub mod log_views;
 mod published;

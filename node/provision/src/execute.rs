@@ -42,7 +42,7 @@ pub struct Outcome {
 /// Makes accounts and groups follow sources. Cheap to clone.
 #[derive(Clone)]
 pub struct Provisioner {
-    administration: Administration,
+    pub(crate) administration: Administration,
     audit: Option<Arc<dyn AuditLog>>,
 }
 

@@ -37,6 +37,6 @@ pub use changes::Plan;
 pub use details::SOURCE_DETAILS;
 pub use execute::{AuditLog, Outcome, Provisioner};
 pub use problem::{Problem, ProblemKind};
-pub use service::{SyncService, describe_metrics};
+pub use service::{SyncService, describe_metrics, ldap_sources};
 pub use source::{Entry, Guard, ListedSender, SenderRules, SyncSource, Wanted};
 pub use status::{finished_run, waiting_plan};

@@ -5,6 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use serde::de::IgnoredAny;
 use serde::{Deserialize, Deserializer, Serialize};
 use sterna_gateway_login::login_networks;
 use sterna_node_api::setting_forms::{self, Form};
@@ -18,6 +19,9 @@ use sterna_storage_types::DomainName;
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct DirectoryState {
+    /// The cluster's settings are no part of the directory, and are read separately.
+    #[serde(skip_serializing)]
+    pub config: Option<IgnoredAny>,
     pub settings: Option<SettingsState>,
     pub domains: BTreeMap<DomainName, DomainState>,
     /// The domain that each domain alias refers to.

@@ -14,6 +14,7 @@ use super::model::{AccountState, DirectoryState, DomainState, GroupState, Settin
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[allow(missing_docs, reason = "each is a table of the directory's state")]
 pub enum Kind {
+    Config,
     Settings,
     Domain,
     DomainAlias,
@@ -26,6 +27,7 @@ impl Kind {
     /// Returns its name in messages and in JSON.
     pub fn as_str(self) -> &'static str {
         match self {
+            Self::Config => "config",
             Self::Settings => "settings",
             Self::Domain => "domain",
             Self::DomainAlias => "domain alias",

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use metrics::{counter, describe_counter, describe_gauge, gauge};
 use sterna_node_api::{SyncPreviewView, SyncSourceView};
-use sterna_node_config::LdapSource;
+use sterna_node_config::{Config, LdapSection, LdapSource};
 use sterna_storage_auxiliary::sync_status::{SyncRun, SyncSourceStatus, SyncStore, WaitingPlan};
 use sterna_storage_directory::{LinkKind, Linked, SourceAge};
 use sterna_storage_kv::Watch;
@@ -53,6 +53,11 @@ pub fn describe_metrics() {
     describe_counter!(CHANGES, "Changes that this node has made for the LDAP source");
 }
 
+/// Returns the LDAP directories that accounts follow.
+pub fn ldap_sources(config: &Config) -> Vec<LdapSource> {
+    config.login.ldap.iter().filter_map(LdapSection::source).collect()
+}
+
 /// The sources of this installation; cheap to clone.
 #[derive(Clone)]
 pub struct SyncService(Arc<Inner>);
@@ -60,7 +65,6 @@ pub struct SyncService(Arc<Inner>);
 struct Inner {
     provisioner: Provisioner,
     store: SyncStore,
-    sources: Vec<LdapSource>,
     /// Held during a preview, which keeps a whole directory in memory.
     previewing: Mutex<()>,
 }
@@ -68,8 +72,8 @@ struct Inner {
 #[boxed]
 impl SyncService {
     /// Creates the service for the LDAP directories in this node's configuration.
-    pub fn new(provisioner: Provisioner, store: SyncStore, sources: Vec<LdapSource>) -> Self {
-        Self(Arc::new(Inner { provisioner, store, sources, previewing: Mutex::default() }))
+    pub fn new(provisioner: Provisioner, store: SyncStore) -> Self {
+        Self(Arc::new(Inner { provisioner, store, previewing: Mutex::default() }))
     }
 
     /// Returns the planner and executor for all sources.
@@ -85,7 +89,7 @@ impl SyncService {
     /// Lists the sources that are configured or have a status, sorted by name.
     pub async fn sources(&self) -> Result<Vec<SyncSourceView>> {
         let mut all = self.store().list().await?;
-        for source in &self.0.sources {
+        for source in self.all_configured() {
             if all.iter().all(|status| status.name != source.sync.name) {
                 all.push(SyncSourceStatus { name: source.sync.name.clone(), ..SyncSourceStatus::default() });
             }
@@ -154,7 +158,7 @@ impl SyncService {
             return Err(Error::Overloaded("another preview is being made".into()));
         };
         let Review { plan, summary, needs_approval } =
-            self.plan(ldap).await.map_err(|reason| Error::Invalid(reason.into()))?;
+            self.plan(&ldap).await.map_err(|reason| Error::Invalid(reason.into()))?;
         let problems = plan.concerns.iter().chain(&plan.problems).chain(&plan.left_out);
         Ok(SyncPreviewView {
             needs_approval,
@@ -165,19 +169,23 @@ impl SyncService {
 
     /// Returns a worker for each source. It runs the syncs if this node owns the source's shard, and publishes their
     /// status as metrics in any case.
-    pub fn workers(&self) -> Vec<Worker> {
-        let of_source = |place: usize| {
-            let schedule = Schedule { service: self.clone(), place, changed: None };
+    pub fn workers(&self, sources: Vec<LdapSource>) -> Vec<Worker> {
+        let of_source = |source| {
+            let schedule = Schedule { service: self.clone(), source, changed: None };
             Worker::new("directory_sync", CHECK_INTERVAL, Box::new(schedule))
                 .on_duty(Duty::DirectorySync)
                 .retrying_after(RETRY_DELAY)
                 .on_failure(FailureLog::Debug("cannot read or write the status of a sync, will retry"))
         };
-        (0..self.0.sources.len()).map(of_source).collect()
+        sources.into_iter().map(of_source).collect()
     }
 
-    fn configured(&self, name: &str) -> Result<&LdapSource> {
-        let source = self.0.sources.iter().find(|source| source.sync.name == name);
+    fn all_configured(&self) -> Vec<LdapSource> {
+        ldap_sources(&self.provisioner().administration.config.current())
+    }
+
+    fn configured(&self, name: &str) -> Result<LdapSource> {
+        let source = self.all_configured().into_iter().find(|source| source.sync.name == name);
         source.ok_or_else(|| Error::NotFound(format!("LDAP source {name}").into()))
     }
 
@@ -380,8 +388,7 @@ fn source_of(ldap: &LdapSource) -> SyncSource {
 /// The rounds of one source.
 struct Schedule {
     service: SyncService,
-    /// Position of the source among the configured ones.
-    place: usize,
+    source: LdapSource,
     /// Fires when the source's status changes.
     changed: Option<Watch>,
 }
@@ -389,7 +396,7 @@ struct Schedule {
 #[boxed]
 impl Work for Schedule {
     async fn round(&mut self, shards: &Shards) -> Result<shards::Outcome> {
-        let source = &self.service.0.sources[self.place];
+        let source = &self.source;
         let shard = Shard::of_job(&format!("directory sync {}", source.sync.name));
         let is_owner = shards.owned().contains(shard);
         let (outcome, changed) = tokio::select! {
@@ -402,6 +409,17 @@ impl Work for Schedule {
 
     async fn woken(&mut self) {
         wait_for_watch(self.changed.take(), RETRY_DELAY).await;
+    }
+
+    /// Voids the gauges of a source that has left the configuration, so that its alerts end.
+    async fn last_round(&mut self) -> Result<()> {
+        let name = &self.source.sync.name;
+        if self.service.configured(name).is_err() {
+            for metric in [LAST_SUCCESS, FAILED, WAITING, PROBLEMS] {
+                gauge!(metric, "source" => name.clone()).set(f64::NAN);
+            }
+        }
+        Ok(())
     }
 }
 

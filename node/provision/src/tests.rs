@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use proptest::prelude::*;
 use sterna_gateway_login::{Authenticator, LoginConfig};
 use sterna_node_api::GroupChange;
+use sterna_node_config::{Config, LiveConfig};
 use sterna_storage_bodies::{BodyStore, BodyStoreConfig};
 use sterna_storage_directory::{
     DetailsChange, Directory, GroupSenders, Holder, LinkKind, Linked, NewDomain, NewGroup, Occupant,
@@ -50,7 +51,7 @@ impl Fixture {
             mail: MailStore::new(database.clone(), bodies.clone(), MailStoreConfig::default()),
             queue: Queue::open(database, bodies, QueueConfig::default()).await.expect("opens"),
             authenticator: Authenticator::new(directory.clone(), &login).expect("valid costs"),
-            password_characters: 12,
+            config: LiveConfig::fixed(Config::default()),
         };
         let domain = address(0).domain().clone();
         directory.create_domain(NewDomain::named(domain.clone())).await.expect("created");

@@ -11,7 +11,7 @@ use sterna_node_driver::Permits;
 use sterna_node_driver::browser::{BrowserSessions, MailLogin, MailRefusal};
 use sterna_storage_directory::Directory;
 use sterna_storage_mail::mailstore::MailStore;
-use sterna_storage_types::AccountId;
+use sterna_storage_types::{AccountId, Live};
 
 use crate::rate_limit::RateLimit;
 
@@ -39,7 +39,7 @@ pub struct WebmailServices {
     /// Memory budget of all sessions of the node.
     pub budget: Budget,
     /// Loads images and unsubscribes; `None` in a trial copy, which must not reach other sites.
-    pub client: Option<GuardedClient>,
+    pub client: Option<Live<GuardedClient>>,
     /// Whether administrators can log in on the public port.
     pub has_public_console: bool,
 }

@@ -1,6 +1,7 @@
 //! The requests to other sites that a message asks for: its images, and unsubscribing (RFC 8058). The sender chooses
 //! the URLs, so they pass the same guard as webhooks.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use axum::Json;
@@ -59,11 +60,11 @@ fn refused(error: PostError) -> Problem {
 }
 
 /// Waits until the account may send another request.
-async fn admit<'w>(
-    webmail: &'w Webmail,
+async fn admit(
+    webmail: &Webmail,
     rate: &RateLimit,
     account: AccountId,
-) -> Result<(&'w GuardedClient, OwnedSemaphorePermit), Problem> {
+) -> Result<(Arc<GuardedClient>, OwnedSemaphorePermit), Problem> {
     let client = webmail.services.client.as_ref();
     let client = client.ok_or_else(|| failed("a trial copy sends no requests to other sites"))?;
     let too_many = || Problem::new(StatusCode::TOO_MANY_REQUESTS, "too many requests, try again in a minute");
@@ -71,7 +72,7 @@ async fn admit<'w>(
         return Err(too_many());
     }
     match timeout(WAIT, webmail.remote_requests.of(account).acquire_owned()).await {
-        Ok(Ok(permit)) => Ok((client, permit)),
+        Ok(Ok(permit)) => Ok((client.load(), permit)),
         _ => Err(too_many()),
     }
 }
@@ -86,7 +87,7 @@ pub(crate) async fn image(
     let webmail = &*port.webmail;
     let (client, _permit) = admit(webmail, &webmail.images, login.account.id).await?;
     let image =
-        timeout(WEBMAIL_IMAGE_TIMEOUT, Box::pin(download(client, &webmail.services.budget, &url))).await;
+        timeout(WEBMAIL_IMAGE_TIMEOUT, Box::pin(download(&client, &webmail.services.budget, &url))).await;
     let image = image.map_err(|_| failed("the image took too long"))??;
     let media_type = raster_type(&image.octets).ok_or_else(|| failed("the file is not a raster image"))?;
     Ok(([(header::CONTENT_TYPE, media_type)], Bytes::from_owner(image)).into_response())

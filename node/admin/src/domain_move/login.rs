@@ -152,7 +152,7 @@ impl OldUser {
             login: login_name(&source.login, address).unwrap_or_default(),
             known_as: None,
             proof,
-            authority: state.imports.settings.authority.clone(),
+            authority: state.imports.authority.clone(),
             target: Arc::new(target),
         }
     }

@@ -25,15 +25,18 @@ pub(crate) const MOVE_CONNECTIONS: u32 = 16;
 const IDLE_INTERVAL: Duration = Duration::from_secs(5);
 const BUSY_INTERVAL: Duration = Duration::from_millis(500);
 
+/// Returns the state with the present limits. A pass keeps those with which it has begun.
+type CurrentState = Box<dyn Fn() -> Arc<ImportState> + Send + Sync>;
+
 /// Returns the worker.
-pub(crate) fn move_worker(state: Arc<ImportState>) -> Worker {
+pub(crate) fn move_worker(state: CurrentState) -> Worker {
     let passes = FairTasks::new(FairSlots::new(MOVE_NODE_PASSES, MOVE_CONNECTIONS as usize));
     let moves = Moves { state, runs: HashMap::new(), passes };
     Worker::new("domain_moves", IDLE_INTERVAL, Box::new(moves)).on_duty(Duty::DomainMoves)
 }
 
 struct Moves {
-    state: Arc<ImportState>,
+    state: CurrentState,
     runs: HashMap<DomainId, Run>,
     passes: Passes,
 }
@@ -48,7 +51,7 @@ impl Work for Moves {
         let is_own = |domain: &DomainId| owned.contains(Shard::of_job(&format!("move of domain {domain}")));
         // The passes of a lost shard end even if the store does not answer.
         self.runs.retain(|domain, _| is_own(domain));
-        let mut domains = self.state.domain_moves.unfinished().await?;
+        let mut domains = (self.state)().domain_moves.unfinished().await?;
         domains.retain(is_own);
         self.runs.retain(|domain, _| domains.contains(domain));
         for domain in domains {
@@ -87,9 +90,10 @@ impl Moves {
     }
 
     async fn advance(&mut self, id: DomainId) -> Result<()> {
-        let snapshot = self.state.domain_moves.find(id).await?;
+        let state = (self.state)();
+        let snapshot = state.domain_moves.find(id).await?;
         // The cleanup deletes the move of a deleted domain.
-        let Some((snapshot, domain)) = snapshot.zip(self.state.directory.domain_by_id(id).await?) else {
+        let Some((snapshot, domain)) = snapshot.zip(state.directory.domain_by_id(id).await?) else {
             self.runs.remove(&id);
             return Ok(());
         };
@@ -97,8 +101,8 @@ impl Moves {
         if run.generation != snapshot.job.generation {
             *run = Run::new(&snapshot.job);
         }
-        run.scan(&self.state, &domain, &snapshot).await?;
-        run.start_passes(&self.state, id, &snapshot.job, &mut self.passes);
+        run.scan(&state, &domain, &snapshot).await?;
+        run.start_passes(&state, id, &snapshot.job, &mut self.passes);
         Ok(())
     }
 }

@@ -77,7 +77,7 @@ pub(super) async fn identify(
     next: Next,
 ) -> Response {
     if let Some(given) = bearer_token(request.headers()) {
-        if listener == ListenerKind::Private && is_admin_token(given, &state.access.token) {
+        if listener == ListenerKind::Private && is_admin_token(given, &state.token) {
             return admit(Caller::Token, request, next).await;
         }
         if !state.has_roles(listener) && request.extensions().get::<ForTokens>().is_none() {

@@ -20,20 +20,28 @@ pub(super) struct Author {
 }
 
 impl Author {
+    /// Returns what the audit log calls the author.
+    pub(super) fn name(&self) -> String {
+        let address = self.caller.signed_in().map(|signed_in| signed_in.account.address.to_string());
+        address.unwrap_or_else(|| TOKEN_ACTOR.to_owned())
+    }
+
+    /// Returns an entry that has only its actor and client.
+    pub(super) fn entry(&self) -> RecordedChange {
+        RecordedChange { actor: self.name(), client: self.client.clone(), ..RecordedChange::default() }
+    }
+
     /// Stores a change in the name of the author. Many objects take several entries.
     pub(super) async fn record(&self, state: &ApiState, change: RecordedChange) {
-        let Some(audit) = &state.logs.audit else { return };
-        let actor = self.caller.signed_in().map(|signed_in| signed_in.account.address.to_string());
-        let actor = actor.unwrap_or_else(|| TOKEN_ACTOR.to_owned());
+        let Some(audit) = state.audit() else { return };
         for objects in change.objects.chunks(AUDIT_VALUES) {
             let entry = RecordedChange {
-                actor: actor.clone(),
-                client: self.client.clone(),
                 action: change.action.clone(),
                 summary: change.summary.clone(),
                 objects: objects.to_vec(),
                 values: change.values.clone(),
                 mail_access: change.mail_access,
+                ..self.entry()
             };
             store(audit, entry).await;
         }

@@ -60,4 +60,4 @@ pub use router::{dav_routes, jmap_routes, password_routes, public_routes, scim_r
 pub use server::serve_routes;
 pub use server::{EarlyApi, handler, monitoring_handler};
 pub use state::{ApiServices, ApiState, RegionState};
-pub use subjects::{AccessSettings, Logs, Maintenance, PublicEndpoints, SpamState};
+pub use subjects::{Logs, Maintenance, PublicEndpoints};

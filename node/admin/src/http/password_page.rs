@@ -101,7 +101,7 @@ async fn ask(
     match find(&state, &token, client.peer.ip(), accepted).await {
         Ok(link) => {
             let text = link.language.translate_count(
-                state.administration.password_characters,
+                state.administration.password_characters(),
                 "Choose a password of at least {count} character.",
                 "Choose a password of at least {count} characters.",
                 &[],
@@ -136,7 +136,7 @@ async fn submit(
     // Meaning: see [forgotten passwords](docs/admin/logins.md#forgotten-passwords).
     tracing::info!(%peer, account = %address, reset = link.is_reset, "password set with a link");
     let summary = if link.is_reset { "Resets a forgotten password" } else { "Sets the password with a link" };
-    if let Some(audit) = &state.logs.audit {
+    if let Some(audit) = state.audit() {
         let change = RecordedChange {
             actor: address.clone(),
             objects: vec![address.clone()],

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use futures::future::join_all;
 use serde_json::Value;
+use sterna_node_config::LiveConfig;
 use sterna_node_operations::audit_log::{RecordedChange, store};
 use sterna_node_provision::administration::Administration;
 use sterna_node_provision::plan::{Action, Step};
@@ -17,8 +18,9 @@ use super::state::ApiState;
 const CONCURRENT_ENTRIES: usize = 100;
 
 /// Returns a provisioner that records its changes in the audit log, unless that is off.
-pub fn provisioner(administration: Administration, audit: Option<TraceStore>) -> Provisioner {
-    Provisioner::new(administration, audit.map(|audit| Arc::new(SyncSourceAudit(audit)) as Arc<dyn AuditLog>))
+pub fn provisioner(administration: Administration, audit: TraceStore) -> Provisioner {
+    let audit = SyncSourceAudit { config: administration.config.clone(), store: audit };
+    Provisioner::new(administration, Some(Arc::new(audit)))
 }
 
 impl ApiState {
@@ -28,15 +30,21 @@ impl ApiState {
     }
 }
 
-struct SyncSourceAudit(TraceStore);
+struct SyncSourceAudit {
+    config: LiveConfig,
+    store: TraceStore,
+}
 
 #[boxed]
 impl AuditLog for SyncSourceAudit {
     async fn record(&self, actor: &str, steps: &[Step]) {
+        if !self.config.current().audit.is_on() {
+            return;
+        }
         for steps in steps.chunks(CONCURRENT_ENTRIES) {
             let mut writes = Vec::with_capacity(steps.len());
             for step in steps {
-                writes.push(Box::pin(store(&self.0, recorded(actor, step))));
+                writes.push(Box::pin(store(&self.store, recorded(actor, step))));
             }
             join_all(writes).await;
         }

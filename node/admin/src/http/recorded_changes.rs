@@ -81,7 +81,7 @@ pub(super) async fn record(
     request: Request,
     next: Next,
 ) -> Response {
-    let Some(audit) = route.state.logs.audit.clone() else { return next.run(request).await };
+    let Some(audit) = route.state.audit().cloned() else { return next.run(request).await };
     let is_read = matches!(*request.method(), Method::GET | Method::HEAD);
     let mail_access = request.extensions().get::<UsesMailAccess>().is_some();
     let is_own = request.extensions().get::<OwnObject>().is_some();

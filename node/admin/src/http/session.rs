@@ -164,7 +164,7 @@ pub(super) async fn enabled_account(state: &ApiState, id: AccountId) -> ApiResul
 /// either.
 ///
 /// The role from a provider's groups does not apply to a login by password, which would keep it after the user
-/// has left the groups, nor to a login at another provider.
+/// has left the groups, nor to a login at another provider, or at one that is no longer configured.
 ///
 /// A login by password has a role only with a second factor. A provider answers for the second factor of its logins.
 pub(super) async fn sign_in(state: &ApiState, account: Arc<Account>, proof: Proof) -> ApiResult<SignedIn> {
@@ -175,10 +175,15 @@ pub(super) async fn sign_in(state: &ApiState, account: Arc<Account>, proof: Proo
     let single_sign_on = session.and_then(|session| session.single_sign_on.as_ref());
     let parts = state.directory.admin_role_parts(account.id).await?;
     let has_roles = session.is_some_and(|session| !is_temporary(session)) && !proof.is_mail_session();
+    let is_configured = |provider: &str| state.authenticator.console_provider(provider).is_some();
     let role = match (session, single_sign_on) {
         (None, _) => state.authenticator.unattended_role(&parts, token_provider),
         (Some(_), _) if !has_roles => AdminRole::default(),
-        (Some(_), Some(login)) if !login.lacks_groups => parts.through(login.provider.as_deref()),
+        (Some(_), Some(login))
+            if !login.lacks_groups && login.provider.as_deref().is_none_or(is_configured) =>
+        {
+            parts.through(login.provider.as_deref())
+        }
         (Some(_), _) => parts.manual,
     };
     let limited = if has_roles && !role.is_any() { parts.limited } else { LimitedGrant::default() };

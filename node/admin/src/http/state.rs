@@ -11,6 +11,7 @@ use sterna_gateway_net::budget::Budget;
 use sterna_node_cluster::ClusterNode;
 use sterna_node_cluster::mail_hosts::{MailHostSource, MailHosts};
 use sterna_node_cluster::readiness::Readiness;
+use sterna_node_config::LiveConfig;
 use sterna_node_dav::DavContext;
 use sterna_node_driver::browser::BrowserSessions;
 use sterna_node_groupware::Groupware;
@@ -21,16 +22,18 @@ use sterna_node_provision::SyncService;
 use sterna_node_provision::administration::Administration;
 use sterna_node_webmail::Webmail;
 use sterna_storage_auxiliary::domain_moves::DomainMoveStore;
+use sterna_storage_auxiliary::spam::SpamStore;
+use sterna_storage_auxiliary::trace::TraceStore;
 use sterna_storage_bodies::BodyStore;
 use sterna_storage_directory::Directory;
 use sterna_storage_kv::shards::Worker;
-use sterna_storage_mail::mailstore::MailStore;
+use sterna_storage_mail::mailstore::{MailStore, max_stored_octets};
 use sterna_storage_mail::queue::Queue;
 use sterna_storage_types::{Result, Secret};
 use tokio::sync::watch;
 
 use super::recovery::Recovery;
-use super::subjects::{AccessSettings, Logs, Maintenance, PublicEndpoints, SpamState};
+use super::subjects::{Logs, Maintenance, PublicEndpoints};
 use crate::mail_imports::{ImportState, MailImports};
 
 /// State shared by all handlers. Dereferences to [`ApiServices`].
@@ -40,6 +43,8 @@ pub struct ApiState(Box<dyn Borrow<ApiServices> + Send + Sync>);
 
 /// The stores and services that many subjects use, and the state of each subject.
 pub struct ApiServices {
+    /// The running configuration of this node.
+    pub config: LiveConfig,
     /// Domains, accounts, aliases.
     pub directory: Directory,
     /// Checks and makes the changes of accounts, aliases and groups.
@@ -64,10 +69,6 @@ pub struct ApiServices {
     pub sync: SyncService,
     /// Memory budget of all sessions. Imported messages count against it too.
     pub budget: Budget,
-    /// Largest message that can be imported.
-    pub message_octets: u64,
-    /// Daily limit of recipients at other systems, for accounts without a limit of their own.
-    pub recipients_per_day: u32,
     /// This process as a cluster node, if it is one.
     pub cluster: Option<Arc<ClusterNode>>,
     /// The node's region.
@@ -84,14 +85,14 @@ pub struct ApiServices {
     pub domain_moves: DomainMoveStore,
     /// Webhooks.
     pub webhooks: sterna_node_operations::webhooks::Webhooks,
-    /// Authentication and access rules of the API.
-    pub access: AccessSettings,
+    /// The admin token. It grants access to everything.
+    pub token: Secret<String>,
     /// Recovery addresses and forgotten passwords; `None` in tests of the API.
     pub recovery: Option<Recovery>,
     /// Trace, audit log, reports and statistics.
     pub logs: Logs,
-    /// The spam filter.
-    pub spam: SpamState,
+    /// What the spam filter has learned.
+    pub spam: SpamStore,
     /// How others reach this installation.
     pub public: PublicEndpoints,
     /// Backups, merges, key rotation and moves.
@@ -113,11 +114,26 @@ impl ApiState {
     }
 
     /// Returns the worker that runs the moves of domains. It must run only in the primary region.
-    pub fn move_worker(&self) -> Worker {
-        crate::domain_move::worker::move_worker(self.importing())
+    pub fn move_worker(self: Arc<Self>) -> Worker {
+        crate::domain_move::worker::move_worker(Box::new(move || self.importing()))
     }
 
-    /// Returns what imports and moves use.
+    /// Returns the audit log, unless it is off.
+    pub(in crate::http) fn audit(&self) -> Option<&TraceStore> {
+        self.config.current().audit.is_on().then_some(&self.logs.audit)
+    }
+
+    /// Returns the size of the largest message that can be imported.
+    pub(in crate::http) fn message_octets(&self) -> u64 {
+        max_stored_octets(self.config.current().smtp.message_octets)
+    }
+
+    /// Returns whether the spam filter learns.
+    pub(in crate::http) fn learns(&self) -> bool {
+        self.config.current().policy.learns()
+    }
+
+    /// Returns what imports and moves use, with the present limits.
     pub(in crate::http) fn importing(&self) -> Arc<ImportState> {
         Arc::new(ImportState {
             directory: self.directory.clone(),
@@ -127,10 +143,10 @@ impl ApiState {
             queue: self.queue.clone(),
             bodies: self.bodies.clone(),
             budget: self.budget.clone(),
-            message_octets: self.message_octets,
+            message_octets: self.message_octets(),
             imports: self.imports.clone(),
             domain_moves: self.domain_moves.clone(),
-            spam: self.spam.policy.learns().then(|| self.spam.store.clone()),
+            spam: self.learns().then(|| self.spam.clone()),
         })
     }
 
@@ -139,7 +155,7 @@ impl ApiState {
         BrowserSessions {
             directory: self.directory.clone(),
             authenticator: self.authenticator.clone(),
-            allows_passwords: self.access.console_passwords,
+            allows_passwords: self.config.current().login.console_passwords.into(),
         }
     }
 
@@ -189,7 +205,7 @@ pub(in crate::http) struct AdminToken(pub(in crate::http) Secret<String>);
 
 impl FromRef<Arc<ApiState>> for AdminToken {
     fn from_ref(state: &Arc<ApiState>) -> Self {
-        Self(state.access.token.clone())
+        Self(state.token.clone())
     }
 }
 

@@ -2,36 +2,17 @@
 
 use std::sync::Arc;
 
-use sterna_gateway_checks::PolicyConfig;
-use sterna_gateway_checks::filters::FiltersConfig;
 use sterna_gateway_delivery::trace::Trace;
-use sterna_gateway_net::ip_network::Network;
 use sterna_node_cluster::ClusterNode;
 use sterna_node_cluster::keys::key_rotation::KeyRotation;
 use sterna_node_cluster::merge::region_merge::RegionMerge;
-use sterna_node_config::ScimSection;
 use sterna_node_operations::backups::BackupService;
 use sterna_node_operations::client_setup::ClientSetup;
-use sterna_node_operations::dns_advice::Senders;
-use sterna_node_operations::host_records::HostRecords;
 use sterna_storage_auxiliary::reports::ReportStore;
-use sterna_storage_auxiliary::spam::SpamStore;
 use sterna_storage_auxiliary::statistics::StatisticsStore;
 use sterna_storage_auxiliary::trace::TraceStore;
 use sterna_storage_transfer::migrate::online::OnlineMove;
-use sterna_storage_types::{DomainName, Secret};
-
-/// Authentication and access rules of the API.
-pub struct AccessSettings {
-    /// The admin token. It grants access to everything.
-    pub token: Secret<String>,
-    /// Networks from which accounts may log in without TLS. Logins from this machine never need TLS.
-    pub trusted_networks: Vec<Network>,
-    /// Whether accounts may log in with a password.
-    pub console_passwords: bool,
-    /// What SCIM providers may do.
-    pub scim: ScimSection,
-}
+use sterna_storage_types::DomainName;
 
 /// The records of what has happened.
 pub struct Logs {
@@ -39,36 +20,20 @@ pub struct Logs {
     pub trace: TraceStore,
     /// Adds to the trace what administrators do with queued messages.
     pub recorder: Trace,
-    /// The audit log of changes by administrators and users; `None` if the audit log is off.
-    pub audit: Option<TraceStore>,
+    /// The audit log of changes by administrators and users. Handlers use `ApiState::audit`.
+    pub audit: TraceStore,
     /// Reports received from other mail systems.
     pub reports: ReportStore,
     /// Counts of mail, and samples of queue and storage.
     pub statistics: StatisticsStore,
 }
 
-/// The spam filter that learns.
-pub struct SpamState {
-    /// What it has learned.
-    pub store: SpamStore,
-    /// The settings for mail from other servers.
-    pub policy: PolicyConfig,
-    /// The external filters.
-    pub filters: FiltersConfig,
-}
-
-/// The names, addresses and services under which others reach this installation.
+/// The names and services under which others reach this installation.
 pub struct PublicEndpoints {
     /// The server's host name.
     pub host_name: DomainName,
     /// Names for MX and SRV records, at least one.
     pub names: Vec<DomainName>,
-    /// Addresses for SPF records, in addition to the addresses of the hosts in the MX records.
-    pub addresses: Vec<Network>,
-    /// Whether the configuration says from which addresses mail leaves.
-    pub senders: Senders,
-    /// Optional DNS records for the server's own host names: addresses, PTR, CAA and TLSA.
-    pub host_records: HostRecords,
     /// Ports on which this installation accepts mail from other servers.
     pub mx_ports: Vec<u16>,
     /// Services for mail programs, with their ports, for SRV records.

@@ -2,6 +2,7 @@
 
 use std::collections::HashMap;
 use std::net::SocketAddr;
+use std::path::PathBuf;
 use std::sync::Arc;
 
 use anyhow::Context as _;
@@ -9,14 +10,13 @@ use parking_lot::Mutex;
 use sterna_gateway_net::budget::Payer;
 use sterna_gateway_net::dns::Resolver;
 use sterna_gateway_net::guarded_http::GuardedResolver;
-use sterna_gateway_net::ip_network::Network;
 use sterna_gateway_net::{Drain, client_tls};
-use sterna_node_config::{Config, ImportSection};
+use sterna_node_config::LiveConfig;
 use sterna_node_import::imap::{Destinations, Protocol};
 use sterna_storage_auxiliary::counters::SharedCounters;
 use sterna_storage_kv::Database;
 use sterna_storage_kv::shards::FairSlots;
-use sterna_storage_types::{AccountId, Cache, DomainId, ImportId, boxed};
+use sterna_storage_types::{AccountId, Cache, DomainId, ImportId, Live, boxed};
 
 use crate::stored_texts::StoredTexts;
 
@@ -43,7 +43,8 @@ type Running = Arc<Mutex<Vec<(Payer, DomainId)>>>;
 
 /// What the imports of a node share.
 pub struct MailImports {
-    pub(crate) settings: ImportSection,
+    /// The setting `import.authority`.
+    pub(crate) authority: Option<PathBuf>,
     pub(crate) counters: SharedCounters,
     pub(crate) drain: Drain,
     pub(crate) destinations: Arc<dyn Destinations>,
@@ -75,20 +76,20 @@ impl Drop for Slot {
 
 impl MailImports {
     /// Creates the service. Fails if the resolver or TLS cannot be set up.
-    pub fn new(config: &Config, database: Database, drain: Drain) -> anyhow::Result<Self> {
-        let settings = config.import.clone();
-        if let Some(authority) = &settings.authority {
+    pub fn new(config: &LiveConfig, database: Database, drain: Drain) -> anyhow::Result<Self> {
+        let authority = config.current().import.authority.clone();
+        if let Some(authority) = &authority {
             client_tls::verified(Some(authority.as_path())).context("reading import.authority")?;
         }
-        let dns = Resolver::new(&config.dns.dns_config(&config.outbound))?;
-        let resolver =
-            GuardedResolver::new(dns, settings.private_networks.clone(), "import.private_networks");
-        let listed = settings.private_networks.clone();
+        let dns = config.derive(
+            |config| config.outbound.ipv6,
+            |config| Ok(Resolver::new(&config.dns.dns_config(&config.outbound))?),
+        )?;
         Ok(Self {
-            settings,
+            authority,
             counters: SharedCounters::new(database),
             drain,
-            destinations: Arc::new(Allowed { resolver, listed, is_trial: config.is_trial }),
+            destinations: Arc::new(Allowed { config: config.clone(), dns }),
             accepted_logins: Cache::new(ACCEPTED_LOGINS),
             login_turn: tokio::sync::Mutex::new(()),
             suspects_turn: tokio::sync::Mutex::new(()),
@@ -114,10 +115,8 @@ impl MailImports {
 
 /// The addresses to which imports may connect.
 struct Allowed {
-    resolver: GuardedResolver,
-    /// The setting `import.private_networks`, in which all ports are allowed.
-    listed: Vec<Network>,
-    is_trial: bool,
+    config: LiveConfig,
+    dns: Live<Resolver>,
 }
 
 #[boxed]
@@ -129,12 +128,17 @@ impl Destinations for Allowed {
         port: u16,
         public_ports: &[u16],
     ) -> Result<Vec<SocketAddr>, String> {
-        if self.is_trial {
+        let config = self.config.current();
+        if config.is_trial {
             return Err("a trial copy contacts no other server".to_owned());
         }
-        let mut addresses = self.resolver.addresses(host).await.unwrap_or_default();
+        // All ports are allowed in these networks.
+        let listed = &config.import.private_networks;
+        let dns = Resolver::clone(&self.dns.load());
+        let resolver = GuardedResolver::new(dns, listed.clone(), "import.private_networks");
+        let mut addresses = resolver.addresses(host).await.unwrap_or_default();
         addresses.retain(|one| {
-            public_ports.contains(&port) || self.listed.iter().any(|network| network.contains(*one))
+            public_ports.contains(&port) || listed.iter().any(|network| network.contains(*one))
         });
         if addresses.is_empty() {
             let ports: Vec<String> = public_ports.iter().map(u16::to_string).collect();

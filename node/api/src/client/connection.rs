@@ -30,7 +30,7 @@ use super::requests;
 use super::streams::{ADMIN_ANSWER_OCTETS, MessageStream, Progress, parse};
 use crate::proof::{constant_time_eq, proof};
 use crate::routes::request::{Request, UntypedRequest};
-use crate::{LoginView, Page, ProgressLine, ProofView, SessionView};
+use crate::{LoginView, Page, ProgressLine, ProofView, SessionView, token_tls};
 
 /// Page size that the command-line client requests for listings.
 const CLI_PAGE_ITEMS: usize = 500;
@@ -47,11 +47,15 @@ pub struct Client {
 #[boxed]
 impl Client {
     /// Creates a client. `base` is a URL such as `http://127.0.0.1:8425`, without a slash at its end. HTTPS trusts the
-    /// system's CAs and those in the PEM file `authority`. Only the admin token may go to another machine by HTTP.
+    /// system's CAs, those in the PEM file `authority`, and the [key of the admin token](token_tls). Only the admin
+    /// token may go to another machine by HTTP.
     pub fn new(base: String, credential: Credential, authority: Option<&Path>) -> anyhow::Result<Self> {
         let url = base.parse::<Uri>().unwrap_or_default();
         let tls = match (url.scheme_str(), url.host()) {
-            (Some("https"), Some(_)) => client_tls::verified(authority)?,
+            (Some("https"), Some(_)) => match &credential {
+                Credential::AdminToken(token) => token_tls::client(token, client_tls::trusting(authority)?)?,
+                _ => client_tls::verified(authority)?,
+            },
             (Some("http"), Some(host)) => {
                 ensure!(
                     is_loopback(host) || matches!(credential, Credential::AdminToken(_)),
@@ -251,7 +255,7 @@ impl Client {
         match answer.with_context(|| Temporary(format!("no response from {}", self.base)))? {
             Err(error) if is_bad_certificate(&error) => Err(error).context(format!(
                 "the certificate of {} is not valid, so nothing was sent. Check the name in the URL, and name a private \
-                 CA with --server-authority",
+                 CA with --server-authority. A port of http.tls_listen needs the admin token of its server",
                 self.base
             )),
             answer => answer.with_context(|| {

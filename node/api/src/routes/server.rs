@@ -27,6 +27,35 @@ macro_rules! server_routes {
                     => installation::applied::change, Server, Always, unrecorded;
             }
 
+            /// The cluster stores these settings for all its nodes. A value in a node's file takes precedence on
+            /// that node. Secrets appear as `(sealed)`.
+            "Configuration" {
+                /// Shows the configuration of the cluster.
+                /// Also shows what each running node reports, and where the nodes differ.
+                config() -> ConfigView = GET "/config"
+                    => installation::configuration::show, Server, Free, also(&[Auditor]);
+
+                /// Changes the configuration of the cluster.
+                /// Waits for the nodes, for at most 2 seconds.
+                /// Errors: 400 for an invalid value, a path, or a setting that only a node's file may have; 403 for
+                /// a setting with `needs_token`, except with the admin token; 412 if one of the keys has changed
+                /// since `based_on`; 413 above 64 KiB of settings.
+                change_config() body(ConfigChange) -> ConfigChangedView = PATCH "/config"
+                    => installation::configuration::change, Server, Always, unrecorded;
+
+                /// Lists the revisions of the configuration.
+                /// The newest comes first. The last 100 are kept, and a page has at most 20.
+                config_history() query(PageQuery) -> Page<ConfigRevisionView> = GET "/config/history"
+                    => installation::configuration::history, Server, Free, also(&[Auditor]);
+
+                /// Rolls the configuration back.
+                /// Stores the values of an earlier revision as a new revision.
+                /// Errors: 403 if that changes a setting with `needs_token`, except with the admin token; 404 if the
+                /// revision is not kept; 412 if another request has changed the configuration meanwhile.
+                roll_back_config() body(ConfigRollback) -> ConfigChangedView = POST "/config/rollback"
+                    => installation::configuration::roll_back, Server, Always, unrecorded;
+            }
+
             "Audit log" {
                 /// Lists changes by administrators and users.
                 /// The newest entry comes first. Administrators of domains see the entries about their

@@ -93,14 +93,14 @@ async fn account_changes_page_through_own_and_company_cards() -> Result<()> {
 
 #[tokio::test]
 async fn unlisted_principals_need_their_whole_address() -> Result<()> {
-    let mut it = Fixture::new().await;
+    let it = Fixture::new().await;
     let [address, target] =
         ["robert@a.example", "bob@a.example"].map(|text| text.parse().expect("an address"));
     let alias = Alias { address, targets: vec![target] };
     it.directory.create_alias(&alias).await?;
     let bob = EntryKind::Person(it.bob);
     assert!(it.groupware.principals(it.ann).await?.entries().any(|entry| entry.kind == bob));
-    it.groupware.config.list_principals = false;
+    it.groupware.config.store(crate::GroupwareConfig { has_calendars: true, list_principals: false });
     assert!(it.groupware.principals(it.ann).await?.entries().all(|entry| entry.kind != bob));
     assert_eq!(it.groupware.principal_at(it.ann, &alias.address).await?.map(|entry| entry.kind), Some(bob));
     assert_eq!(it.titles(it.ann, AddressBook).await?, ["Contacts"]);

@@ -51,7 +51,7 @@ pub fn workers(backups: BackupService) -> Vec<Worker> {
         backups: backups.clone(),
         failed: None,
         was_due: false,
-        next_point: Instant::now(),
+        last_point: None,
         lacks_backup: false,
         extra_backup: None,
         awaits_point: false,
@@ -143,7 +143,8 @@ struct Schedule {
     backups: BackupService,
     failed: Option<Instant>,
     was_due: bool,
-    next_point: Instant,
+    /// When the last attempt at a restore point has begun.
+    last_point: Option<Instant>,
     /// Whether the last attempt at a restore point has found no backup that it can continue.
     lacks_backup: bool,
     /// When the last backup has ended that was made only to let restore points continue.
@@ -155,10 +156,12 @@ struct Schedule {
 impl Schedule {
     /// Adds a restore point if one is due.
     async fn add_point(&mut self) {
-        let now = Instant::now();
-        let Some(interval) = self.backups.point_interval().filter(|_| now >= self.next_point) else { return };
+        let Some(interval) = self.backups.point_interval() else { return };
         // The round that is nearest to the end of the interval makes the next one.
-        self.next_point = now + interval.saturating_sub(BACKUP_CHECK_INTERVAL / 2);
+        if self.last_point.is_some_and(|at| at.elapsed() + BACKUP_CHECK_INTERVAL / 2 < interval) {
+            return;
+        }
+        self.last_point = Some(Instant::now());
         match self.backups.add_point().await {
             Ok(PointOutcome::Made) => {
                 (self.lacks_backup, self.awaits_point) = (false, false);

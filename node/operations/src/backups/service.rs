@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use sterna_gateway_delivery::deliver::journal::is_archive_copy;
 use sterna_node_cluster::stores::Stores;
-use sterna_node_config::{BackupSection, Config, ScrubSection};
+use sterna_node_config::{BackupSection, LiveConfig};
 use sterna_storage_bodies::objects::ObjectSource;
 use sterna_storage_kv::damage_record::{DamageRecord, FINDINGS_PER_PLACE, Place};
 use sterna_storage_kv::shards::ShardSet;
@@ -53,9 +53,7 @@ pub(super) enum PointOutcome {
 }
 
 struct Inner {
-    config: BackupSection,
-    /// `None` if this node does not scrub the backups.
-    scrub: Option<ScrubSection>,
+    config: LiveConfig,
     stores: Stores,
     cluster_key: ClusterKey,
     /// Number of this node in its cluster.
@@ -76,15 +74,14 @@ impl BackupService {
     /// Creates the service. `node_id` is the number of this node in its cluster. `single_node` means that no
     /// other process uses the metadata.
     pub fn new(
-        config: &Config,
+        config: &LiveConfig,
         stores: Stores,
         cluster_key: ClusterKey,
         node_id: Option<u64>,
         single_node: bool,
     ) -> Self {
         Self(Arc::new(Inner {
-            config: config.backup.clone(),
-            scrub: config.scrubs_backups().then(|| config.scrub.clone()),
+            config: config.clone(),
             stores,
             cluster_key,
             node_id,
@@ -97,22 +94,26 @@ impl BackupService {
         }))
     }
 
+    fn settings(&self) -> BackupSection {
+        self.0.config.current().backup.clone()
+    }
+
     /// Returns the time between two automatic backups, or `None` if none are made.
     pub(crate) fn interval(&self) -> Option<Duration> {
-        let seconds = self.0.config.interval_seconds;
+        let seconds = self.settings().interval_seconds;
         (self.is_configured() && seconds > 0).then(|| Duration::from_secs(seconds))
     }
 
     /// Returns the time between two restore points, or `None` if none are made. Only automatic backups delete them.
     pub(super) fn point_interval(&self) -> Option<Duration> {
-        let config = &self.0.config;
+        let config = self.settings();
         let is_on = self.interval().is_some() && config.point_interval_seconds > 0 && !config.is_read_only;
         is_on.then(|| Duration::from_secs(config.point_interval_seconds))
     }
 
     /// Returns whether a bucket or folder for backups is configured.
     pub fn is_configured(&self) -> bool {
-        self.0.config.location().is_some()
+        self.settings().location().is_some()
     }
 
     /// Returns whether this node reads the metadata as well as any other: it has a replica, or no node has one.
@@ -123,7 +124,7 @@ impl BackupService {
 
     pub(super) async fn target(&self) -> Result<&BackupTarget> {
         let open = || async {
-            let target = open_target(&self.0.config, self.0.cluster_key.clone()).await?;
+            let target = open_target(&self.settings(), self.0.cluster_key.clone()).await?;
             Ok(if self.shares_work() { target.shared_by(self.0.origin) } else { target })
         };
         self.0.target.get_or_try_init(open).await
@@ -131,7 +132,7 @@ impl BackupService {
 
     /// Returns whether this node and others can take part in each other's backups and verifications.
     pub(super) fn shares_work(&self) -> bool {
-        !self.0.single_node && !self.0.config.is_read_only
+        !self.0.single_node && !self.settings().is_read_only
     }
 
     /// Does the open tasks of other nodes. If there are none, returns a watch for the next ones.
@@ -149,7 +150,7 @@ impl BackupService {
     }
 
     fn octets_per_second(&self) -> Option<u64> {
-        Some(self.0.config.octets_per_second).filter(|octets| *octets > 0)
+        Some(self.settings().octets_per_second).filter(|octets| *octets > 0)
     }
 
     /// Returns the state of the last backups, which all nodes share.
@@ -174,7 +175,8 @@ impl BackupService {
         min_interval: Option<Duration>,
         progress: &(dyn Fn(BackupProgress) + Send + Sync),
     ) -> Result<Option<BackupSummary>> {
-        let Inner { stores, node_id, single_node, running, config, .. } = &*self.0;
+        let Inner { stores, node_id, single_node, running, .. } = &*self.0;
+        let config = &self.settings();
         if config.is_read_only {
             return Err(Error::Invalid("a trial copy makes no backups".into()));
         }
@@ -238,7 +240,7 @@ impl BackupService {
     pub(super) async fn note_losses(&self, noted: &mut u64) -> Result<()> {
         let db = &self.0.stores.mail_db;
         let losses = data_loss::count(&mut db.begin()).await?;
-        if losses > *noted && !self.0.config.is_read_only && self.target().await?.note_losses(db).await? {
+        if losses > *noted && !self.settings().is_read_only && self.target().await?.note_losses(db).await? {
             *noted = losses;
         }
         Ok(())
@@ -255,7 +257,7 @@ impl BackupService {
             source,
             target,
             octets_per_second: self.octets_per_second(),
-            keep: self.0.config.keep_rule(),
+            keep: self.settings().keep_rule(),
             is_new_target: false,
             is_scheduled: true,
             progress: &|_| {},
@@ -315,15 +317,17 @@ impl BackupService {
     /// Does the next step of the scrub, which is kept in `scrub`. Returns whether another one should follow at once.
     /// Only repairs exclude backups. While a backup runs, they wait, and the scrub with them.
     pub(super) async fn scrub(&self, scrub: &mut Option<BackupScrub>) -> Result<bool> {
-        let Inner { scrub: Some(settings), stores, node_id, single_node, writing, .. } = &*self.0 else {
+        let Inner { config, stores, node_id, single_node, writing, .. } = &*self.0;
+        let config = config.current();
+        if !config.scrubs_backups() {
             return Ok(false);
-        };
+        }
         let scrub = match scrub {
             Some(scrub) => scrub,
             None => {
                 let config = BackupScrubConfig {
-                    interval: settings.interval(),
-                    octets_per_second: settings.octets_per_second,
+                    interval: config.scrub.interval(),
+                    octets_per_second: config.scrub.octets_per_second,
                     node_id: *node_id,
                     single_node: *single_node,
                 };

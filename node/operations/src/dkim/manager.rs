@@ -9,12 +9,12 @@ use sterna_gateway_net::budget;
 use sterna_gateway_net::dns::{AuthorityReach, DnsConfig, Resolver};
 use sterna_gateway_net::public_addresses::PublicAddresses;
 use sterna_node_api::DkimState;
-use sterna_node_config::{Config, DkimSection};
+use sterna_node_config::{Config, DkimSection, LiveConfig};
 use sterna_storage_directory::{
     Directory, DkimAlgorithm, DkimKey, DkimOrigin, DkimTask, DkimWork, Domain, InactiveKey, InactiveState,
 };
 use sterna_storage_kv::shards::FairSlots;
-use sterna_storage_types::{DomainId, DomainName, Error, Result, Timestamp};
+use sterna_storage_types::{DomainId, DomainName, Error, Live, Result, Timestamp};
 use tokio::sync::Mutex;
 use tokio::time::Instant;
 
@@ -44,12 +44,11 @@ const DKIM_MISSING_NAMES: usize = 20;
 #[derive(Clone)]
 pub struct KeyManager {
     directory: Directory,
-    settings: DkimSection,
+    config: LiveConfig,
     /// The resolver's settings.
-    pub dns: DnsConfig,
+    pub dns: Live<DnsConfig>,
     /// The zones that the server may change.
     pub zones: Zones,
-    reach: AuthorityReach,
     permits: Arc<FairSlots>,
     /// A lock for each domain that is being worked on.
     busy: Arc<parking_lot::Mutex<HashMap<DomainId, Weak<Mutex<()>>>>>,
@@ -85,19 +84,22 @@ fn unavailable(error: impl std::fmt::Display) -> Error {
     Error::Unavailable(error.to_string().into())
 }
 
+/// Returns where authoritative name servers may be asked.
+fn reach(config: &Config) -> AuthorityReach {
+    let primaries = config.dns.zone.iter().filter_map(|zone| zone.server.ip().to_string().parse().ok());
+    let networks = config.dkim.private_networks.iter().cloned().chain(primaries).collect();
+    let addresses = PublicAddresses::new(networks);
+    AuthorityReach { port: config.dkim.name_server_port, addresses, primary: None }
+}
+
 impl KeyManager {
     /// Takes the settings from the configuration.
-    pub fn new(config: &Config, directory: Directory) -> Self {
-        let dns = config.dns.dns_config(&config.outbound);
-        let primaries = config.dns.zone.iter().filter_map(|zone| zone.server.ip().to_string().parse().ok());
-        let networks = config.dkim.private_networks.iter().cloned().chain(primaries).collect();
-        let addresses = PublicAddresses::new(networks);
+    pub fn new(config: &LiveConfig, directory: Directory) -> Self {
         Self {
-            reach: AuthorityReach { port: config.dkim.name_server_port, addresses, primary: None },
             directory,
-            settings: config.dkim.clone(),
-            dns,
-            zones: Zones(config.dns.zone.clone()),
+            config: config.clone(),
+            dns: config.map(|config| config.dns.dns_config(&config.outbound)),
+            zones: Zones(config.current().dns.zone.clone()),
             permits: Arc::new(FairSlots::new(DKIM_PARALLEL_LOOKUPS, DKIM_PARALLEL_LOOKUPS / 2)),
             busy: Arc::default(),
         }
@@ -110,7 +112,7 @@ impl KeyManager {
 
     /// Returns a hash of the settings that decide when keys are rotated. It is empty if none are rotated.
     pub fn schedule_id(&self) -> Vec<u8> {
-        let DkimSection { rotation_seconds, rotate_without_zone, .. } = self.settings;
+        let DkimSection { rotation_seconds, rotate_without_zone, .. } = self.config.current().dkim;
         let names: Vec<&str> =
             self.zones.0.iter().flat_map(|zone| &zone.names).map(DomainName::as_str).collect();
         if rotation_seconds == 0 || (names.is_empty() && !rotate_without_zone) {
@@ -127,15 +129,15 @@ impl KeyManager {
 
     /// Returns the time until the schedule rotates the domain's keys. `now` is of the store clock.
     pub fn until_rotation(&self, domain: &Domain, now: Timestamp) -> Option<Duration> {
-        let period = Duration::from_secs(self.settings.rotation_seconds);
-        let applies =
-            self.is_automatic(domain) || (self.settings.rotate_without_zone && domain.relay.is_none());
+        let DkimSection { rotation_seconds, rotate_without_zone, .. } = self.config.current().dkim;
+        let period = Duration::from_secs(rotation_seconds);
+        let applies = self.is_automatic(domain) || (rotate_without_zone && domain.relay.is_none());
         rules::until_rotation(domain, period, now, Timestamp::now()).filter(|_| applies && !period.is_zero())
     }
 
     /// Returns until when a key is kept that is retired at `now`.
     pub fn retired_until(&self, now: Timestamp) -> Timestamp {
-        now.plus(Duration::from_secs(self.settings.retired_seconds))
+        now.plus(Duration::from_secs(self.config.current().dkim.retired_seconds))
     }
 
     /// Adds a pending key for each algorithm of the active keys, through `directory`, which may have a
@@ -243,10 +245,10 @@ impl KeyManager {
         task: &mut DkimTask,
     ) -> Result<Vec<KeyChange>> {
         let names = self.names(domain).await?;
-        let resolver = Resolver::new(&self.dns).map_err(unavailable)?;
+        let resolver = Resolver::new(&self.dns.load()).map_err(unavailable)?;
         let lookup = KeyLookup {
             resolver: &resolver,
-            reach: &self.reach,
+            reach: &reach(&self.config.current()),
             zones: &self.zones,
             domain,
             permits: &self.permits,

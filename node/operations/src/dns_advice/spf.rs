@@ -143,7 +143,7 @@ impl Merger<'_> {
                 false => added.extend(found.iter().map(|address| address_term(&address.to_string()))),
             }
         }
-        for network in self.survey.situation.networks {
+        for network in &self.survey.situation.networks {
             let first: Vec<IpAddr> = network.addresses().take(SPF_NETWORK_ADDRESSES).collect();
             if !self.allows(terms, &first).await? {
                 added.push(address_term(&network.to_string()));

@@ -11,7 +11,6 @@ use super::senders::Senders;
 use crate::published::{addresses, mail_hosts};
 
 /// What the server knows of a domain without DNS.
-#[derive(Clone, Copy)]
 pub struct Situation<'a> {
     /// The domain or domain alias.
     pub domain: &'a str,
@@ -20,11 +19,11 @@ pub struct Situation<'a> {
     /// The stage to advise on. By default, it follows from the MX records.
     pub stage: Option<DnsStage>,
     /// Addresses from which mail is sent, in addition to those of the mail hosts.
-    pub networks: &'a [Network],
+    pub networks: Vec<Network>,
     /// Whether these and the mail hosts' addresses are all.
     pub senders: Senders,
     /// The declared gateways.
-    pub gateways: &'a [GatewayConfig],
+    pub gateways: Vec<GatewayConfig>,
 }
 
 /// A domain, with its published MX records.
@@ -72,7 +71,7 @@ impl<'a> Survey<'a> {
 
     /// Takes the move as finished if the domain does not relay, and all its MX records name declared gateways.
     pub(super) async fn find_gateways(&mut self) {
-        let Situation { relays, stage, gateways, .. } = self.situation;
+        let Situation { relays, stage, ref gateways, .. } = self.situation;
         if relays || stage.is_some() || gateways.is_empty() || self.stage != DnsStage::Before {
             return;
         }

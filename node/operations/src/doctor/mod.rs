@@ -11,7 +11,7 @@
 //! and clock, and `caa` checks whether certificates can be issued. `order_states` reports their orders.
 //! `tokens` checks the expiry of API tokens, `damage` the record of damage, `time_zones` their age, and `ceilings`
 //! the fixed limits. `companies` points to domains that could be joined, and `protection` to filters that are missing.
-//! [`Checker`] combines these checks.
+//! `configuration` compares the settings of the nodes. [`Checker`] combines these checks.
 //! [`Doctor`] runs all checks and stores the result, `history` compares that result with the result of the
 //! previous run, and `schedule` starts a run each day.
 
@@ -22,6 +22,7 @@ mod caa;
 mod ceilings;
 mod checker;
 mod companies;
+mod configuration;
 mod damage;
 mod dkim_keys;
 mod domain;
@@ -58,6 +59,7 @@ pub use caa::DOCTOR_PARALLEL;
 pub use ceilings::Ceiling;
 pub use checker::{CheckSettings, Checker};
 pub use companies::check_companies;
+pub use configuration::{certificate_summary, check_configuration, config_differences, overrides_cluster};
 pub use damage::check_damage;
 pub use dkim_keys::{check_key_task, shows_pending_key};
 pub use domain_move::check_domain_move;

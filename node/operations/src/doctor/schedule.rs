@@ -6,7 +6,7 @@ use std::time::Duration;
 use metrics::{describe_gauge, gauge};
 use sterna_storage_auxiliary::doctor::LastRun;
 use sterna_storage_kv::shards::{FailureLog, Outcome, Shards, Work, Worker};
-use sterna_storage_types::{Error, Result, Timestamp, boxed};
+use sterna_storage_types::{Error, Live, Result, Timestamp, boxed};
 use tokio::sync::watch;
 
 use super::history::Tally;
@@ -71,19 +71,18 @@ impl Schedule {
     }
 }
 
-/// Returns the workers that publish the metrics, and that run the checks each day at `hour` unless it is `None`.
+/// Returns the workers that publish the metrics, and that run the checks each day at `hour` while it is not `None`.
 pub fn daily_workers(
     doctor: Arc<Doctor>,
     installation: Box<dyn Installation>,
-    hour: Option<u8>,
+    hour: Live<Option<u8>>,
 ) -> Vec<Worker> {
     publish(None, Tally::default());
     let publishing = Worker::calling("doctor_metrics", DOCTOR_CHECK_INTERVAL, doctor.clone(), |doctor, _| {
         Box::pin(publish_stored(doctor))
     })
     .on_failure(FailureLog::Debug("cannot read the result of doctor, will retry"));
-    let Some(hour) = hour else { return vec![publishing] };
-    let daily = Daily { doctor, installation, schedule: Schedule { hour, since: Timestamp::now() } };
+    let daily = Daily { doctor, installation, hour, since: Timestamp::now() };
     // The ports and the other nodes are not ready at the start.
     let running = Worker::new("doctor", DOCTOR_CHECK_INTERVAL, Box::new(daily))
         .waiting_first()
@@ -97,13 +96,16 @@ pub fn daily_workers(
 struct Daily {
     doctor: Arc<Doctor>,
     installation: Box<dyn Installation>,
-    schedule: Schedule,
+    hour: Live<Option<u8>>,
+    since: Timestamp,
 }
 
 #[boxed]
 impl Work for Daily {
     async fn round(&mut self, _: &Shards) -> Result<Outcome> {
-        match self.schedule.run_if_due(&self.doctor, &*self.installation, Timestamp::now()).await {
+        let Some(hour) = *self.hour.load() else { return Ok(Outcome::CAUGHT_UP) };
+        let schedule = Schedule { hour, since: self.since };
+        match schedule.run_if_due(&self.doctor, &*self.installation, Timestamp::now()).await {
             Ok(()) | Err(Error::Overloaded(_)) => Ok(Outcome::CAUGHT_UP),
             Err(error) => Err(error),
         }

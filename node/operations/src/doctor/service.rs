@@ -9,7 +9,7 @@ use sterna_node_api::finding::Finding;
 use sterna_storage_auxiliary::doctor::{Acceptance, DoctorStore, LastRun, SubjectFindings};
 use sterna_storage_kv::Lease;
 use sterna_storage_kv::lease::RENEW_INTERVAL;
-use sterna_storage_types::{DomainName, Error, Result, Timestamp, boxed};
+use sterna_storage_types::{DomainName, Error, Live, Result, Timestamp, boxed};
 use tokio::sync::watch;
 use tokio::time::Instant;
 
@@ -37,7 +37,7 @@ pub trait Installation: Send + Sync {
 /// Runs the checks and provides their stored results.
 pub struct Doctor {
     store: DoctorStore,
-    settings: CheckSettings,
+    settings: Live<CheckSettings>,
     node: Option<u64>,
     /// Locked during a run.
     lease: tokio::sync::Mutex<Lease>,
@@ -49,9 +49,14 @@ pub struct Doctor {
 impl Doctor {
     /// Creates the doctor. `node` is the number of this node in its cluster. `is_alone` means that no other
     /// process uses the store.
-    pub fn new(store: DoctorStore, settings: CheckSettings, node: Option<u64>, is_alone: bool) -> Arc<Self> {
+    pub fn new(
+        store: DoctorStore,
+        settings: impl Into<Live<CheckSettings>>,
+        node: Option<u64>,
+        is_alone: bool,
+    ) -> Arc<Self> {
         let lease = store.lease(node, is_alone).into();
-        Arc::new(Self { store, settings, node, lease, tally: parking_lot::Mutex::default() })
+        Arc::new(Self { store, settings: settings.into(), node, lease, tally: parking_lot::Mutex::default() })
     }
 
     /// Returns the store of results and acceptances. An acceptance records that an administrator has accepted
@@ -62,7 +67,7 @@ impl Doctor {
 
     /// Returns a new checker with an empty DNS cache.
     pub fn checker(&self) -> Result<Checker> {
-        Checker::new(&self.settings).map_err(|error| Error::Unavailable(error.to_string().into()))
+        Checker::new(&self.settings.load()).map_err(|error| Error::Unavailable(error.to_string().into()))
     }
 
     /// Returns the ids of the accepted findings.

@@ -8,14 +8,14 @@ use parking_lot::Mutex;
 use reqwest::header::{CONTENT_TYPE, USER_AGENT};
 use serde_json::json;
 use sterna_gateway_net::client_tls;
-use sterna_gateway_net::dns::Resolver;
 use sterna_gateway_net::guarded_http::{GuardedClient, PostError};
-use sterna_node_config::Config;
+use sterna_node_config::LiveConfig;
 use sterna_storage_auxiliary::webhooks::{Webhook, WebhookStore};
-use sterna_storage_types::{DomainId, Error, Timestamp};
+use sterna_storage_types::{DomainId, Error, Live, Timestamp};
 use tokio::sync::Notify;
 
 use super::message;
+use crate::guarded_client::guarded_client;
 
 /// Sends events to webhooks. Cheap to clone.
 #[derive(Clone)]
@@ -25,8 +25,8 @@ pub struct Webhooks {
     /// Notified when this node has made events due.
     pub due: Arc<Notify>,
     /// The clients are separate, so that a domain's webhook cannot reuse a connection into a private network.
-    of_server: GuardedClient,
-    of_domains: GuardedClient,
+    of_server: Live<GuardedClient>,
+    of_domains: Live<GuardedClient>,
     is_trial: bool,
     /// The domains for which this node is sending a test event.
     testing: Arc<Mutex<HashSet<Option<DomainId>>>>,
@@ -43,34 +43,26 @@ impl Drop for RunningTest<'_> {
 
 impl Webhooks {
     /// Creates the service. Fails if the resolver or TLS cannot be set up.
-    pub fn new(config: &Config, store: WebhookStore) -> anyhow::Result<Self> {
-        let settings = &config.webhooks;
-        let tls =
-            client_tls::verified(settings.authority.as_deref()).context("reading webhooks.authority")?;
-        let dns = Resolver::new(&config.dns.dns_config(&config.outbound))?;
+    pub fn new(config: &LiveConfig, store: WebhookStore) -> anyhow::Result<Self> {
+        let started = config.current();
+        let authority = started.webhooks.authority.as_deref();
+        let tls = client_tls::verified(authority).context("reading webhooks.authority")?;
+        let client = |setting, networks| guarded_client(config, tls.clone(), setting, networks);
         Ok(Self {
             store,
             due: Arc::default(),
-            of_server: GuardedClient::new(
-                dns.clone(),
-                &tls,
-                settings.private_networks.clone(),
-                "webhooks.private_networks",
-            )?,
-            of_domains: GuardedClient::new(
-                dns,
-                &tls,
-                settings.domain_private_networks.clone(),
-                "webhooks.domain_private_networks",
-            )?,
-            is_trial: config.is_trial,
+            of_server: client("webhooks.private_networks", |config| &config.webhooks.private_networks)?,
+            of_domains: client("webhooks.domain_private_networks", |config| {
+                &config.webhooks.domain_private_networks
+            })?,
+            is_trial: started.is_trial,
             testing: Arc::default(),
         })
     }
 
     /// Returns the client for the webhooks of a domain, or of the whole server.
-    pub fn client(&self, domain: Option<DomainId>) -> &GuardedClient {
-        if domain.is_some() { &self.of_domains } else { &self.of_server }
+    pub fn client(&self, domain: Option<DomainId>) -> Arc<GuardedClient> {
+        if domain.is_some() { &self.of_domains } else { &self.of_server }.load()
     }
 
     /// Signs and posts one event.
@@ -79,7 +71,8 @@ impl Webhooks {
             return Err(PostError::new("a trial copy contacts no other server"));
         }
         let secret = self.store.secret(webhook).map_err(PostError::new)?;
-        let post = self.client(webhook.id.domain()).post(&webhook.url, |_, request| {
+        let client = self.client(webhook.id.domain());
+        let post = client.post(&webhook.url, |_, request| {
             let request = request.header(CONTENT_TYPE, "application/json").header(USER_AGENT, "Sterna");
             let headers = message::headers(&secret, event, body).into_iter();
             Ok(headers

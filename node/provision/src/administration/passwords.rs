@@ -12,10 +12,15 @@ use crate::account_mail::settle;
 
 #[boxed]
 impl Administration {
+    /// Returns the length of the shortest password that may be set, in characters.
+    pub fn password_characters(&self) -> usize {
+        self.config.current().login.password_characters
+    }
+
     /// Refuses a guessable password. Only for one that a person has just chosen: a script cannot choose again. A short
     /// one is left to [`Self::hash_password`].
     pub fn check_chosen_password(&self, password: &str, address: &Address, name: &str) -> AdminResult<()> {
-        if password.chars().count() >= self.password_characters && is_guessable(password, address, name) {
+        if password.chars().count() >= self.password_characters() && is_guessable(password, address, name) {
             return Err(AdminError::invalid(
                 "the password is too easy to guess: use several unrelated words, and avoid your name, repeats and \
                  rows of the keyboard",
@@ -30,7 +35,7 @@ impl Administration {
         address: &Address,
         password: Secret<String>,
     ) -> AdminResult<StoredPassword> {
-        let least = self.password_characters;
+        let least = self.password_characters();
         if password.expose().chars().count() < least {
             return Err(AdminError::invalid(format!(
                 "the password is too short: it needs at least {least} characters"

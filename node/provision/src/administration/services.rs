@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use sterna_gateway_login::Authenticator;
+use sterna_node_config::LiveConfig;
 use sterna_storage_directory::{Account, AddressGroup, Directory, Domain};
 use sterna_storage_mail::mailstore::MailStore;
 use sterna_storage_mail::queue::Queue;
@@ -21,8 +22,8 @@ pub struct Administration {
     pub queue: Queue,
     /// Hashes new passwords.
     pub authenticator: Authenticator,
-    /// Shortest password that may be set, in characters.
-    pub password_characters: usize,
+    /// The running configuration of this node.
+    pub config: LiveConfig,
 }
 
 #[boxed]

@@ -141,7 +141,7 @@ impl Records<'_> {
             Kind::Domain => json!(DomainState::default()),
             Kind::Account => json!(AccountState::default()),
             Kind::Group => json!(GroupState::default()),
-            Kind::DomainAlias | Kind::Alias => Value::Null,
+            Kind::Config | Kind::DomainAlias | Kind::Alias => Value::Null,
         };
         let path = if default.is_null() { "targets" } else { "" };
         let mut target = BTreeMap::new();
@@ -186,7 +186,7 @@ impl Records<'_> {
             Kind::Domain => Mode::Fill(|name| is_harmless(Domain::SETTINGS, name)),
             // Only a shared mailbox can be a room.
             Kind::Account => Mode::Fill(|name| name != "room" && is_harmless(Account::SETTINGS, name)),
-            Kind::DomainAlias | Kind::Alias | Kind::Group => Mode::None,
+            Kind::Config | Kind::DomainAlias | Kind::Alias | Kind::Group => Mode::None,
         };
         let file_suffix = statement.file_suffix.as_str();
         for record in [&mut self.before, &mut self.after] {

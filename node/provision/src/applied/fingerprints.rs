@@ -1,11 +1,12 @@
 //! The record of what was last applied. The server stores it, so the forms in this file must not change.
 //!
-//! Each domain has a set of fingerprints. One more set has those of the settings and the domain aliases. In a
-//! fingerprint, the words in capitals are digests:
+//! Each domain has a set of fingerprints. One more set has those of `[config]`, the settings and the domain
+//! aliases. In a fingerprint, the words in capitals are digests:
 //!
 //! | fingerprint | meaning |
 //! | --- | --- |
 //! | `ENTRY.FIELD.VALUE.FILE` | the file with this name has stated the value, or this element of a list of addresses |
+//! | `ENTRY.~salt.NUMBER` | the salt for the values of `[config]` that contain a secret |
 //! | `ENTRY.~known` | the entry has been applied, so a value without a fingerprint is new in the file |
 //! | `ENTRY.~existed` | the object has existed, so it was deleted or renamed if it is missing |
 //! | `ENTRY.~account` | the same for an account. It is never removed |
@@ -19,6 +20,7 @@ use crate::model::DirectoryState;
 use crate::plan::{Kind, domains};
 
 pub(super) const KNOWN: &str = "~known";
+pub(super) const SALT: &str = "~salt";
 pub(super) const EXISTED: &str = "~existed";
 pub(super) const WAS_ACCOUNT: &str = "~account";
 
@@ -81,7 +83,7 @@ pub(super) fn set_of(domain: &str) -> String {
 pub(super) fn entry_prefix(kind: Kind, name: &str) -> String {
     let name = name.to_lowercase();
     let domain = match kind {
-        Kind::Settings | Kind::DomainAlias => "",
+        Kind::Config | Kind::Settings | Kind::DomainAlias => "",
         _ => name.rsplit('@').next().unwrap_or_default(),
     };
     format!("{}/{}.", set_of(domain), digest(&format!("{} {name}", kind.as_str()), 16))

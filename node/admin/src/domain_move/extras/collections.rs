@@ -123,7 +123,7 @@ async fn discover(
 }
 
 fn dav_server(run: &Run<'_>, dav: &DavSource, url: &str, proof: LoginProof) -> DavServer {
-    let authority = run.state.imports.settings.authority.clone();
+    let authority = run.state.imports.authority.clone();
     DavServer { url: url.to_owned(), login: dav.login.clone(), proof, authority, any_certificate: false }
 }
 

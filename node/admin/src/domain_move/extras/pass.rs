@@ -20,7 +20,7 @@ use crate::mail_imports::ImportState;
 
 /// Returns the tokens of an application, with the destinations of the node's imports. Sends no request.
 pub(crate) fn tokens(state: &Arc<ImportState>, application: Application) -> Result<Tokens, TokenError> {
-    Tokens::new(application, state.imports.destinations.clone(), state.imports.settings.authority.as_deref())
+    Tokens::new(application, state.imports.destinations.clone(), state.imports.authority.as_deref())
 }
 
 /// Runs a pass, after a pass over the account's mail has created its folders. It may be dropped at any point. The

@@ -75,12 +75,13 @@ impl Endpoint {
             }
             domains.push(domain.name.clone());
         }
+        let config = state.config.current();
         let source = SyncSource {
             name: source_name(&home.name),
             domains,
             creates_inactive: true,
-            group_senders: state.access.scim.group_senders,
-            reserved_names: state.access.scim.reserved_names.clone(),
+            group_senders: config.scim.group_senders,
+            reserved_names: config.scim.reserved_names.clone(),
             revokes: author.caller.has_mail_access(),
         };
         Ok(Self {

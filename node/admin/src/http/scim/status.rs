@@ -62,7 +62,7 @@ impl Endpoint {
         if self.is_approved {
             return Ok(());
         }
-        let guard = Guard { percent: self.state.access.scim.max_suspensions_percent };
+        let guard = Guard { percent: self.state.config.current().scim.max_suspensions_percent };
         let name = &self.source.name;
         let approved = self.serial_of(self.state.sync.store().get(name).await?.approved.as_deref());
         let managed = self.state.directory.count_links(name, LinkKind::Account).await?;

@@ -165,7 +165,7 @@ impl Endpoint {
     }
 
     fn admits_guests(&self) -> bool {
-        self.state.access.scim.accounts_for_guests.contains(&self.home.name)
+        self.state.config.current().scim.accounts_for_guests.contains(&self.home.name)
     }
 
     /// Returns the address for a `userName` without a domain. A user that has addresses elsewhere gets none: it is a
@@ -193,7 +193,7 @@ impl Endpoint {
 
     /// Returns whether an entry is known to be the person for which a link was stored.
     fn is_same_person(&self, link: &Link, entry: &Entry) -> bool {
-        self.state.access.scim.trust_user_names.contains(&self.home.name)
+        self.state.config.current().scim.trust_user_names.contains(&self.home.name)
             || (link.data == entry.data && is_generated(&link.data))
     }
 

@@ -5,6 +5,7 @@ mod audit;
 mod bad_input;
 mod checks;
 mod cluster;
+mod configuration;
 mod devices;
 mod entity_tags;
 mod hold;
@@ -33,8 +34,9 @@ use sterna_gateway_net::dns::DnsConfig;
 use sterna_gateway_net::{ConnectionLimits, Drain, Listener, TlsMode};
 use sterna_node_cluster::ClusterNode;
 use sterna_node_cluster::readiness::Readiness;
-use sterna_node_config::{Config, ScimSection};
+use sterna_node_config::{Config, LiveConfig};
 use sterna_node_operations::client_setup::ClientSetup;
+use sterna_node_operations::dkim::KeyManager;
 use sterna_node_operations::doctor::{CheckSettings, Doctor};
 use sterna_node_operations::webhooks::Webhooks;
 use sterna_storage_auxiliary::doctor::DoctorStore;
@@ -45,15 +47,14 @@ use sterna_storage_auxiliary::webhooks::WebhookStore;
 use sterna_storage_bodies::{BodyStore, BodyStoreConfig};
 use sterna_storage_directory::Directory;
 use sterna_storage_kv::{Database, MemoryEngine};
-use sterna_storage_mail::mailstore::{MailStore, MailStoreConfig, MailboxName, NewMessage};
+use sterna_storage_mail::mailstore::{
+    MailStore, MailStoreConfig, MailboxName, NewMessage, max_stored_octets,
+};
 use sterna_storage_mail::queue::{Queue, QueueConfig};
 use sterna_storage_types::{AccountId, ClusterKey, DomainName, Flags, Secret, Timestamp};
 
 use super::metering::ADMIN_REQUEST_OCTETS;
-use super::{
-    AccessSettings, ApiServices, ApiState, Logs, Maintenance, PublicEndpoints, RegionState, SpamState,
-    handler,
-};
+use super::{ApiServices, ApiState, Logs, Maintenance, PublicEndpoints, RegionState, handler};
 use crate::mail_imports::MailImports;
 
 const TOKEN: &str = "a-token-of-some-length";
@@ -87,15 +88,10 @@ fn doctor(database: &Database, (port, _): &(TcpListener, UdpSocket)) -> Arc<Doct
     Doctor::new(DoctorStore::new(database.clone()), settings, None, true)
 }
 
-/// Returns a `KeyManager` that uses `port` as its only name server.
-fn key_manager(
-    directory: &Directory,
-    (port, _): &(TcpListener, UdpSocket),
-) -> sterna_node_operations::dkim::KeyManager {
-    let mut config = Config::default();
-    config.dns.servers = vec![port.local_addr().expect("bound")];
-    let mut manager = sterna_node_operations::dkim::KeyManager::new(&config, directory.clone());
-    manager.dns = DnsConfig { timeout_ms: 50, retries: 0, ..manager.dns };
+/// Returns a `KeyManager` that does not wait long for the name server.
+fn key_manager(config: &LiveConfig, directory: &Directory) -> KeyManager {
+    let mut manager = KeyManager::new(config, directory.clone());
+    manager.dns = DnsConfig { timeout_ms: 50, retries: 0, ..DnsConfig::clone(&manager.dns.load()) }.into();
     manager
 }
 
@@ -103,7 +99,7 @@ fn logs(database: &Database) -> Logs {
     Logs {
         trace: TraceStore::new(database.clone()),
         recorder: Trace::default(),
-        audit: Some(TraceStore::audit(database.clone())),
+        audit: TraceStore::audit(database.clone()),
         reports: sterna_storage_auxiliary::reports::ReportStore::new(database.clone()),
         statistics: sterna_storage_auxiliary::statistics::StatisticsStore::new(database.clone()),
     }
@@ -113,9 +109,6 @@ fn public() -> PublicEndpoints {
     let names: Vec<DomainName> = vec!["mx.example.net".parse().expect("name")];
     PublicEndpoints {
         host_name: names[0].clone(),
-        addresses: Vec::new(),
-        senders: sterna_node_operations::dns_advice::Senders::MailHosts,
-        host_records: Default::default(),
         mx_ports: vec![25],
         mail_services: Config::default().mail_services(),
         has_client_setup: false,
@@ -128,13 +121,13 @@ fn public() -> PublicEndpoints {
     }
 }
 
-fn access() -> AccessSettings {
-    AccessSettings {
-        token: Secret::new(TOKEN.to_owned()),
-        trusted_networks: Vec::new(),
-        console_passwords: true,
-        scim: ScimSection::default(),
-    }
+/// Returns the configuration of a server that uses `port` as its only name server.
+fn live_config((port, _): &(TcpListener, UdpSocket)) -> LiveConfig {
+    let mut config = Config::default();
+    config.dns.servers = vec![port.local_addr().expect("bound")];
+    config.smtp.message_octets = (1 << 20) - max_stored_octets(0);
+    config.smtp.recipients_per_day = 2000;
+    LiveConfig::fixed(config)
 }
 
 impl Server {
@@ -145,7 +138,8 @@ impl Server {
     async fn start_in(cluster: Option<Arc<ClusterNode>>) -> Self {
         let folder = tempfile::tempdir().expect("a folder");
         let database = Database::new(MemoryEngine::new());
-        let directory = Directory::open(database.clone()).await.expect("opens");
+        let directory =
+            Directory::open(database.clone()).await.expect("opens").with_cluster_key(ClusterKey::random());
         let config = LoginConfig { hash_memory_kib: 64, hash_passes: 1, ..LoginConfig::default() };
         let objects = BodyStore::local_folder(folder.path()).await.expect("a folder");
         let key = Secret::new([7; 32]);
@@ -155,8 +149,7 @@ impl Server {
         mail.use_groups_of(directory.clone());
         let drain = Drain::new();
         let name_server = own_ports();
-        let mut with_dns = Config::default();
-        with_dns.dns.servers = vec![name_server.0.local_addr().expect("bound")];
+        let live = live_config(&name_server);
         let region = RegionState {
             cluster: cluster.clone(),
             backup: None,
@@ -171,11 +164,12 @@ impl Server {
                 .await
                 .expect("opens"),
             authenticator: Authenticator::new(directory.clone(), &config).expect("valid costs"),
-            password_characters: 12,
+            config: live.clone(),
         };
-        let provisioner = crate::http::provisioner(administration.clone(), None);
+        let provisioner =
+            crate::http::provisioner(administration.clone(), TraceStore::audit(database.clone()));
         let state = ApiState::new(ApiServices {
-            sync: sterna_node_provision::SyncService::new(provisioner, status, Vec::new()),
+            sync: sterna_node_provision::SyncService::new(provisioner, status),
             authenticator: administration.authenticator.clone(),
             jmap: None,
             dav: None,
@@ -184,29 +178,24 @@ impl Server {
             mail,
             logs: logs(&database),
             doctor: doctor(&database, &name_server),
-            dkim: key_manager(&directory, &name_server),
-            imports: MailImports::new(&with_dns, database.clone(), drain.clone()).expect("valid").into(),
+            dkim: key_manager(&live, &directory),
+            imports: MailImports::new(&live, database.clone(), drain.clone()).expect("valid").into(),
             domain_moves: DomainMoveStore::new(database.clone(), ClusterKey::random()),
-            webhooks: Webhooks::new(&with_dns, WebhookStore::new(database.clone(), ClusterKey::random()))
+            webhooks: Webhooks::new(&live, WebhookStore::new(database.clone(), ClusterKey::random()))
                 .expect("valid settings"),
-            spam: SpamState {
-                store: SpamStore::new(database.clone(), database.clone(), ClusterKey::random()),
-                policy: Config::default().policy,
-                filters: Config::default().filters,
-            },
+            spam: SpamStore::new(database.clone(), database.clone(), ClusterKey::random()),
             queue: administration.queue.clone(),
             administration,
             bodies,
             maintenance: Maintenance { cluster: cluster.clone(), ..Maintenance::default() },
             directory,
             budget: Budget::new(64 << 20),
-            message_octets: 1 << 20,
-            recipients_per_day: 2000,
             region,
             cluster,
             readiness: Readiness::default(),
             public: public(),
-            access: access(),
+            token: Secret::new(TOKEN.to_owned()),
+            config: live,
             recovery: None,
         });
         let address = "127.0.0.1:0".parse().expect("address");
@@ -302,9 +291,9 @@ async fn api_without_token_returns_401() {
     assert_eq!(status, StatusCode::OK);
     let (status, text) = server.raw(Method::GET, "/api/v1/proof/once", None, String::new()).await;
     assert_eq!(status, StatusCode::OK);
-    let proof = sterna_node_api::proof::proof(&server.state.access.token, "once");
+    let proof = sterna_node_api::proof::proof(&server.state.token, "once");
     assert!(
-        text.contains(&proof) && proof != sterna_node_api::proof::proof(&server.state.access.token, "twice"),
+        text.contains(&proof) && proof != sterna_node_api::proof::proof(&server.state.token, "twice"),
         "{text}"
     );
     let ready = async || server.raw(Method::GET, "/health/ready", None, String::new()).await;

@@ -84,7 +84,7 @@ impl Server {
         self.call_once(session, method, path, body).await
     }
 
-    async fn call_once(
+    pub(super) async fn call_once(
         &self,
         session: &Session,
         method: Method,
@@ -317,6 +317,10 @@ const SERVER: &[&str] = &[
     "PATCH /settings",
     "GET /applied/{set}",
     "PATCH /applied/{set}",
+    "GET /config",
+    "PATCH /config",
+    "GET /config/history",
+    "POST /config/rollback",
     "GET /checks",
     "GET /checks/last",
     "GET /checks/last/findings",
@@ -397,6 +401,8 @@ const LIMITED: &[(&str, &str)] = &[
     ("POST /accounts/{address}/password-link", "password-links"),
     ("GET /audit", "auditor"),
     ("GET /settings", "auditor"),
+    ("GET /config", "auditor"),
+    ("GET /config/history", "auditor"),
     ("GET /administrators", "auditor"),
     ("GET /domains/{name}", "auditor"),
     ("GET /domains/{name}/accounts", "auditor"),

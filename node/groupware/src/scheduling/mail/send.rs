@@ -9,7 +9,7 @@ use sterna_gateway_delivery::inbound::meeting_mail::MeetingMail;
 use sterna_gateway_delivery::inbound::submission::Submission;
 use sterna_gateway_net::budget::{Budget, compute};
 use sterna_gateway_smtp::codec::{EnhancedCode, Reply};
-use sterna_storage_types::{AccountId, Address, Error, OperationId, QueueId, Result, boxed};
+use sterna_storage_types::{AccountId, Address, Error, Live, OperationId, QueueId, Result, boxed};
 use tracing::info;
 
 use super::readable::Readable;
@@ -26,7 +26,7 @@ const LIMIT_REACHED: u16 = 450;
 /// Sends mail with the checks, limits and signatures of submission.
 pub struct SubmittingMailer {
     /// Checks and queues the mail.
-    pub submission: Arc<Submission>,
+    pub submission: Live<Submission>,
     /// Memory budget of all sessions of the node.
     pub budget: Budget,
 }
@@ -59,7 +59,7 @@ impl Mailer for SubmittingMailer {
                 method: method.name(),
                 calendar: &calendar,
             };
-            match self.submission.send_meeting_mail(owner.clone(), mail, &self.budget).await {
+            match self.submission.load().send_meeting_mail(owner.clone(), mail, &self.budget).await {
                 Ok(refused) => {
                     refused.iter().for_each(|(at, reply)| deliveries[positions[*at]] = delivery_of(reply));
                 }
@@ -74,7 +74,7 @@ impl Mailer for SubmittingMailer {
     }
 
     async fn blocking(&self, from: &Address, accounts: &[AccountId]) -> Result<Vec<AccountId>> {
-        self.submission.blocking(from, accounts).await
+        self.submission.load().blocking(from, accounts).await
     }
 }
 

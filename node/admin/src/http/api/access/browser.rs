@@ -94,7 +94,7 @@ impl Browser<'_> {
         let signed_in = session::start(state, account, new).await?;
         // Meaning: an account uses the [admin API](docs/reference/admin-api.md#access) or the console.
         tracing::info!(%peer, account = %signed_in.account.address, "http login");
-        if let Some(audit) = &state.logs.audit {
+        if let Some(audit) = state.audit() {
             let actor = signed_in.account.address.to_string();
             let client = (peer.to_canonical().to_string(), client_name(headers));
             store(audit, RecordedChange { objects: vec![actor.clone()], actor, client, ..change }).await;

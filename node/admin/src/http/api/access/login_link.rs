@@ -44,7 +44,7 @@ pub(in crate::http) async fn create(
     tracing::info!(account = %account.address, "login link created");
     // Browsers do not send the fragment, so the secret reaches no log of a proxy.
     let fragment = format!("#/login/{}.{}", account.id.0, URL_SAFE_NO_PAD.encode(secret.expose()));
-    let console = state.authenticator.console_providers().first();
+    let console = state.authenticator.console_providers().into_iter().next();
     let url = console.map(|provider| format!("{}{fragment}", provider.config().url));
     let expires = Timestamp::now().plus(LOGIN_LINK_LIFETIME);
     Ok(Created(Json(LoginLinkView { url, path: format!("/{fragment}"), expires })))

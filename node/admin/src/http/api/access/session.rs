@@ -56,7 +56,7 @@ pub(in crate::http) async fn login(
 ) -> ApiResult<Opened> {
     let LoginView { login, password, code, mail_only, stay } = given.0;
     let peer = client.peer.ip();
-    if !state.access.console_passwords {
+    if !state.config.current().login.console_passwords {
         return Err(ApiError::forbidden(
             "logins by password are turned off: log in at the identity provider",
         ));
@@ -127,7 +127,8 @@ pub(in crate::http) fn check_encryption(
 /// Returns whether the client is on this machine or in a trusted network, so that it may send a password
 /// without TLS.
 fn may_log_in_without_tls(state: &ApiState, peer: IpAddr) -> bool {
-    let mut trusted = state.access.trusted_networks.iter();
+    let config = state.config.current();
+    let mut trusted = config.login.trusted_networks.iter();
     peer.to_canonical().is_loopback() || trusted.any(|network| network.contains(peer))
 }
 
@@ -185,7 +186,8 @@ async fn view(
 }
 
 fn server_defaults(state: &ApiState) -> ServerDefaultsView {
-    let policy = &state.spam.policy;
+    let config = state.config.current();
+    let policy = &config.policy;
     ServerDefaultsView {
         checks_mail: policy.enabled,
         junk_score: f64::from(policy.junk_score_tenths()) / 10.0,
@@ -193,7 +195,7 @@ fn server_defaults(state: &ApiState) -> ServerDefaultsView {
         own_domain_unauthenticated: policy.own_domain_unauthenticated,
         listed_clients: policy.listed_clients,
         has_block_lists: !policy.dnsbl.is_empty(),
-        recipients_per_day: state.recipients_per_day,
+        recipients_per_day: config.smtp.recipients_per_day,
     }
 }
 

@@ -42,7 +42,7 @@ pub(in crate::http) async fn options(
     headers: HeaderMap,
 ) -> ApiResult<Json<LoginOptionsView>> {
     let password_reset = password_reset::is_offered(&state).await;
-    let providers = state.authenticator.console_providers().iter().map(|provider| LoginProviderView {
+    let providers = state.authenticator.console_providers().into_iter().map(|provider| LoginProviderView {
         id: provider.id().to_owned(),
         name: provider.config().name.clone(),
         console_url: provider.config().url.clone(),
@@ -59,7 +59,7 @@ pub(in crate::http) async fn options(
     let likely = state.directory.domain_of_host(host).await.ok().flatten();
     let is_external = likely.is_some_and(|domain| state.authenticator.has_external_passwords(&domain.name));
     Ok(Json(LoginOptionsView {
-        passwords: state.access.console_passwords,
+        passwords: state.config.current().login.console_passwords,
         providers,
         password_reset,
         webmail,

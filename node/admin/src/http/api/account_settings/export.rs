@@ -54,7 +54,7 @@ pub(in crate::http) async fn collect(state: &ApiState, account: &Account) -> Api
     let settings = AccountSettingsView {
         address: Some(account.address.clone()),
         subscriptions: state.mail.subscriptions(account.id).await?,
-        senders: state.spam.store.sender_lists(account.id).await?.into(),
+        senders: state.spam.sender_lists(account.id).await?.into(),
         personal_aliases: state
             .directory
             .personal_aliases(account.id)

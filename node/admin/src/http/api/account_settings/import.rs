@@ -239,7 +239,7 @@ impl Import<'_> {
 
     async fn add_senders(&mut self, SenderListsView { allowed, blocked }: SenderListsView) -> ApiResult<()> {
         let Self { state, account, .. } = *self;
-        let listed = state.spam.store.sender_lists(account.id).await?.senders;
+        let listed = state.spam.sender_lists(account.id).await?.senders;
         let mut changes: Vec<(String, Option<bool>)> = Vec::new();
         for (senders, is_allowed) in [(allowed, true), (blocked, false)] {
             for text in senders {
@@ -254,7 +254,7 @@ impl Import<'_> {
             return Ok(());
         }
         let learner = Learner { account: account.id, domain: account.domain };
-        let added = state.spam.store.change_sender_lists(learner, &changes).await;
+        let added = state.spam.change_sender_lists(learner, &changes).await;
         self.note("the lists of senders".to_owned(), added.map(drop)).map(drop)
     }
 }

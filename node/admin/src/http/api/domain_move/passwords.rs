@@ -34,7 +34,7 @@ impl GivenPasswords<'_> {
         let (domain, snapshot) = status::load_unfinished(state, name).await?;
         let importing = state.importing();
         let role = owner::role(&importing, snapshot.job.owner.as_ref(), domain.id).await?.unwrap_or_default();
-        let least = state.administration.password_characters;
+        let least = state.administration.password_characters();
         let mut marked = Vec::new();
         let mut warnings = Vec::new();
         for entry in roster::reconcile(&importing, &domain, &snapshot).await? {

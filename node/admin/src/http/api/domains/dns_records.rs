@@ -10,7 +10,8 @@ use sterna_gateway_net::ip_network::Network;
 use sterna_node_api::{DkimState, DnsQuery, DnsRecord, DnsStage};
 use sterna_node_cluster::mail_hosts::MailHosts;
 use sterna_node_config::mail_servers::CalendarServer;
-use sterna_node_operations::dns_advice::{Senders, Situation, address_term, advise};
+use sterna_node_operations::dns_advice::{Senders, Situation, address_term, advise, sending_networks};
+use sterna_node_operations::host_records::HostRecords;
 use sterna_node_operations::tls_policy;
 use sterna_storage_directory::Domain;
 use sterna_storage_types::DomainName;
@@ -40,7 +41,8 @@ pub(in crate::http) async fn list(
             exchanges.map(|one| record(format!("*.{}", one.name), "MX", one.value.clone())).collect();
         records.extend(wildcards);
         let certificates = state.public.client_setup.tls.as_ref().map(ServerTls::loaded).unwrap_or_default();
-        records.extend(state.public.host_records.with_certificates(&certificates).into_iter().map(|one| {
+        let host_records = HostRecords::of(&state.config.current());
+        records.extend(host_records.with_certificates(&certificates).into_iter().map(|one| {
             let required = !["CAA", "TLSA"].contains(&one.kind);
             DnsRecord {
                 note: Some(one.note.to_owned()),
@@ -69,7 +71,7 @@ pub(in crate::http::api) async fn advised(
 
 /// Returns what is known of the addresses from which mail leaves.
 pub(in crate::http::api) async fn senders(state: &ApiState, resolver: &Resolver) -> Senders {
-    let configured = state.public.senders;
+    let configured = Senders::of(&state.config.current());
     let nodes = state.cluster.as_ref().map_or(1, |cluster| cluster.peers().current().addresses.len());
     if configured != Senders::MailHosts || nodes == 1 {
         return configured;
@@ -82,21 +84,19 @@ pub(in crate::http::api) async fn senders(state: &ApiState, resolver: &Resolver)
 }
 
 async fn situation<'a>(
-    state: &'a ApiState,
+    state: &ApiState,
     resolver: &Resolver,
     domain: &Domain,
     name: &'a DomainName,
 ) -> Situation<'a> {
-    let senders = senders(state, resolver).await;
-    let networks = &state.public.addresses;
-    let gateways = &state.spam.policy.gateway;
+    let config = state.config.current();
     Situation {
         domain: name.as_str(),
         relays: domain.relay.is_some(),
         stage: None,
-        networks,
-        senders,
-        gateways,
+        networks: sending_networks(&config),
+        senders: senders(state, resolver).await,
+        gateways: config.policy.gateway.clone(),
     }
 }
 
@@ -130,7 +130,8 @@ async fn needed(
     if relays && stage.is_none() && !has_accounts(state, domain).await? {
         return Ok(relay_records(name, &hosts));
     }
-    let mut records = records(domain, name, &hosts, &state.public.addresses);
+    let addresses = sending_networks(&state.config.current());
+    let mut records = records(domain, name, &hosts, &addresses);
     if relays {
         records.retain(|record| record.kind != "MX");
         records = [relay_records(name, &hosts), records].concat();
@@ -151,7 +152,7 @@ async fn needed(
     // (RFC 7208 §2.4). The host name therefore needs an SPF record. If the host name is itself a domain of
     // this installation, that domain's records already include SPF.
     if state.directory.domain(&state.public.host_name).await?.is_none() {
-        records.push(record(state.public.host_name.to_string(), "TXT", spf("a", &state.public.addresses)));
+        records.push(record(state.public.host_name.to_string(), "TXT", spf("a", &addresses)));
     }
     Ok(records)
 }

@@ -78,7 +78,7 @@ pub(in crate::http) async fn read_passwords(
 }
 
 async fn import_accounts(job: &mut Job, lines: Vec<AccountLine>) -> anyhow::Result<()> {
-    let mut import = AccountImport::new(job.state.administration.password_characters);
+    let mut import = AccountImport::new(job.state.administration.password_characters());
     let mut lines = lines.into_iter();
     while !lines.as_slice().is_empty() {
         let batch: Vec<AccountLine> = lines.by_ref().take(BATCH_LINES).collect();

@@ -21,7 +21,7 @@ pub(in crate::http) async fn search(
     caller: Caller,
     query: ApiQuery<AuditQuery>,
 ) -> ApiResult<Json<Page<AuditView>>> {
-    let Some(audit) = &state.logs.audit else {
+    let Some(audit) = state.audit() else {
         return Err(ApiError::invalid("the audit log is off: audit.days is 0"));
     };
     let AuditQuery { actor, object, kind, since, until, after, limit } = query.0;

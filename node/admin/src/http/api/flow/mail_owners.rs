@@ -83,7 +83,7 @@ impl MailOwners {
         action: &str,
         summary: &str,
     ) -> Result<()> {
-        if state.logs.audit.is_none() {
+        if state.audit().is_none() {
             return Ok(());
         }
         let counters = state.queue.shared_counters();

@@ -9,9 +9,9 @@ use sterna_node_api::{ChecksQuery, DomainChecksQuery, RelayTarget, Text, text};
 use sterna_node_cluster::readiness::STORES_ANSWER_TIMEOUT;
 use sterna_node_operations::doctor::{
     Ceiling, Checker, Finding, Installation, Protection, SERVER, State, check_backups, check_bodies,
-    check_companies, check_damage, check_domain_move, check_journal, check_key_task, check_leavers,
-    check_old_server, check_open_groups, check_protection, check_server, check_sync, check_time_zones,
-    check_tokens, check_versions, shows_pending_key, without_phishing_checks,
+    check_companies, check_configuration, check_damage, check_domain_move, check_journal, check_key_task,
+    check_leavers, check_old_server, check_open_groups, check_protection, check_server, check_sync,
+    check_time_zones, check_tokens, check_versions, shows_pending_key, without_phishing_checks,
 };
 use sterna_storage_directory::Domain;
 use sterna_storage_types::{DomainName, Error, boxed};
@@ -77,19 +77,21 @@ async fn server_findings(
     {
         findings.push(check_versions(&nodes));
     }
+    findings.extend(check_configuration(&state.directory, &state.queue).await);
     if let Some(backups) = &state.maintenance.backups {
         findings.push(check_backups(backups).await);
     }
-    findings.extend(Box::pin(check_sync(&state.sync, state.access.scim.group_senders.is_some())).await);
+    let config = state.config.current();
+    findings.extend(Box::pin(check_sync(&state.sync, config.scim.group_senders.is_some())).await);
     findings.extend(check_tokens(&state.directory).await);
     if state.mail.shares_across_domains() {
         findings.extend(check_companies(&state.directory).await);
     }
     let protection = Protection {
-        policy: &state.spam.policy,
-        filters: &state.spam.filters,
+        policy: &config.policy,
+        filters: &config.filters,
         directory: &state.directory,
-        spam: &state.spam.store,
+        spam: &state.spam,
         trace: &state.logs.trace,
     };
     findings.extend(check_protection(protection).await);

@@ -7,6 +7,7 @@ pub(crate) mod check_results;
 pub(in crate::http) mod checks;
 pub(crate) mod cluster;
 pub(crate) mod cluster_key;
+pub(in crate::http) mod configuration;
 pub(in crate::http) mod damage;
 pub(in crate::http) mod lookup;
 pub(in crate::http) mod moving;

@@ -48,7 +48,7 @@ pub(in crate::http) async fn target(
 ) -> ApiResult<Json<ImportTargetView>> {
     let account = load_or_404(&state, &address.0).await?;
     let free_octets = free_octets(&state.importing(), &account).await?;
-    Ok(Json(ImportTargetView { message_octets: state.message_octets, free_octets, compares_texts: true }))
+    Ok(Json(ImportTargetView { message_octets: state.message_octets(), free_octets, compares_texts: true }))
 }
 
 /// Returns which of the given messages have already been imported into the account, and which texts a
@@ -139,7 +139,7 @@ fn content_length(body: &Body, message_octets: u64) -> ApiResult<usize> {
 
 /// Reads the body. Memory is reserved as the data arrives, never for more than twice of what has arrived.
 pub(in crate::http::api) async fn receive(state: &ApiState, body: Body) -> ApiResult<(Bytes, Reservation)> {
-    let length = content_length(&body, state.message_octets)?;
+    let length = content_length(&body, state.message_octets())?;
     let mut held = state.budget.empty_reservation();
     let mut octets = Vec::new();
     let mut stream = body.into_data_stream();

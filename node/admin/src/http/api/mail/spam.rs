@@ -35,10 +35,10 @@ async fn learner(state: &ApiState, address: &Address) -> ApiResult<Learner> {
 }
 
 fn trainer(state: &ApiState) -> ApiResult<SpamTrainer> {
-    if !state.spam.policy.learns() {
+    if !state.learns() {
         return Err(ApiError::invalid("the spam filter is off: see policy.enabled and policy.learning"));
     }
-    let store = state.spam.store.clone();
+    let store = state.spam.clone();
     Ok(SpamTrainer {
         store,
         mail: state.mail.clone(),
@@ -48,24 +48,18 @@ fn trainer(state: &ApiState) -> ApiResult<SpamTrainer> {
 }
 
 async fn account_status(state: &ApiState, account: AccountId) -> ApiResult<SpamStatusView> {
-    let index = state.spam.store.index(account).await?;
+    let index = state.spam.index(account).await?;
     let [good, junk, sent] = ExampleClass::ALL.map(|class| index.of(class).len() as u32);
-    let models = state.spam.store.current_knowledge(Owner::Account(account)).await?.models.len();
-    Ok(SpamStatusView {
-        classifying: state.spam.policy.learns() && models > 0,
-        good,
-        junk,
-        sent,
-        accounts: 1,
-    })
+    let models = state.spam.current_knowledge(Owner::Account(account)).await?.models.len();
+    Ok(SpamStatusView { classifying: state.learns() && models > 0, good, junk, sent, accounts: 1 })
 }
 
 async fn domain_status(state: &ApiState, domain: DomainId) -> ApiResult<SpamStatusView> {
-    let contributors = state.spam.store.contributors(domain).await?;
+    let contributors = state.spam.contributors(domain).await?;
     let [good, junk, sent] = contributors.examples;
-    let models = state.spam.store.current_knowledge(Owner::Domain(domain)).await?.models.len();
+    let models = state.spam.current_knowledge(Owner::Domain(domain)).await?.models.len();
     let accounts = contributors.accounts.len() as u32;
-    Ok(SpamStatusView { classifying: state.spam.policy.learns() && models > 1, good, junk, sent, accounts })
+    Ok(SpamStatusView { classifying: state.learns() && models > 1, good, junk, sent, accounts })
 }
 
 pub(in crate::http) async fn show_account(
@@ -134,7 +128,7 @@ pub(in crate::http) async fn forget_account(
     address: ApiPath<Address>,
 ) -> ApiResult<Json<Empty>> {
     let account = learner(&state, &address.0).await?.account;
-    state.spam.store.forget(Owner::Account(account)).await?;
+    state.spam.forget(Owner::Account(account)).await?;
     Ok(Json(Empty {}))
 }
 
@@ -143,7 +137,7 @@ pub(in crate::http) async fn forget_domain(
     name: ApiPath<DomainName>,
 ) -> ApiResult<Json<Empty>> {
     let domain = domain::load_or_404(&state, &name.0).await?.id;
-    state.spam.store.forget(Owner::Domain(domain)).await?;
+    state.spam.forget(Owner::Domain(domain)).await?;
     Ok(Json(Empty {}))
 }
 
@@ -194,12 +188,13 @@ async fn explain(
         true => Sources::AccountAndDomain,
         false => Sources::Account,
     };
-    let advisor = Advisor::new(state.spam.store.clone(), state.spam.policy.learning);
+    let advisor = Advisor::new(state.spam.clone(), state.config.current().policy.learning);
     let Explanation { sender, advice, basis, features } =
         Box::pin(advisor.explain(learner, &message, sources)).await?;
     let domain = state.directory.domain_by_id(learner.domain).await?;
     let junk_score = state
-        .spam
+        .config
+        .current()
         .policy
         .of_domain(&domain.map(|domain| domain.policy()).unwrap_or_default())
         .junk_score_tenths();
@@ -241,7 +236,7 @@ pub(in crate::http) async fn senders(
     address: ApiPath<Address>,
 ) -> ApiResult<Json<SenderListsView>> {
     let account = learner(&state, &address.0).await?.account;
-    Ok(Json(state.spam.store.sender_lists(account).await?.into()))
+    Ok(Json(state.spam.sender_lists(account).await?.into()))
 }
 
 pub(in crate::http) async fn change_senders(
@@ -252,7 +247,7 @@ pub(in crate::http) async fn change_senders(
     let learner = learner(&state, &address.0).await?;
     let SenderListsChange { allow, block, remove } = given.0;
     // Earlier releases have listed texts that are no longer valid, such as `mailto:ann@example.org`.
-    let listed = state.spam.store.sender_lists(learner.account).await?.senders;
+    let listed = state.spam.sender_lists(learner.account).await?.senders;
     let (exact, remove): (Vec<_>, Vec<_>) = remove.into_iter().partition(|text| listed.contains_key(text));
     let mut changes: Vec<(String, Option<bool>)> = exact.into_iter().map(|text| (text, None)).collect();
     for (field, senders, is_allowed) in
@@ -266,5 +261,5 @@ pub(in crate::http) async fn change_senders(
                 .extend(list_entries(&text).map_err(invalid)?.into_iter().map(|entry| (entry, is_allowed)));
         }
     }
-    Ok(Json(state.spam.store.change_sender_lists(learner, &changes).await?.into()))
+    Ok(Json(state.spam.change_sender_lists(learner, &changes).await?.into()))
 }

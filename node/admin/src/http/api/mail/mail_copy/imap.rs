@@ -44,7 +44,7 @@ fn server(view: ImapImportView, job: &Job) -> ImapServer {
         host,
         port: port.unwrap_or(if starttls { 143 } else { 993 }),
         security: if starttls { Security::Starttls } else { Security::Tls },
-        authority: job.target.state.imports.settings.authority.clone(),
+        authority: job.target.state.imports.authority.clone(),
         any_certificate: false,
         login,
         known_as: None,
