@@ -8,24 +8,21 @@ use sterna_gateway_delivery::backup_mx::BackupMx;
 use sterna_gateway_delivery::scripts::Notices;
 use sterna_gateway_login::Authenticator;
 use sterna_gateway_net::client_tls;
-use sterna_gateway_net::dns::Resolver;
-use sterna_gateway_net::guarded_http::GuardedClient;
 use sterna_node_admin::http::{
-    AccessSettings, ApiServices, ApiState, Logs, Maintenance, PublicEndpoints, Recovery, RegionState,
-    SpamState, auth,
+    ApiServices, ApiState, Logs, Maintenance, PublicEndpoints, Recovery, RegionState, auth,
 };
 use sterna_node_admin::mail_imports::MailImports;
 use sterna_node_cluster::keys::key_rotation::KeyRotation;
 use sterna_node_cluster::merge::region_merge::RegionMerge;
 use sterna_node_cluster::stores::Stores;
-use sterna_node_config::Config;
+use sterna_node_config::{Config, LiveConfig};
 use sterna_node_dav::{DavConfig, DavContext, DavServices};
 use sterna_node_jmap::JmapContext;
+use sterna_node_operations::acme::Acme;
 use sterna_node_operations::client_setup::ClientSetup;
 use sterna_node_operations::dkim::KeyManager;
-use sterna_node_operations::dns_advice::{Senders, sending_networks};
 use sterna_node_operations::doctor::{CheckSettings, Doctor};
-use sterna_node_operations::host_records::HostRecords;
+use sterna_node_operations::guarded_client::guarded_client;
 use sterna_node_provision::administration::Administration;
 use sterna_node_webmail::{Webmail, WebmailServices};
 use sterna_storage_auxiliary::counters::SharedCounters;
@@ -34,13 +31,12 @@ use sterna_storage_auxiliary::domain_moves::DomainMoveStore;
 use sterna_storage_auxiliary::reports::ReportStore;
 use sterna_storage_auxiliary::statistics::StatisticsStore;
 use sterna_storage_auxiliary::trace::TraceStore;
-use sterna_storage_mail::mailstore::max_stored_octets;
 use sterna_storage_types::Secret;
 
 use super::context::NodeContext;
 
 /// Builds the state of CalDAV and CardDAV.
-fn dav(config: &Config, context: &NodeContext) -> Arc<DavContext> {
+fn dav(context: &NodeContext) -> Arc<DavContext> {
     let services = DavServices {
         groupware: context.groupware.clone(),
         store: context.stores.groupware(),
@@ -48,10 +44,10 @@ fn dav(config: &Config, context: &NodeContext) -> Arc<DavContext> {
         budget: context.budget.clone(),
         drain: context.drain.clone(),
     };
-    let settings = DavConfig {
+    let settings = context.config.map(|config| DavConfig {
         trusted_networks: config.login.trusted_networks.clone(),
         calendar_host: config.public.calendar_host.clone(),
-    };
+    });
     Arc::new(DavContext::new(services, settings))
 }
 
@@ -59,13 +55,13 @@ fn dav(config: &Config, context: &NodeContext) -> Arc<DavContext> {
 fn webmail(config: &Config, context: &NodeContext) -> anyhow::Result<Arc<Webmail>> {
     let tls =
         client_tls::verified(config.webhooks.authority.as_deref()).context("reading webhooks.authority")?;
-    let dns = Resolver::new(&config.dns.dns_config(&config.outbound))?;
-    let networks = config.public.webmail_private_networks.clone();
-    let client = GuardedClient::new(dns, &tls, networks, "public.webmail_private_networks")?;
+    let client = guarded_client(&context.config, tls, "public.webmail_private_networks", |config| {
+        &config.public.webmail_private_networks
+    })?;
     Ok(Arc::new(Webmail::new(WebmailServices {
         directory: context.stores.directory.clone(),
         mail: context.stores.mail.clone(),
-        sessions: context.browser_sessions(config),
+        sessions: context.browser_sessions(),
         budget: context.budget.clone(),
         client: (!config.is_trial).then_some(client),
         has_public_console: config.public.console,
@@ -89,11 +85,12 @@ pub(super) fn api_state(
         directory: stores.directory.clone(),
     };
     Ok(ApiState::new(ApiServices {
+        config: context.config.clone(),
         directory: stores.directory.clone(),
-        administration: administration(config, stores, &context.authenticator),
+        administration: administration(&context.config, stores, &context.authenticator),
         authenticator: context.authenticator.clone(),
         jmap: Some(jmap),
-        dav: Some(dav(config, context)),
+        dav: Some(dav(context)),
         webmail: config.public.webmail.then(|| webmail(config, context)).transpose()?,
         groupware: context.groupware.clone(),
         mail: stores.mail.clone(),
@@ -101,36 +98,21 @@ pub(super) fn api_state(
         bodies: stores.bodies.clone(),
         sync: context.sync.clone(),
         budget: context.budget.clone(),
-        message_octets: max_stored_octets(config.smtp.message_octets),
-        recipients_per_day: config.smtp.recipients_per_day,
         cluster: context.cluster.clone(),
         region,
         readiness: context.readiness.clone(),
-        dkim: KeyManager::new(config, stores.directory.clone()),
+        dkim: KeyManager::new(&context.config, stores.directory.clone()),
         doctor: doctor(config, context),
-        imports: MailImports::new(config, stores.mail_db.clone(), context.drain.clone())?.into(),
+        imports: MailImports::new(&context.config, stores.mail_db.clone(), context.drain.clone())?.into(),
         domain_moves: DomainMoveStore::new(stores.mail_db.clone(), stores.cluster_key.clone()),
         webhooks: context.webhooks.clone(),
-        access: access(config)?,
+        token: admin_token(config)?,
         recovery: Some(recovery(config, context)),
-        logs: logs(config, context),
-        spam: SpamState {
-            store: stores.spam.clone(),
-            policy: config.policy.clone(),
-            filters: config.filters.clone(),
-        },
+        logs: logs(context),
+        spam: stores.spam.clone(),
         public: public(config, context),
         maintenance,
     }))
-}
-
-fn access(config: &Config) -> anyhow::Result<AccessSettings> {
-    Ok(AccessSettings {
-        token: admin_token(config)?,
-        trusted_networks: config.login.trusted_networks.clone(),
-        console_passwords: config.login.console_passwords,
-        scim: config.scim.clone(),
-    })
 }
 
 fn recovery(config: &Config, context: &NodeContext) -> Recovery {
@@ -139,12 +121,12 @@ fn recovery(config: &Config, context: &NodeContext) -> Recovery {
     Recovery::new(notices, SharedCounters::new(stores.mail_db.clone()), drain.clone())
 }
 
-fn logs(config: &Config, context: &NodeContext) -> Logs {
+fn logs(context: &NodeContext) -> Logs {
     let database = &context.stores.mail_db;
     Logs {
         trace: TraceStore::new(database.clone()),
         recorder: context.trace.clone(),
-        audit: config.audit.is_on().then(|| TraceStore::audit(database.clone())),
+        audit: TraceStore::audit(database.clone()),
         reports: ReportStore::new(database.clone()),
         statistics: StatisticsStore::new(database.clone()),
     }
@@ -154,9 +136,6 @@ fn public(config: &Config, context: &NodeContext) -> PublicEndpoints {
     PublicEndpoints {
         host_name: config.host_name(),
         names: config.public_names(),
-        addresses: sending_networks(config),
-        senders: Senders::of(config),
-        host_records: HostRecords::of(config),
         // Port 25 is always included, because a load balancer may listen there.
         mx_ports: config.smtp.mx.iter().map(SocketAddr::port).chain([25]).collect(),
         mail_services: config.mail_services(),
@@ -187,7 +166,7 @@ fn maintenance(config: &Config, context: &NodeContext, is_primary: bool) -> Main
 
 /// Returns the rules for administrators, which the API and the directory sync follow.
 pub(super) fn administration(
-    config: &Config,
+    config: &LiveConfig,
     stores: &Stores,
     authenticator: &Authenticator,
 ) -> Administration {
@@ -196,16 +175,19 @@ pub(super) fn administration(
         mail: stores.mail.clone(),
         queue: stores.queue.clone(),
         authenticator: authenticator.clone(),
-        password_characters: config.login.password_characters,
+        config: config.clone(),
     }
 }
 
 fn doctor(config: &Config, context: &NodeContext) -> Arc<Doctor> {
-    let mut settings = CheckSettings::of(config);
-    settings.tls = Some(context.tls.clone());
-    if let Some(acme) = &context.acme {
-        settings.order_states = acme.order_states();
-    }
+    let tls = context.tls.clone();
+    let order_states = context.acme.as_ref().map(Acme::order_states).unwrap_or_default();
+    let settings = context.config.map(move |config| {
+        let mut settings = CheckSettings::of(config);
+        settings.tls = Some(tls.clone());
+        settings.order_states = order_states.clone();
+        settings
+    });
     let node = context.cluster.as_ref().map(|cluster| cluster.identity().node.0);
     let is_alone = config.metadata.is_alone();
     Doctor::new(DoctorStore::new(context.stores.mail_db.clone()), settings, node, is_alone)

@@ -1,6 +1,7 @@
 //! The background work of a node: the list of its workers and conversions, and the duties that it takes part in. The
 //! holding store of a backup region has its own list, in `backup_region.rs`, because it opens before the other stores.
 
+mod following;
 mod mailbox_upkeep;
 mod probes;
 mod repair;
@@ -9,7 +10,6 @@ mod snooze;
 mod spared_accounts;
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use sterna_gateway_checks::spam::{Intake, SpamTrainer};
 use sterna_gateway_delivery::scripts::Notices;
@@ -18,14 +18,14 @@ use sterna_node_admin::http::{ApiState, CheckedInstallation, provisioner};
 use sterna_node_admin::metrics;
 use sterna_node_cluster::keys::key_rotation::KeyRotation;
 use sterna_node_cluster::stores::Stores;
-use sterna_node_config::{Config, LdapSection, MetadataEngine};
+use sterna_node_config::{Config, LiveConfig, MetadataEngine};
 use sterna_node_jmap::push_worker;
 use sterna_node_mailbox::search::Indexer;
 use sterna_node_operations::dkim::{KeyManager, dkim_worker};
 use sterna_node_operations::webhooks::{Owners, WebhookEvents, Webhooks};
 use sterna_node_operations::{backups, doctor};
-use sterna_node_provision::SyncService;
 use sterna_node_provision::administration::Administration;
+use sterna_node_provision::{SyncService, ldap_sources};
 use sterna_storage_auxiliary::counters::SharedCounters;
 use sterna_storage_auxiliary::sync_status::SyncStore;
 use sterna_storage_auxiliary::trace::TraceStore;
@@ -34,6 +34,8 @@ use sterna_storage_bodies::ScrubConfig;
 use sterna_storage_kv::shards::{Conversion, Duty, Shards, WorkSharing, Worker};
 use sterna_storage_mail::mailstore::RepackConfig;
 
+use self::following::following;
+use crate::cleanup::Retentions;
 use crate::context::NodeContext;
 use crate::sendmail::pickup;
 use crate::{cleanup, mail_delivery, tls_files};
@@ -51,6 +53,7 @@ pub(crate) fn workers(
     let long = [stores.mail.outbox_conversion(), cleanup::domains::shared_keys_conversion(stores)];
     workers.extend(conversions(stores).into_iter().chain(long).map(Conversion::worker));
     workers.extend(sterna_node_cluster::damage::workers(config, &context.stores, context.cluster.as_ref()));
+    workers.extend(following_workers(context, sharing, is_backup));
     workers.extend(buffer_workers(context));
     workers.extend(operation_workers(config, context));
     workers.extend(probes::workers(config, context, is_backup));
@@ -58,10 +61,6 @@ pub(crate) fn workers(
         workers.extend(primary_workers(config, context));
         workers.extend(damage_workers(config, context));
         workers.push(repair::worker(context, sharing));
-        workers.push(context.stores.mail.repack_worker(RepackConfig {
-            age: config.repack_age(),
-            octets_per_second: config.repack.octets_per_second,
-        }));
         workers.extend(context.backups.clone().filter(|_| scrubs(context)).map(backups::restore_worker));
         // A backup region has other addresses than those to which the domains' names lead.
         workers.extend(
@@ -99,26 +98,55 @@ fn store_workers(config: &Config, context: &NodeContext, sharing: &WorkSharing) 
         let indexer = Indexer::new(stores.mail.clone(), config.search.document_converter());
         workers.extend(indexer.workers(context.budget.clone()));
     }
-    if context.intake.is_some() {
-        let Stores { spam: store, mail, directory, .. } = stores.clone();
-        workers.push(SpamTrainer { store, mail, directory, budget: context.budget.clone() }.worker());
-    }
-    let kept = cleanup::Retentions {
-        trace: config.trace.retention(),
-        audit: config.audit.retention(),
-        held_junk: Duration::from_secs(config.queue.held_junk_seconds),
-    };
-    workers.extend(cleanup::workers(stores, kept));
     workers.extend(sampling::workers(stores, sharing));
     workers.extend(context.authenticator.recent_logins().hint_removal(stores.mail.clone()));
     workers
+}
+
+/// Returns the workers that are replaced when their settings change: the cleanup, DKIM keys, the spam filter's training,
+/// the directory sync and repacking.
+fn following_workers(context: &NodeContext, sharing: &WorkSharing, is_backup: bool) -> Vec<Worker> {
+    let config = &context.config;
+    let stores = context.stores.clone();
+    let cleanup =
+        following(config, sharing, Retentions::of, move |kept| cleanup::workers(&stores, kept).into());
+
+    let manager = KeyManager::new(config, context.stores.directory.clone());
+    let audit = TraceStore::audit(context.stores.mail_db.clone());
+    let settings = |config: &Config| (config.dkim.clone(), config.audit.is_on());
+    let dkim = following(config, sharing, settings, move |(_, is_audited)| {
+        vec![dkim_worker(manager.clone(), is_audited.then(|| audit.clone()))]
+    });
+
+    let Stores { spam: store, mail, directory, .. } = context.stores.clone();
+    let trainer = SpamTrainer { store, mail, directory, budget: context.budget.clone() };
+    let shards = sharing.shards(Duty::SpamLearning);
+    let learns = |config: &Config| config.policy.learns();
+    let training = following(config, sharing, learns, move |learns| {
+        shards.offer(learns);
+        learns.then(|| trainer.clone().worker()).into_iter().collect()
+    });
+
+    let service = context.sync.clone();
+    let shards = sharing.shards(Duty::DirectorySync);
+    let sync = following(config, sharing, ldap_sources, move |sources| {
+        shards.offer(!sources.is_empty());
+        service.workers(sources)
+    });
+
+    let mail = context.stores.mail.clone();
+    let settings = |config: &Config| (config.repack_age(), config.repack.octets_per_second);
+    let repacking = following(config, sharing, settings, move |(age, octets_per_second)| {
+        vec![mail.repack_worker(RepackConfig { age, octets_per_second })]
+    });
+    [cleanup, dkim, training, sync].into_iter().chain((!is_backup).then_some(repacking)).collect()
 }
 
 /// Returns the workers that store what sessions have collected in memory.
 fn buffer_workers(context: &NodeContext) -> Vec<Worker> {
     let counters = SharedCounters::new(context.stores.mail_db.clone());
     let mut workers = context.rates.workers(&counters);
-    workers.extend(context.probing.worker(&counters));
+    workers.push(context.probing.worker(&counters));
     workers.extend(context.trace.worker());
     workers.push(context.trace.tally().worker());
     workers.push(context.authenticator.recent_logins().worker(context.stores.mail.clone()));
@@ -126,15 +154,11 @@ fn buffer_workers(context: &NodeContext) -> Vec<Worker> {
     workers
 }
 
-/// Returns the workers for certificates, time zones, DKIM keys, the cluster, the directory sync, backups and metrics.
+/// Returns the workers for certificates, time zones, the cluster, backups and metrics.
 fn operation_workers(config: &Config, context: &NodeContext) -> Vec<Worker> {
     let stores = &context.stores;
-    let audit = config.audit.is_on().then(|| TraceStore::audit(stores.mail_db.clone()));
-    let mut workers = vec![
-        tls_files::worker(context.tls.clone()),
-        sterna_node_groupware::time_zones::worker(),
-        dkim_worker(KeyManager::new(config, stores.directory.clone()), audit),
-    ];
+    let mut workers =
+        vec![tls_files::worker(context.tls.clone()), sterna_node_groupware::time_zones::worker()];
     if let Some(acme) = &context.acme {
         workers.extend(acme.workers());
     }
@@ -142,7 +166,6 @@ fn operation_workers(config: &Config, context: &NodeContext) -> Vec<Worker> {
         workers.extend(cluster.workers());
         workers.push(metrics::watch_merges(cluster.clone()));
     }
-    workers.extend(context.sync.workers());
     workers.extend(context.backups.clone().into_iter().flat_map(backups::workers));
     if !config.monitoring.listen.is_empty() {
         workers.push(metrics::watch_queue(stores.queue.clone()));
@@ -162,7 +185,7 @@ fn primary_workers(config: &Config, context: &NodeContext) -> Vec<Worker> {
     vec![
         WebhookEvents { webhooks: context.webhooks.clone(), database, directory, mail }.worker(),
         context.webhooks.clone().worker(owners),
-        mailbox_upkeep::worker(context.stores.clone(), config.retention, notices),
+        mailbox_upkeep::worker(context.stores.clone(), context.config.clone(), notices),
         snooze::worker(context.stores.clone()),
         digests(config, context).worker(),
         KeyRotation::new(config, context.stores.clone(), context.cluster.clone()).worker(),
@@ -219,11 +242,11 @@ pub(crate) fn sending_workers(
 
 /// Starts the daily run of the `sterna doctor` checks, which use the state of the admin API. In a backup
 /// region the checks do not run, because the primary region runs them.
-pub(crate) fn spawn_doctor(config: &Config, context: &NodeContext, state: &Arc<ApiState>) {
+pub(crate) fn spawn_doctor(context: &NodeContext, state: &Arc<ApiState>) {
     if state.region.backup.is_some() {
         return;
     }
-    let hour = config.doctor.daily.then_some(config.doctor.hour);
+    let hour = context.config.map(|config| config.doctor.daily.then_some(config.doctor.hour));
     let installation = Box::new(CheckedInstallation(state.clone()));
     for worker in doctor::daily_workers(state.doctor.clone(), installation, hour) {
         context.drain.spawn(worker.run(Shards::all(), context.drain.token()));
@@ -235,10 +258,12 @@ pub(crate) fn share(config: &Config, context: &NodeContext, is_backup: bool) -> 
     let takes_part = |duty: &Duty| match duty {
         _ if is_backup => false,
         Duty::Indexing => config.search.index,
+        // These can begin later. Among other nodes, `following_workers` then offers them.
+        Duty::SpamLearning | Duty::DirectorySync if config.metadata.is_alone() => true,
         Duty::SpamLearning => config.policy.learns(),
+        Duty::DirectorySync => !ldap_sources(config).is_empty(),
         Duty::Scrub | Duty::Repacking | Duty::Restore | Duty::DomainMoves => scrubs(context),
         Duty::Push => context.push.is_some(),
-        Duty::DirectorySync => config.login.ldap.iter().any(|table| table.source().is_some()),
         Duty::BackupCopies => config.backup.location().is_some(),
         Duty::Backup => {
             config.backup.location().is_some()
@@ -255,7 +280,7 @@ pub(crate) fn share(config: &Config, context: &NodeContext, is_backup: bool) -> 
 }
 
 /// Returns the service that sends the events of webhooks.
-pub(crate) fn webhooks(config: &Config, stores: &Stores) -> anyhow::Result<Webhooks> {
+pub(crate) fn webhooks(config: &LiveConfig, stores: &Stores) -> anyhow::Result<Webhooks> {
     Webhooks::new(config, WebhookStore::new(stores.mail_db.clone(), stores.cluster_key.clone()))
 }
 
@@ -270,9 +295,7 @@ pub(crate) async fn take_part_in_move(context: NodeContext, is_backup: bool) {
 }
 
 /// Returns the service that makes accounts follow the configured LDAP directories.
-pub(crate) fn sync_service(config: &Config, stores: &Stores, administration: Administration) -> SyncService {
-    let audit = config.audit.is_on().then(|| TraceStore::audit(stores.mail_db.clone()));
-    let provisioner = provisioner(administration, audit);
-    let sources = config.login.ldap.iter().filter_map(LdapSection::source).collect();
-    SyncService::new(provisioner, SyncStore::new(stores.mail_db.clone()), sources)
+pub(crate) fn sync_service(stores: &Stores, administration: Administration) -> SyncService {
+    let provisioner = provisioner(administration, TraceStore::audit(stores.mail_db.clone()));
+    SyncService::new(provisioner, SyncStore::new(stores.mail_db.clone()))
 }

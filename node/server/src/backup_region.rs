@@ -7,10 +7,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Context;
-use sterna_gateway_checks::filters::milter::Milters;
+use sterna_gateway_checks::spam::Advisor;
 use sterna_gateway_delivery::backup_mx::{BackupMx, HoldingStore, Primary};
 use sterna_gateway_delivery::inbound::acceptor::Acceptor;
-use sterna_gateway_delivery::inbound::mx::Mx;
 use sterna_gateway_delivery::inbound::probing_limit::ProbingLimit;
 use sterna_gateway_delivery::inbound::rate_limits::RateLimits;
 use sterna_gateway_delivery::inbound::recipients::{QuotaSource, RecipientResolver};
@@ -37,9 +36,10 @@ use tokio_util::task::TaskTracker;
 
 use super::cleanup::OPERATIONS_TRIM_INTERVAL;
 use super::client_admission::ClientAdmission;
+use super::configuration::Configuration;
 use super::context::SessionResources;
 use super::listeners::{self, BoundListener};
-use super::services::{self, OpenedEarly};
+use super::services::{self, InboundParts, OpenedEarly};
 
 /// How long a backup region keeps the body of a message after handing the message over to the primary region.
 /// The delay lets any read of the body that is still in progress finish.
@@ -48,6 +48,8 @@ const HELD_BODY_DELETION_DELAY: Duration = Duration::from_secs(10 * 60);
 const REPLICA_PERSIST_INTERVAL: Duration = Duration::from_secs(2);
 /// Interval at which it writes the replica in any case. The spam filter's records change no version.
 const REPLICA_REFRESH_INTERVAL: Duration = Duration::from_secs(60);
+/// How long a starting backup node waits for the primary region's settings, before it uses those of its replica.
+const REPLICA_CATCH_UP_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long the shutdown waits for the last write of the replica.
 const REPLICA_PERSIST_TIMEOUT: Duration = Duration::from_secs(2);
 
@@ -71,7 +73,7 @@ pub(super) struct BackupRegion {
 
 /// The resources that the backup MX shares with the rest of the node.
 pub(super) struct BackupParts<'n> {
-    pub(super) config: &'n Config,
+    pub(super) configuration: &'n Configuration,
     pub(super) cluster: &'n Arc<ClusterNode>,
     pub(super) sessions: &'n SessionResources,
     pub(super) clients: &'n Arc<ClientAdmission>,
@@ -81,7 +83,7 @@ impl BackupRegion {
     /// Starts to accept mail, if this node is in a backup region and has a replica of the directory. Works
     /// while the primary region is unavailable.
     pub(super) async fn start(parts: &BackupParts<'_>) -> anyhow::Result<Option<Self>> {
-        let BackupParts { config, cluster, sessions, clients } = parts;
+        let BackupParts { configuration, cluster, sessions, clients } = parts;
         let has_region = cluster.site().region.is_some();
         // `is_backup` depends on whether this node is a voter, which is unknown until the Raft group `config`
         // is readable.
@@ -92,13 +94,20 @@ impl BackupRegion {
         if !is_readable || !cluster.is_backup() {
             return Ok(None);
         }
-        let directory = Directory::open_from_replica(cluster.config_database(), config.directory_config());
+        let settings = sessions.config.map(Config::directory_config);
+        let directory = Directory::open_from_replica(cluster.config_database(), settings);
         let directory = match directory.await {
             Err(Error::Unavailable(_)) => return Ok(None),
             directory => directory.context("opening the replica of the directory")?,
         };
         let directory = directory.with_cluster_key(cluster.registrar().cluster_key().clone());
         let directory = directory.with_lease_check(cluster.lease_check());
+        let caught_up = async { directory.applied().reach(directory.latest_version().await?).await };
+        let _ = tokio::time::timeout(REPLICA_CATCH_UP_TIMEOUT, caught_up).await;
+        // The backup MX must run even if the settings cannot be read. The follower reports that, and tries again.
+        let _ = configuration.start(&directory).await;
+        configuration.follow(directory.clone(), &sessions.drain);
+        let config = &*sessions.config.current();
         cluster.run_as_backup();
         let store = open_store(config, cluster).await.context("opening the holding store")?;
         let trace = config.trace.recorder();
@@ -111,15 +120,18 @@ impl BackupRegion {
         let recipients = RecipientResolver::new(directory.clone(), quotas, config.host_name());
         let cluster_key = cluster.registrar().cluster_key().clone();
         let spam = SpamStore::new(cluster.mail_database(), cluster.config_database(), cluster_key);
-        let judge = services::judge(config, directory.clone())?.with_spam_filter(spam);
-        let probing = ProbingLimit::new(config.policy.unknown_recipients);
-        let rates = RateLimits::new(&config.policy.messages_per_hour);
-        // No data for reports is recorded here, because the store for such data is in the primary region.
-        let acceptor = Acceptor::Backup(mx.clone());
-        let observer = Observer::default();
-        let milters = Milters::new(&config.filters.milter);
-        let inbound = Mx { recipients, acceptor, judge, probing, rates, observer, milters };
-        let ports = services::bind_mx(config, sessions, clients, Arc::new(inbound))?;
+        let inbound = InboundParts {
+            recipients,
+            directory: directory.clone(),
+            acceptor: Acceptor::Backup(mx.clone()),
+            advisor: Advisor::new(spam, config.policy.learning),
+            probing: ProbingLimit::new(sessions.config.map(|config| config.policy.unknown_recipients)),
+            rates: RateLimits::new(sessions.config.map(|config| config.policy.messages_per_hour)),
+            // No data for reports is recorded here, because the store for such data is in the primary region.
+            observer: Observer::default(),
+        };
+        let ports =
+            services::bind_mx(config, sessions, clients, services::inbound(&sessions.config, inbound)?)?;
         let connections = ports.iter().map(BoundListener::connections).collect();
         let tasks = TaskTracker::new();
         let stop = CancellationToken::new();
@@ -145,12 +157,12 @@ impl BackupRegion {
     /// Opens the port of the admin API and serves only the routes that manage regions. The other routes need
     /// all stores.
     pub(super) fn open_api(&mut self, parts: &BackupParts<'_>) -> anyhow::Result<()> {
-        let BackupParts { config, cluster, sessions, clients } = parts;
+        let BackupParts { cluster, sessions, clients, .. } = parts;
         let cluster = Some(Arc::clone(cluster));
         let backup = Some(self.mx.clone());
         let formerly_held = tokio::sync::watch::Sender::new(None);
         let region = RegionState { cluster, backup, formerly_held, directory: self.directory.clone() };
-        let (ports, api) = services::bind_early_api(config, sessions, clients, region)?;
+        let (ports, api) = services::bind_early_api(&sessions.config.current(), sessions, clients, region)?;
         self.connections.extend(ports.iter().map(BoundListener::connections));
         listeners::serve(ports, &sessions.drain);
         self.api = Some(api);

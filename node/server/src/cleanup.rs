@@ -8,6 +8,7 @@ use std::time::Duration;
 use futures::FutureExt;
 use sterna_node_cluster::merge::region_merge::CLEANUP_BATCH;
 use sterna_node_cluster::stores::Stores;
+use sterna_node_config::Config;
 use sterna_storage_auxiliary::counters::SharedCounters;
 use sterna_storage_auxiliary::domain_moves::DomainMoveStore;
 use sterna_storage_auxiliary::observations::ObservationStore;
@@ -25,7 +26,7 @@ const CLEANUP_INTERVAL: Duration = Duration::from_secs(60);
 pub(super) const OPERATIONS_TRIM_INTERVAL: Duration = Duration::from_secs(10 * 60);
 
 /// How long records are kept.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, PartialEq)]
 pub(crate) struct Retentions {
     /// Retention of the message trace.
     pub(crate) trace: Retention,
@@ -33,6 +34,16 @@ pub(crate) struct Retentions {
     pub(crate) audit: Retention,
     /// How long junk stays on hold in the queue.
     pub(crate) held_junk: Duration,
+}
+
+impl Retentions {
+    pub(crate) fn of(config: &Config) -> Self {
+        Self {
+            trace: config.trace.retention(),
+            audit: config.audit.retention(),
+            held_junk: Duration::from_secs(config.queue.held_junk_seconds),
+        }
+    }
 }
 
 /// Returns the workers that clean up after changes of the directory, and that delete expired records.

@@ -14,7 +14,7 @@ use sterna_gateway_net::{Drain, ServerTls};
 use sterna_node_cluster::ClusterNode;
 use sterna_node_cluster::readiness::Readiness;
 use sterna_node_cluster::stores::Stores;
-use sterna_node_config::Config;
+use sterna_node_config::LiveConfig;
 use sterna_node_driver::browser::BrowserSessions;
 use sterna_node_groupware::Groupware;
 use sterna_node_jmap::web_push::PushClient;
@@ -26,6 +26,8 @@ use sterna_node_provision::SyncService;
 /// The resources that sessions need apart from the stores. They are available before the stores open.
 #[derive(Clone)]
 pub struct SessionResources {
+    /// The running configuration.
+    pub config: LiveConfig,
     /// Certificates for TLS.
     pub tls: ServerTls,
     /// Memory budget of all sessions.
@@ -39,6 +41,8 @@ pub struct SessionResources {
 /// The state that all listeners and background tasks of a node share.
 #[derive(Clone)]
 pub struct NodeContext {
+    /// The running configuration.
+    pub config: LiveConfig,
     /// The open stores of this node.
     pub stores: Stores,
     /// Accepts messages. A node has only one `Deliverer`, because the `Deliverer` passes new queue entries
@@ -82,17 +86,17 @@ pub struct NodeContext {
 
 impl NodeContext {
     /// Returns the sessions of browsers.
-    pub(crate) fn browser_sessions(&self, config: &Config) -> BrowserSessions {
+    pub(crate) fn browser_sessions(&self) -> BrowserSessions {
         BrowserSessions {
             directory: self.stores.directory.clone(),
             authenticator: self.authenticator.clone(),
-            allows_passwords: config.login.console_passwords,
+            allows_passwords: self.config.map(|config| config.login.console_passwords),
         }
     }
 
     /// Returns the resources that sessions need apart from the stores.
     pub fn sessions(&self) -> SessionResources {
-        let Self { tls, budget, drain, readiness, .. } = self.clone();
-        SessionResources { tls, budget, drain, readiness }
+        let Self { config, tls, budget, drain, readiness, .. } = self.clone();
+        SessionResources { config, tls, budget, drain, readiness }
     }
 }

@@ -10,19 +10,19 @@ use sterna_gateway_delivery::trace::Trace;
 use sterna_gateway_net::budget::Budget;
 use sterna_gateway_net::dns::Resolver;
 use sterna_node_cluster::stores::Stores;
-use sterna_node_config::Config;
+use sterna_node_config::{Config, LiveConfig};
 use sterna_node_groupware::{
     Error, Groupware, GroupwareConfig, GroupwareServices, Level, ProxyLog, Reception, SubmittingMailer,
 };
 use sterna_node_operations::audit_log::{self, AUDIT_VALUES, RecordedChange};
 use sterna_storage_auxiliary::trace::TraceStore;
-use sterna_storage_types::{Address, Error as StorageError, boxed};
+use sterna_storage_types::{Address, Error as StorageError, Live, boxed};
 
 use crate::context::NodeContext;
 
 /// Returns the service. It sends no mail before [`connect_mailer`].
 pub(crate) fn service(
-    config: &Config,
+    config: &LiveConfig,
     stores: &Stores,
     budget: &Budget,
     trace: &Trace,
@@ -32,24 +32,31 @@ pub(crate) fn service(
         directory: stores.directory.clone(),
         budget: budget.clone(),
     };
-    let settings = GroupwareConfig {
+    let settings = config.map(|config| GroupwareConfig {
         has_calendars: config.public.has_calendars(),
         list_principals: config.sharing.list_principals,
-    };
-    let resolver = Some(Resolver::new(&config.dns.dns_config(&config.outbound))?);
-    let audit = config.audit.is_on().then(|| TraceStore::audit(stores.mail_db.clone()));
-    let proxy_log = audit.map(|audit| Arc::new(ProxyAudit(audit)) as Arc<dyn ProxyLog>);
+    });
+    // It looks up only TXT records, on which `[outbound]` has no effect.
+    let started = config.current();
+    let resolver = Some(Resolver::new(&started.dns.dns_config(&started.outbound))?);
+    let audit = ProxyAudit { config: config.clone(), store: TraceStore::audit(stores.mail_db.clone()) };
     Ok(Groupware::new(services, settings)
-        .with_proxy_log(proxy_log)
+        .with_proxy_log(Arc::new(audit))
         .with_reception(Reception { trace: trace.clone(), resolver }))
 }
 
 /// Records changes of proxies in the audit log.
-struct ProxyAudit(TraceStore);
+struct ProxyAudit {
+    config: LiveConfig,
+    store: TraceStore,
+}
 
 #[boxed]
 impl ProxyLog for ProxyAudit {
     async fn record(&self, user: &Address, owner: &Address, proxies: &[(String, Option<Level>)]) {
+        if !self.config.current().audit.is_on() {
+            return;
+        }
         for proxies in proxies.chunks(AUDIT_VALUES) {
             let mut change = RecordedChange {
                 actor: user.to_string(),
@@ -68,7 +75,7 @@ impl ProxyLog for ProxyAudit {
                 };
                 change.values.insert(name.clone(), (None, Some(level.to_owned())));
             }
-            audit_log::store(&self.0, change).await;
+            audit_log::store(&self.store, change).await;
         }
     }
 }
@@ -94,7 +101,7 @@ pub(crate) fn may_send_meetings(groupware: &Groupware) -> MaySendMeetings {
 }
 
 /// Lets the service send its mail through submission. Clones that were made before send none.
-pub(crate) fn connect_mailer(config: &Config, context: &mut NodeContext, submission: Arc<Submission>) {
+pub(crate) fn connect_mailer(config: &Config, context: &mut NodeContext, submission: Live<Submission>) {
     let mailer = SubmittingMailer { submission, budget: context.budget.clone() };
     let notices =
         Notices::new(context.stores.directory.clone(), context.deliverer.clone(), config.host_name());

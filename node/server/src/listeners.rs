@@ -8,6 +8,7 @@ use anyhow::Context;
 use futures::future::BoxFuture;
 use sterna_gateway_net::budget::{Budget, Metered};
 use sterna_gateway_net::{Connection, ConnectionLimits, Drain, Listener, TlsMode};
+use sterna_storage_types::Live;
 use tokio::sync::watch;
 
 use crate::client_admission::ClientAdmission;
@@ -49,10 +50,8 @@ pub(super) struct Ports {
 pub(super) struct ListenerOptions {
     pub(super) name: &'static str,
     pub(super) mode: TlsMode,
-    /// Maximum connections in total.
-    pub(super) connections: usize,
-    /// Maximum connections from one source.
-    pub(super) connections_per_source: usize,
+    /// Maximum connections in total, and from one source.
+    pub(super) connections: Live<(usize, usize)>,
     /// Whether the listener serves mail clients or mail servers, which may connect through load balancers.
     /// False for the admin API and the monitoring port.
     pub(super) for_users: bool,
@@ -137,7 +136,7 @@ impl Ports {
         address: SocketAddr,
         options: &ListenerOptions,
     ) -> anyhow::Result<(Listener, SocketAddr, ConnectionLimits)> {
-        let mut connections = ConnectionLimits::new(options.connections, options.connections_per_source);
+        let mut connections = ConnectionLimits::following(options.connections.clone());
         connections = match options.for_users {
             true if options.name == "mx" => self.clients.mx_limits(&connections),
             true => self.clients.limits(&connections),

@@ -3,13 +3,14 @@
 use sterna_gateway_delivery::mta_sts::StsPolicies;
 use sterna_gateway_delivery::outbound::Outbound;
 use sterna_gateway_delivery::queue::{Worker, WorkerParts};
-use sterna_gateway_delivery::reports::ReportSender;
+use sterna_gateway_delivery::reports::{Observer, ReportSender};
 use sterna_gateway_delivery::scripts::MailFilter;
+use sterna_gateway_net::Drain;
 use sterna_gateway_net::client_tls::trusting as trusting_tls;
 use sterna_gateway_net::dns::Resolver;
 use sterna_node_admin::list_pages;
 use sterna_node_cluster::stores::Stores;
-use sterna_node_config::Config;
+use sterna_node_config::{Config, OutboundSection};
 use sterna_storage_auxiliary::policy_cache::PolicyCache;
 
 use super::context::NodeContext;
@@ -24,8 +25,13 @@ pub(super) fn mail_filter(config: &Config, context: &NodeContext) -> MailFilter 
     MailFilter::new(directory, mail, context.deliverer.clone(), config.host_name())
 }
 
-/// Creates the queue worker without starting it. Fails if the resolver or TLS cannot be set up.
-pub(super) fn queue_worker(config: &Config, context: &NodeContext) -> anyhow::Result<Worker> {
+/// Creates the sender to other servers. Fails if the resolver or TLS cannot be set up.
+fn outbound(
+    config: &Config,
+    cache: &PolicyCache,
+    observer: &Observer,
+    drain: &Drain,
+) -> anyhow::Result<Outbound> {
     let resolver = Resolver::new(&config.dns.dns_config(&config.outbound))?;
     let mut settings = config.outbound.outbound_config(&config.host_name());
     settings.stopped_because = config.is_trial.then_some("a trial copy sends no mail");
@@ -33,19 +39,27 @@ pub(super) fn queue_worker(config: &Config, context: &NodeContext) -> anyhow::Re
     if config.outbound.dane {
         outbound.follow_tlsa_records(resolver.clone());
         let outbound = outbound.clone();
-        // Checks now whether DANE can be used, so that a warning is logged at startup and not when the first
-        // message is sent.
-        context.drain.spawn(async move {
+        // Checks now whether DANE can be used, so that a warning is logged before the first message is sent.
+        drain.spawn(async move {
             outbound.follows_tlsa_records().await;
         });
     }
     if config.reports.send {
-        outbound.observe_connections(context.observer.clone());
+        outbound.observe_connections(observer.clone());
     }
     if config.outbound.mta_sts {
-        let cache = PolicyCache::new(context.stores.mail_db.clone());
-        outbound.follow_policies(StsPolicies::new(resolver, cache, trusting_tls(None)?, HTTPS_PORT));
+        outbound.follow_policies(StsPolicies::new(resolver, cache.clone(), trusting_tls(None)?, HTTPS_PORT));
     }
+    Ok(outbound)
+}
+
+/// Creates the queue worker without starting it.
+pub(super) fn queue_worker(config: &Config, context: &NodeContext) -> anyhow::Result<Worker> {
+    let NodeContext { observer, drain, .. } = context.clone();
+    let cache = PolicyCache::new(context.stores.mail_db.clone());
+    let build = move |config: &Config| outbound(config, &cache, &observer, &drain);
+    let input = |config: &Config| OutboundSection { public_addresses: Vec::new(), ..config.outbound.clone() };
+    let outbound = context.config.derive(input, build)?;
     let deliverer = context.deliverer.clone();
     let Stores { mail_db: database, bodies, queue, directory, .. } = context.stores.clone();
     let budget = context.budget.clone();
@@ -62,7 +76,7 @@ pub(super) fn queue_worker(config: &Config, context: &NodeContext) -> anyhow::Re
         filter,
         unsubscribe_url,
     };
-    Ok(Worker::new(parts, &config.queue.worker_config()))
+    Ok(Worker::new(parts, context.config.map(|config| config.queue.worker_config())))
 }
 
 /// Creates the component that sends reports to other domains.

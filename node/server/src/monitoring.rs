@@ -8,7 +8,7 @@ use sterna_gateway_net::{ConnectionLimits, Drain, ProxyProtocol};
 use sterna_node_admin::http;
 use sterna_node_admin::metrics::{MeasuredNode, MetricsExporter};
 use sterna_node_cluster::readiness::Readiness;
-use sterna_node_config::Config;
+use sterna_node_config::{Config, LiveConfig};
 
 use super::context::NodeContext;
 use super::listeners::{ListenerOptions, listen};
@@ -23,7 +23,8 @@ pub(super) struct MonitoringPorts {
 
 impl MonitoringPorts {
     /// Opens and serves the configured ports.
-    pub(super) fn open(config: &Config, readiness: &Readiness) -> anyhow::Result<Self> {
+    pub(super) fn open(live: &LiveConfig, readiness: &Readiness) -> anyhow::Result<Self> {
+        let config = live.current();
         let drain = Drain::new();
         if config.monitoring.listen.is_empty() {
             return Ok(Self { drain, metrics: None });
@@ -31,10 +32,10 @@ impl MonitoringPorts {
         let metrics = MetricsExporter::install(readiness.clone())?;
         drain.spawn(metrics.clone().run_upkeep());
         let options = ListenerOptions { name: "monitoring", ..admin_options() };
-        let permits = ConnectionLimits::new(options.connections, options.connections_per_source);
+        let permits = ConnectionLimits::following(options.connections.clone());
         // Some balancers, such as AWS's, send a PROXY header in health checks too.
-        let balancers =
-            Arc::new(ProxyProtocol::new(config.proxy_protocol.networks.clone(), &permits).optional());
+        let networks = live.map(|config| config.proxy_protocol.networks.clone());
+        let balancers = Arc::new(ProxyProtocol::new(networks, &permits).optional());
         for address in &config.monitoring.listen {
             let (listener, address) = listen(*address, &options, &permits)?;
             tracing::info!(role = options.name, %address, "listening");

@@ -11,22 +11,20 @@ use sterna_gateway_delivery::deliver::{Deliverer, DelivererParts};
 use sterna_gateway_delivery::inbound::probing_limit::ProbingLimit;
 use sterna_gateway_delivery::inbound::rate_limits::RateLimits;
 use sterna_gateway_delivery::reports::Observer;
-use sterna_gateway_login::Authenticator;
 use sterna_gateway_net::Drain;
 use sterna_gateway_net::budget::Budget;
 use sterna_gateway_net::client_tls::verified as verified_tls;
-use sterna_gateway_net::dns::Resolver;
-use sterna_gateway_net::guarded_http::GuardedClient;
 use sterna_node_cluster::merge::merge_changes::prepare_merges;
 use sterna_node_cluster::merge::own_past::OwnPast;
 use sterna_node_cluster::merge::region_merge::RegionMerge;
 use sterna_node_cluster::readiness::{Readiness, STORES_CHECK_INTERVAL};
 use sterna_node_cluster::stores::{Metadata, Stores};
 use sterna_node_cluster::{ClusterNode, Restart, formation};
-use sterna_node_config::{Config, data_folder};
+use sterna_node_config::{Config, LiveConfig, data_folder};
 use sterna_node_jmap::web_push::{PushClient, VapidKey};
 use sterna_node_operations::acme::Acme;
 use sterna_node_operations::backups::{BackupService, read_uncopied_in_backup};
+use sterna_node_operations::guarded_client::guarded_client;
 use sterna_storage_auxiliary::statistics::StatisticsStore;
 use sterna_storage_auxiliary::trace::TraceStore;
 use sterna_storage_kv::shards::WorkSharing;
@@ -38,11 +36,12 @@ use tokio_util::task::TaskTracker;
 use super::api_state::administration;
 use super::backup_region::{BackupParts, BackupRegion};
 use super::client_admission::ClientAdmission;
+use super::configuration::Configuration;
 use super::context::{NodeContext, SessionResources};
 use super::listeners::{self, BoundListener};
 use super::monitoring::MonitoringPorts;
 use super::{
-    core_dumps, formerly_held, mail_delivery, open_files, recovery, service_manager, services, shared_logins,
+    core_dumps, formerly_held, logins, mail_delivery, open_files, recovery, service_manager, services,
     tls_files,
 };
 use crate::{background, groupware};
@@ -50,18 +49,17 @@ use crate::{background, groupware};
 /// A running node.
 pub struct Node {
     context: NodeContext,
+    configuration: Configuration,
     /// The backup MX, if this node is in a backup region.
     backup: Option<BackupRegion>,
     workers: Workers,
     signals: Signals,
     monitoring: MonitoringPorts,
-    closing_delay: Duration,
-    grace: Duration,
 }
 
 /// A node whose stores are not open yet.
-struct NodeStart<'c> {
-    config: &'c Config,
+struct NodeStart {
+    configuration: Configuration,
     cluster: Option<Arc<ClusterNode>>,
     sessions: SessionResources,
     clients: Arc<ClientAdmission>,
@@ -96,22 +94,16 @@ struct Workers {
 impl Node {
     /// Opens the monitoring port and then the stores, binds all other ports and starts to serve. Returns
     /// `None` if a signal ends the process before the stores are open.
-    pub async fn start(config: &Config) -> anyhow::Result<Option<Self>> {
+    pub async fn start(live: LiveConfig) -> anyhow::Result<Option<Self>> {
+        // Until the cluster's settings are read, this has only those of the file.
+        let config = &*live.current();
         core_dumps::prevent();
         open_files::raise();
         sterna_node_groupware::time_zones::load();
         let mut signals = Signals::listen()?;
         let readiness = Readiness::default();
         let start_reports = service_manager::follow_start(&readiness);
-        let monitoring = MonitoringPorts::open(config, &readiness)?;
-        for warning in config.warnings() {
-            // Meaning: a warning about the configuration, such as `host name … is not fully qualified`,
-            // `limits.command_timeout_seconds is …`, `bodies.grace_seconds is …` or `… is ignored`.
-            // Remedy: set `server.host_name`, or change or remove the setting that the line names. Keep a
-            // short grace period only if you will never restore a
-            // [backup](docs/operate/backup.md#copies-of-the-data-folder) that is older.
-            tracing::warn!("{warning}");
-        }
+        let monitoring = MonitoringPorts::open(&live, &readiness)?;
         let data = &config.server.data;
         data_folder::make_folder(data)
             .with_context(|| format!("creating the data folder {}", data.display()))?;
@@ -144,10 +136,11 @@ impl Node {
             }
         };
         let budget = Budget::new(config.limits.session_octets)
-            .with_shared_sources(config.login.shared_sources.as_slice().into());
+            .with_shared_sources(live.map(|config| config.login.shared_sources.clone()));
         let drain = Drain::new();
-        let sessions = SessionResources { tls, budget, drain, readiness };
-        let start = NodeStart { config, cluster, sessions, clients: Arc::new(ClientAdmission::new(config)) };
+        let sessions = SessionResources { config: live.clone(), tls, budget, drain, readiness };
+        let clients = Arc::new(ClientAdmission::new(&live)?);
+        let start = NodeStart { configuration: Configuration::new(live), cluster, sessions, clients };
         let node = start.run(signals, monitoring).await?;
         drop(start_reports);
         if node.is_some() {
@@ -158,7 +151,7 @@ impl Node {
 
     /// Serves until SIGTERM or SIGINT, then shuts down in order: readiness becomes false, listeners close
     /// after the configured delay, sessions finish their current command, background tasks stop, Raft
-    /// leadership is transferred, and the stores close. SIGHUP reloads the certificates. Fails with
+    /// leadership is transferred, and the stores close. SIGHUP reloads the files. Fails with
     /// [`Restart`] after the same steps if the node's role has changed.
     pub async fn run(mut self) -> anyhow::Result<()> {
         let cluster = self.context.cluster.clone();
@@ -167,38 +160,41 @@ impl Node {
             tokio::select! {
                 () = self.signals.end.recv() => break Ok(()),
                 reason = &mut broken => break Err(reason),
-                _ = self.signals.hangup.recv() => self.reload_certificates().await,
+                _ = self.signals.hangup.recv() => self.reload_files().await,
             }
         };
         self.context.readiness.shutting_down();
         if outcome.is_ok() {
             service_manager::report_stopping();
         }
-        if outcome.is_ok() && !self.closing_delay.is_zero() {
+        let closing_delay = Duration::from_secs(self.context.config.current().server.closing_delay_seconds);
+        if outcome.is_ok() && !closing_delay.is_zero() {
             // Meaning: the node has received SIGTERM, and `server.closing_delay_seconds` is set.
             tracing::info!(
-                delay_s = self.closing_delay.as_secs(),
+                delay_s = closing_delay.as_secs(),
                 "node marked not ready, shutdown begins after the closing delay"
             );
             // A second signal cuts the delay short.
-            let _ = tokio::time::timeout(self.closing_delay, self.signals.end.recv()).await;
+            let _ = tokio::time::timeout(closing_delay, self.signals.end.recv()).await;
         }
         let mut signals = self.shutdown().await;
         outcome.or_else(|reason| signals.unless_stopped(reason))
     }
 
-    /// Reads the certificate files again, and retries failed ACME orders.
-    async fn reload_certificates(&self) {
+    /// Reads the certificates and the configuration file again, and retries failed ACME orders.
+    async fn reload_files(&self) {
         tls_files::reload(&self.context.tls).await;
+        self.configuration.reload();
         if let Some(acme) = &self.context.acme {
             acme.retry();
         }
     }
 
     async fn shutdown(self) -> ShutdownSignals {
-        tracing::info!(grace_s = self.grace.as_secs(), "shutting down");
+        let grace = Duration::from_secs(self.context.config.current().server.shutdown_grace_seconds);
+        tracing::info!(grace_s = grace.as_secs(), "shutting down");
         let finishing = async {
-            if !self.context.drain.shut_down(self.grace).await {
+            if !self.context.drain.shut_down(grace).await {
                 // Remedy: nothing; or raise `server.shutdown_grace_seconds`.
                 tracing::warn!("grace period expired, remaining sessions closed");
             }
@@ -224,7 +220,7 @@ impl Node {
     }
 }
 
-impl NodeStart<'_> {
+impl NodeStart {
     /// Opens the stores, binds the ports and serves. A node in a backup region starts to accept mail before
     /// the stores are open.
     async fn run(self, mut signals: Signals, monitoring: MonitoringPorts) -> anyhow::Result<Option<Node>> {
@@ -255,7 +251,8 @@ impl NodeStart<'_> {
         if let Some(cluster) = &self.cluster {
             cluster.tell_progress(stores.directory.applied());
         }
-        let config = self.config;
+        let configuration = self.configuration.clone();
+        let config = &*configuration.live.current();
         let clients = Arc::clone(&self.clients);
         let mut context = self.node_context(stores, backup.is_some()).await?;
         let queue_runs = mail_delivery::queue_worker(config, &context)?;
@@ -265,7 +262,10 @@ impl NodeStart<'_> {
         connections.extend(backup.iter().flat_map(BackupRegion::connections));
         monitoring.measure(config, &context, connections);
         let workers = Workers::start(config, &context, backup.is_some());
+        let reporting = configuration.clone().report(context.clone());
+        workers.tasks.spawn(workers.stop.clone().run_until_cancelled_owned(reporting));
         if backup.is_none() {
+            configuration.follow(context.stores.directory.clone(), &context.drain);
             let for_api = api_state.region.formerly_held.clone();
             let opening = formerly_held::hand_over(config, &context, &workers.tasks, for_api);
             opening.await.context("opening the holding store")?;
@@ -284,49 +284,47 @@ impl NodeStart<'_> {
             }
         }
         context.readiness.serving();
-        let closing_delay = Duration::from_secs(config.server.closing_delay_seconds);
-        let grace = Duration::from_secs(config.server.shutdown_grace_seconds);
-        Ok(Some(Node { context, backup, workers, signals, monitoring, closing_delay, grace }))
+        Ok(Some(Node { context, configuration, backup, workers, signals, monitoring }))
     }
 
     /// Creates the context that listeners and background tasks share.
     async fn node_context(self, stores: Stores, is_backup: bool) -> anyhow::Result<NodeContext> {
-        let Self { config, cluster, sessions, .. } = self;
-        let authenticator = Authenticator::new(stores.directory.clone(), &config.login.login_config())?;
-        if let Some(cluster) = cluster.as_ref().filter(|_| !is_backup) {
-            shared_logins::connect(config, &stores, cluster, &authenticator);
-        }
-        let SessionResources { tls, budget, drain, readiness } = sessions;
-        if config.login.scram {
-            drain.spawn(authenticator.clone().follow_scram_keys(drain.clone()));
-        }
-        if !is_backup {
-            drain.spawn_until_shutdown(authenticator.clone().follow_external_users());
-        }
+        let Self { cluster, sessions, .. } = self;
+        let SessionResources { config: live, tls, budget, drain, readiness } = sessions;
+        let config = &*live.current();
+        let authenticator = logins::authenticator(&live, &stores, cluster.as_ref(), &drain, is_backup)?;
         let acme = Acme::open(config, &stores.certificates, &tls).await;
         let trace = config.trace.recorder();
         trace.connect(TraceStore::new(stores.mail_db.clone()));
         trace.tally().connect(StatisticsStore::new(stores.mail_db.clone()), stores.directory.clone());
-        let probing = ProbingLimit::new(config.policy.unknown_recipients);
+        let probing = ProbingLimit::new(live.map(|config| config.policy.unknown_recipients));
         read_uncopied_in_backup(config, &stores);
         let backups = match is_backup {
             true => None,
-            false => Some(backup_service(config, &stores, cluster.as_ref())),
+            false => Some(backup_service(&live, &stores, cluster.as_ref())),
         };
-        let Stores { mail_db: database, bodies, mail, queue, .. } = stores.clone();
+        let Stores { mail_db: database, bodies, mail, queue, spam, .. } = stores.clone();
         let parts =
             DelivererParts { database, bodies, mail, queue, drain: drain.clone(), trace: trace.clone() };
-        let push = config.push.enabled.then(|| push_client(config, &stores)).transpose()?;
-        let intake = || Intake::new(stores.spam.clone(), stores.mail.clone(), stores.directory.clone());
-        let groupware = groupware::service(config, &stores, &budget, &trace)?;
+        let push = config.push.enabled.then(|| push_client(&live, &stores)).transpose()?;
+        let learns = live.map(|config| config.policy.learns());
+        let intake =
+            || Intake::new(stores.spam.clone(), stores.mail.clone(), stores.directory.clone(), learns);
+        let groupware = groupware::service(&live, &stores, &budget, &trace)?;
         let has_calendars = Some(groupware::has_calendars(&groupware));
         Ok(NodeContext {
-            sync: background::sync_service(config, &stores, administration(config, &stores, &authenticator)),
-            intake: config.policy.learns().then(intake),
-            webhooks: background::webhooks(config, &stores)?,
-            deliverer: Deliverer::with_settings(parts, config.smtp.sending_limits(), has_calendars)
-                .with_domain_checks(DomainChecks::new(&config.policy))
-                .with_blocked_senders(BlockedSenders::new(&config.policy, stores.spam.clone())),
+            sync: background::sync_service(&stores, administration(&live, &stores, &authenticator)),
+            intake: config.policy.learning.then(intake),
+            webhooks: background::webhooks(&live, &stores)?,
+            deliverer: Deliverer::with_settings(
+                parts,
+                live.map(|config| config.smtp.sending_limits()),
+                has_calendars,
+            )
+            .with_domain_checks(
+                live.derive(|config| config.policy.clone(), |config| Ok(DomainChecks::new(&config.policy)))?,
+            )
+            .with_blocked_senders(live.map(move |config| BlockedSenders::new(&config.policy, spam.clone()))),
             groupware,
             stores,
             authenticator,
@@ -339,15 +337,16 @@ impl NodeStart<'_> {
             trace,
             backups,
             probing,
-            rates: RateLimits::new(&config.policy.messages_per_hour),
+            rates: RateLimits::new(live.map(|config| config.policy.messages_per_hour)),
             push,
             observer: if config.reports.send && !is_backup { Observer::new() } else { Observer::default() },
+            config: live,
         })
     }
 
     fn backup_parts(&self) -> Option<BackupParts<'_>> {
-        let Self { config, cluster, sessions, clients } = self;
-        cluster.as_ref().map(|cluster| BackupParts { config, cluster, sessions, clients })
+        let Self { configuration, cluster, sessions, clients } = self;
+        cluster.as_ref().map(|cluster| BackupParts { configuration, cluster, sessions, clients })
     }
 
     /// Opens the stores. A node whose backup MX `is_accepting` already must outlast a loss of the primary region
@@ -370,11 +369,15 @@ impl NodeStart<'_> {
     /// Opens the stores. Also starts the backup MX if `may_be_backup` is set and this node is in a backup
     /// region.
     async fn open_stores(&self, may_be_backup: bool) -> anyhow::Result<(Stores, Option<BackupRegion>)> {
-        let metadata = Metadata::open(self.config, self.cluster.as_ref()).await?;
+        let live = &self.configuration.live;
+        let metadata = Metadata::open(&live.current(), self.cluster.as_ref()).await?;
         self.sessions.readiness.set_startup_phase("opening the stores");
-        let stores = Stores::open(self.config, metadata).await?;
+        let reading = async { self.configuration.start(&metadata.directory().await?).await };
+        reading.await.context("reading the cluster's settings")?;
+        let config = &*live.current();
+        let stores = Stores::open(live, metadata).await?;
         if let Some(cluster) = &self.cluster {
-            let prepared = Box::pin(prepare_merges(self.config, cluster, &stores)).await;
+            let prepared = Box::pin(prepare_merges(config, cluster, &stores)).await;
             prepared.context("recording the state after data loss")?;
         }
         // Follows the baseline of a merge, which records the data as it was at the loss.
@@ -383,9 +386,9 @@ impl NodeStart<'_> {
             conversion.finish().await;
         }
         self.sessions.readiness.set_startup_phase("opening the stores");
-        recovery::protect_unmerged(self.config, &stores).await.context("recovering after a promotion")?;
-        recovery::note_losses(self.config, &stores).await?;
-        recovery::end_sessions(self.config, &stores).await.context("ending the browser sessions")?;
+        recovery::protect_unmerged(config, &stores).await.context("recovering after a promotion")?;
+        recovery::note_losses(config, &stores).await?;
+        recovery::end_sessions(config, &stores).await.context("ending the browser sessions")?;
         recovery::skip_lost_ids(&stores).await.context("recovering after data loss")?;
         let backup = match self.backup_parts().filter(|_| may_be_backup) {
             Some(parts) => BackupRegion::start_first(&parts).await?,
@@ -399,7 +402,7 @@ impl NodeStart<'_> {
         if let Some(backup) = backup {
             self.sessions
                 .drain
-                .shut_down(Duration::from_secs(self.config.server.shutdown_grace_seconds))
+                .shut_down(Duration::from_secs(self.sessions.config.current().server.shutdown_grace_seconds))
                 .await;
             backup.close().await;
         }
@@ -410,19 +413,18 @@ impl NodeStart<'_> {
 }
 
 /// Returns the client for push services.
-fn push_client(config: &Config, stores: &Stores) -> anyhow::Result<PushClient> {
+fn push_client(live: &LiveConfig, stores: &Stores) -> anyhow::Result<PushClient> {
+    let config = live.current();
     let tls = verified_tls(config.push.authority.as_deref()).context("reading push.authority")?;
-    let dns = Resolver::new(&config.dns.dns_config(&config.outbound))?;
     let key = VapidKey::new(&stores.cluster_key, &config.public_names()[0])?;
-    let client =
-        GuardedClient::new(dns, &tls, config.push.private_networks.clone(), "push.private_networks")?;
+    let client = guarded_client(live, tls, "push.private_networks", |config| &config.push.private_networks)?;
     Ok(PushClient::new(client, key))
 }
 
 /// Returns the service that makes backups of these stores.
-fn backup_service(config: &Config, stores: &Stores, cluster: Option<&Arc<ClusterNode>>) -> BackupService {
+fn backup_service(config: &LiveConfig, stores: &Stores, cluster: Option<&Arc<ClusterNode>>) -> BackupService {
     let node_id = cluster.map(|cluster| cluster.identity().node.0);
-    let is_alone = config.metadata.is_alone();
+    let is_alone = config.current().metadata.is_alone();
     BackupService::new(config, stores.clone(), stores.cluster_key.clone(), node_id, is_alone)
 }
 

@@ -61,7 +61,7 @@ fn left_for_connections(allowed: usize, further: usize) -> usize {
 }
 
 /// Returns the sum of the configured connection limits.
-fn configured_connections(config: &Config) -> usize {
+pub(crate) fn configured_connections(config: &Config) -> usize {
     let smtp = &config.smtp;
     let imap = &config.imap;
     let pop3 = &config.pop3;

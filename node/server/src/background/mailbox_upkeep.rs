@@ -8,7 +8,7 @@ use std::time::Duration;
 use futures::{StreamExt, stream};
 use sterna_gateway_delivery::scripts::MailFilter;
 use sterna_node_cluster::stores::Stores;
-use sterna_node_config::RetentionSection;
+use sterna_node_config::{LiveConfig, RetentionSection};
 use sterna_storage_directory::{Account, AgeLimit, Domain, NEW_DOMAIN_TRASH_DAYS};
 use sterna_storage_kv::shards::{Duty, FailureLog, Outcome, Shard, ShardSet, Worker};
 use sterna_storage_kv::{Database, idempotency};
@@ -34,11 +34,12 @@ struct Expiry<'a> {
 }
 
 /// Returns the worker. `notices` sends the quota warnings.
-pub(crate) fn worker(stores: Stores, retention: RetentionSection, notices: MailFilter) -> Worker {
-    let state = (stores, retention, notices);
-    Worker::calling("upkeep", UPKEEP_CHECK_INTERVAL, state, |(stores, retention, notices), shards| {
+pub(crate) fn worker(stores: Stores, config: LiveConfig, notices: MailFilter) -> Worker {
+    let state = (stores, config, notices);
+    Worker::calling("upkeep", UPKEEP_CHECK_INTERVAL, state, |(stores, config, notices), shards| {
         Box::pin(async move {
-            Box::pin(look_after_due(stores, *retention, shards.owned(), Some(&*notices))).await?;
+            let retention = config.current().retention;
+            Box::pin(look_after_due(stores, retention, shards.owned(), Some(&*notices))).await?;
             Ok(Outcome::CAUGHT_UP)
         })
     })

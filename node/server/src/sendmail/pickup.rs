@@ -15,7 +15,7 @@ use sterna_gateway_delivery::inbound::system_aliases::SystemAliases;
 use sterna_gateway_net::budget::{Budget, Payer, Reservation};
 use sterna_gateway_smtp::codec::Reply;
 use sterna_gateway_smtp::driver::MEMORY_TIMEOUT;
-use sterna_node_config::{Config, SendmailSection};
+use sterna_node_config::{Config, LiveConfig};
 use sterna_node_operations::folder_access::SystemUser;
 use sterna_storage_kv::shards::{FailureLog, Outcome, Worker};
 use sterna_storage_types::{CompactSort, QueueId, Result, spawn_blocking};
@@ -35,11 +35,9 @@ const PICKUP_SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(5);
 
 struct Pickup {
     spool: Spool,
-    settings: SendmailSection,
+    config: LiveConfig,
     submission: LocalSubmission,
     budget: Budget,
-    file_octets: u64,
-    recipients: usize,
     /// The files to skip, each until a time.
     skipped: HashMap<OsString, Instant>,
 }
@@ -85,7 +83,7 @@ pub(crate) fn worker(config: &Config, context: &NodeContext) -> Option<Worker> {
     let stores = &context.stores;
     let pickup = Pickup {
         spool: Spool(folder.clone()),
-        settings: config.sendmail.clone(),
+        config: context.config.clone(),
         submission: LocalSubmission {
             recipients: RecipientResolver::new(
                 stores.directory.clone(),
@@ -97,8 +95,6 @@ pub(crate) fn worker(config: &Config, context: &NodeContext) -> Option<Worker> {
             machine: Config::default().host_name(),
         },
         budget: context.budget.clone(),
-        file_octets: config.smtp.message_octets + CALL_OCTETS as u64,
-        recipients: config.smtp.recipients,
         skipped: HashMap::new(),
     };
     let worker = Worker::calling("sendmail", PICKUP_INTERVAL, pickup, |pickup, _| {
@@ -195,13 +191,14 @@ impl Pickup {
     }
 
     async fn accept(&self, entry: &Entry) -> std::result::Result<QueueId, Failure> {
-        if entry.size_octets > self.file_octets {
+        let config = self.config.current();
+        if entry.size_octets > config.smtp.message_octets + CALL_OCTETS as u64 {
             return Err(Failure::Permanent("larger than smtp.message_octets".into()));
         }
         let memory = self.reserve(entry).await?;
         let spool = self.spool.clone();
         let wanted = entry.clone();
-        let aliases = self.settings.aliases.clone();
+        let aliases = config.sendmail.aliases.clone();
         let (content, aliases, user) = blocking(move || {
             let aliases = match fs::read(aliases) {
                 Err(error) if error.kind() == ErrorKind::NotFound => Vec::new(),
@@ -213,13 +210,14 @@ impl Pickup {
             Ok((spool.read(&wanted)?, aliases, SystemUser::with_id(wanted.user, 0)))
         })
         .await?;
-        let decoded = Call::decode(&content).filter(|(call, _)| call.recipients.len() <= self.recipients);
+        let decoded =
+            Call::decode(&content).filter(|(call, _)| call.recipients.len() <= config.smtp.recipients);
         let (call, input) =
             decoded.ok_or_else(|| Failure::Permanent("unknown format, or too many recipients".into()))?;
         let mail = LocalMail {
             id: entry.id,
             user: user.name(),
-            is_trusted: self.settings.trusted_users.iter().any(|name| name == user.name()),
+            is_trusted: config.sendmail.trusted_users.iter().any(|name| name == user.name()),
             sender: &call.sender,
             name: &call.name,
             recipients: &call.recipients,

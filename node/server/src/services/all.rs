@@ -40,7 +40,7 @@ pub(crate) fn bind(
     let (backup, early_api) = early.map_or((None, None), |early| (Some(early.mx), early.api));
     let jmap = jmap::build(config, context, &imap, submission);
     let state = api_state(config, context, backup, jmap)?;
-    spawn_doctor(config, context, &state);
+    spawn_doctor(context, &state);
     http::bind_public(config, context, &state, &mut ports)?;
     http::bind_admin(config, state.clone(), early_api, &context.drain, &mut ports)?;
     Ok((ports.into_bound(), state))

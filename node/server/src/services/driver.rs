@@ -2,20 +2,19 @@
 
 use std::time::Duration;
 
-use sterna_node_config::Config;
 use sterna_node_driver::{DriverConfig, DriverContext};
 
 use crate::context::NodeContext;
 
 /// Returns the context for a protocol with these ALPN names.
-pub(super) fn driver_context(config: &Config, context: &NodeContext, alpn: &[&str]) -> DriverContext {
+pub(super) fn driver_context(context: &NodeContext, alpn: &[&str]) -> DriverContext {
     DriverContext {
-        config: DriverConfig {
+        config: context.config.map(|config| DriverConfig {
             login_timeout: Duration::from_secs(config.limits.login_timeout_seconds),
             idle_timeout: Duration::from_secs(config.limits.command_timeout_seconds),
             write_timeout: Duration::from_secs(config.limits.write_timeout_seconds),
             trusted_networks: config.login.trusted_networks.clone(),
-        },
+        }),
         tls: Some(context.tls.for_protocols(alpn)),
         authenticator: context.authenticator.clone(),
         directory: context.stores.directory.clone(),

@@ -3,9 +3,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures::future::BoxFuture;
 use sterna_gateway_net::{Connection, Drain, Eviction, TlsMode};
 use sterna_node_admin::http::{ApiState, EarlyApi, RegionState};
 use sterna_node_admin::{http, list_pages};
+use sterna_node_api::token_tls;
 use sterna_node_cluster::mail_hosts::MailHostSource;
 use sterna_node_config::Config;
 use sterna_node_operations::tls_policy::PolicySource;
@@ -75,8 +77,9 @@ pub(super) fn bind_public(
         let options = ListenerOptions {
             name,
             mode,
-            connections: public.connections(),
-            connections_per_source: public.connections_per_source(),
+            connections: context
+                .config
+                .map(|config| (config.public.connections(), config.public.connections_per_source())),
             for_users: true,
             busy: BUSY_HTTP,
         };
@@ -114,7 +117,7 @@ pub(crate) fn bind_early_api(
     let SessionResources { readiness, drain, .. } = sessions.clone();
     let mut ports = Ports::new(sessions, clients);
     let api = EarlyApi::new(region, admin_token(config)?, readiness);
-    ports.add(&config.http.listen, admin_options(), api.handler(drain))?;
+    bind_admin_ports(config, &mut ports, api.handler(drain))?;
     Ok((ports.into_bound(), api))
 }
 
@@ -133,7 +136,19 @@ pub(super) fn bind_admin(
         early.complete(state);
         return Ok(());
     }
-    let handler = http::handler(state, drain.clone());
+    bind_admin_ports(config, ports, http::handler(state, drain.clone()))
+}
+
+fn bind_admin_ports(
+    config: &Config,
+    ports: &mut Ports,
+    handler: impl Fn(Connection) -> BoxFuture<'static, ()> + Clone + Send + Sync + 'static,
+) -> anyhow::Result<()> {
+    if !config.http.tls_listen.is_empty() {
+        let mode = TlsMode::ImplicitTls(token_tls::server(&admin_token(config)?)?);
+        let options = ListenerOptions { name: "admin https", mode, ..admin_options() };
+        ports.add(&config.http.tls_listen, options, handler.clone())?;
+    }
     ports.add(&config.http.listen, admin_options(), handler)
 }
 
@@ -142,8 +157,7 @@ pub(crate) fn admin_options() -> ListenerOptions {
     ListenerOptions {
         name: "http",
         mode: TlsMode::Plain,
-        connections: ADMIN_CONNECTIONS,
-        connections_per_source: ADMIN_CONNECTIONS_PER_SOURCE,
+        connections: (ADMIN_CONNECTIONS, ADMIN_CONNECTIONS_PER_SOURCE).into(),
         for_users: false,
         busy: BUSY_HTTP,
     }

@@ -19,7 +19,7 @@ pub(super) fn bind(
     context: &NodeContext,
     ports: &mut Ports,
 ) -> anyhow::Result<Arc<ImapContext>> {
-    let settings = ImapConfig {
+    let settings = context.config.map(|config| ImapConfig {
         trusted_networks: config.login.trusted_networks.clone(),
         append_limit_octets: max_stored_octets(config.smtp.message_octets),
         login_timeout_s: config.limits.login_timeout_seconds,
@@ -30,18 +30,16 @@ pub(super) fn bind(
         search_index: config.search.index,
         jmap_url: config.public.jmap_session_url(&config.public_names()),
         ..ImapConfig::default()
-    };
+    });
     let stores = &context.stores;
     let tls = context.tls.for_protocols(&["imap"]);
     let (trainer, lessons) = FilterTrainer::new(
-        &config.filters.learning,
+        context.config.map(|config| config.filters.learning.clone()),
         stores.mail.clone(),
         stores.directory.clone(),
         context.intake.clone(),
     );
-    if let Some(lessons) = lessons {
-        context.drain.spawn_until_shutdown(lessons.run());
-    }
+    context.drain.spawn_until_shutdown(lessons.run());
     let imap_context = Arc::new(ImapContext {
         store: stores.mail.clone(),
         bodies: stores.bodies.clone(),
@@ -61,8 +59,9 @@ pub(super) fn bind(
         let options = ListenerOptions {
             name,
             mode,
-            connections: config.imap.connections,
-            connections_per_source: config.imap.connections_per_source,
+            connections: context
+                .config
+                .map(|config| (config.imap.connections, config.imap.connections_per_source)),
             for_users: true,
             busy: BUSY_IMAP,
         };

@@ -6,6 +6,7 @@ use sterna_gateway_delivery::inbound::submission::Submission;
 use sterna_node_config::Config;
 use sterna_node_imap::ImapContext;
 use sterna_node_jmap::{JmapConfig, JmapContext, JmapServices};
+use sterna_storage_types::Live;
 
 use crate::context::NodeContext;
 
@@ -14,7 +15,7 @@ pub(super) fn build(
     config: &Config,
     context: &NodeContext,
     imap: &ImapContext,
-    submission: Arc<Submission>,
+    submission: Live<Submission>,
 ) -> Arc<JmapContext> {
     let services = JmapServices {
         store: context.stores.mail.clone(),
@@ -22,7 +23,7 @@ pub(super) fn build(
         directory: context.stores.directory.clone(),
         groupware: context.groupware.clone(),
         authenticator: context.authenticator.clone(),
-        browser_sessions: config.public.webmail.then(|| context.browser_sessions(config)),
+        browser_sessions: config.public.webmail.then(|| context.browser_sessions()),
         budget: context.budget.clone(),
         drain: context.drain.clone(),
         trainer: imap.trainer.clone(),
@@ -30,7 +31,7 @@ pub(super) fn build(
         submission,
         push: context.push.clone(),
     };
-    let settings = JmapConfig {
+    let settings = context.config.map(|config| JmapConfig {
         host_name: config.host_name().to_string(),
         recipients: config.smtp.recipients,
         message_octets: config.smtp.message_octets,
@@ -39,6 +40,6 @@ pub(super) fn build(
         trusted_networks: config.login.trusted_networks.clone(),
         upload_origins: config.http.upload_origins.clone(),
         cors_origins: config.http.cors_origins.clone(),
-    };
+    });
     Arc::new(JmapContext::new(services, settings))
 }

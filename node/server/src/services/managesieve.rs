@@ -11,15 +11,15 @@ use crate::context::NodeContext;
 use crate::listeners::{ListenerOptions, Ports};
 
 pub(super) fn bind(config: &Config, context: &NodeContext, ports: &mut Ports) -> anyhow::Result<()> {
-    let shared = Arc::new(driver_context(config, context, ALPN));
-    let section = &config.managesieve;
+    let shared = Arc::new(driver_context(context, ALPN));
     let options = ListenerOptions {
         name: "managesieve",
         mode: TlsMode::Plain,
-        connections: section.connections,
-        connections_per_source: section.connections_per_source,
+        connections: context
+            .config
+            .map(|config| (config.managesieve.connections, config.managesieve.connections_per_source)),
         for_users: true,
         busy: BUSY_REPLY,
     };
-    ports.add(&section.listen, options, move |connection| serve(connection, shared.clone()))
+    ports.add(&config.managesieve.listen, options, move |connection| serve(connection, shared.clone()))
 }

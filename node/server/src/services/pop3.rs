@@ -12,7 +12,7 @@ use crate::listeners::{ListenerOptions, Ports};
 
 pub(super) fn bind(config: &Config, context: &NodeContext, ports: &mut Ports) -> anyhow::Result<()> {
     let shared = Arc::new(Pop3Context::new(
-        driver_context(config, context, ALPN),
+        driver_context(context, ALPN),
         config.host_name().to_string(),
         context.stores.mail.clone(),
         context.stores.queue.incarnation(),
@@ -25,8 +25,9 @@ pub(super) fn bind(config: &Config, context: &NodeContext, ports: &mut Ports) ->
         let options = ListenerOptions {
             name,
             mode,
-            connections: config.pop3.connections,
-            connections_per_source: config.pop3.connections_per_source,
+            connections: context
+                .config
+                .map(|config| (config.pop3.connections, config.pop3.connections_per_source)),
             for_users: true,
             busy: BUSY_REPLY,
         };

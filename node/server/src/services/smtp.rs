@@ -6,19 +6,25 @@ use std::time::Duration;
 use futures::future::BoxFuture;
 use sterna_gateway_checks::Judge;
 use sterna_gateway_checks::filters::milter::Milters;
+use sterna_gateway_checks::spam::Advisor;
 use sterna_gateway_delivery::dkim;
+use sterna_gateway_delivery::inbound::acceptor::Acceptor;
 use sterna_gateway_delivery::inbound::mx::Mx;
 use sterna_gateway_delivery::inbound::outgoing_filter::OutgoingFilter;
+use sterna_gateway_delivery::inbound::probing_limit::ProbingLimit;
+use sterna_gateway_delivery::inbound::rate_limits::RateLimits;
 use sterna_gateway_delivery::inbound::recipients::RecipientResolver;
 use sterna_gateway_delivery::inbound::submission::Submission;
 use sterna_gateway_delivery::inbound::{mx, submission};
+use sterna_gateway_delivery::reports::Observer;
 use sterna_gateway_net::dns::{DnsConfig, Resolver};
 use sterna_gateway_net::{Connection, TlsMode};
 use sterna_gateway_smtp::driver::ServerContext;
 use sterna_gateway_smtp::session::{COMMAND_TIMEOUT, Role};
 use sterna_gateway_smtp::{FailedHandshakes, session};
-use sterna_node_config::Config;
+use sterna_node_config::{Config, LiveConfig};
 use sterna_storage_directory::Directory;
+use sterna_storage_types::Live;
 
 use crate::client_admission::ClientAdmission;
 use crate::context::{NodeContext, SessionResources};
@@ -29,6 +35,9 @@ use crate::listeners::{BoundListener, ListenerOptions, Ports};
 /// two that Exim uses.
 const SMTP_PROTOCOLS: &[&str] = &["smtp", "esmtp"];
 
+/// Interval at which a node checks whether a switched-off list is due for its next test.
+const BLOCKLIST_WATCH_INTERVAL: Duration = Duration::from_secs(60);
+
 const BUSY_SMTP: &[u8] = b"421 4.3.2 Too many connections, try again later\r\n";
 
 /// Binds the ports. Port 25 is left out unless `has_mx` is set.
@@ -37,50 +46,99 @@ pub(super) fn bind(
     context: &NodeContext,
     has_mx: bool,
     ports: &mut Ports,
-) -> anyhow::Result<Arc<Submission>> {
+) -> anyhow::Result<Live<Submission>> {
     let smtp = &config.smtp;
     let stores = &context.stores;
     let sessions = context.sessions();
-    let recipients =
-        RecipientResolver::new(stores.directory.clone(), stores.mail.clone(), config.host_name());
-    let milters = Milters::new(&config.filters.milter);
-    let inbound = Arc::new(Mx {
-        recipients: recipients.clone(),
+    let parts = InboundParts {
+        recipients: RecipientResolver::new(stores.directory.clone(), stores.mail.clone(), config.host_name()),
+        directory: stores.directory.clone(),
         acceptor: context.deliverer.clone().into(),
-        judge: judge(config, stores.directory.clone())?.with_spam_filter(stores.spam.clone()),
+        advisor: Advisor::new(stores.spam.clone(), config.policy.learning),
         probing: context.probing.clone(),
         rates: context.rates.clone(),
         observer: context.observer.clone(),
-        milters: milters.clone(),
-    });
-    let users = Arc::new(Submission {
-        authenticator: context.authenticator.clone(),
-        recipients,
-        acceptor: context.deliverer.clone().into(),
-        signers: Arc::new(dkim::SignerCache::default()),
-        milters: if config.filters.outgoing { milters } else { Milters::default() },
-        outgoing_filter: OutgoingFilter::new(&config.filters, &config.host_name()),
-        recipients_per_day: smtp.recipients_per_day,
-        policy: config.policy.clone(),
-        intake: context.intake.clone(),
-        advisor: inbound.judge.advisor().filter(|_| config.policy.enabled),
-        may_send_meetings: Some(groupware::may_send_meetings(&context.groupware)),
-    });
+    };
+    let users = submission(context, parts.clone())?;
+    let inbound = inbound(&context.config, parts)?;
     if has_mx {
         add_mx(config, &sessions, inbound.clone(), ports)?;
     }
-    let lmtp = serve_inbound(config, &sessions, inbound, Role::Lmtp);
-    ports.add(&smtp.lmtp, smtp_options(config, "lmtp", TlsMode::Plain), lmtp)?;
+    let lmtp = serve_inbound(&sessions, inbound, Role::Lmtp);
+    ports.add(&smtp.lmtp, smtp_options(&sessions, "lmtp", TlsMode::Plain), lmtp)?;
     let tls = TlsMode::ImplicitTls(context.tls.for_protocols(SMTP_PROTOCOLS));
     let of_users =
         [("submission", &smtp.submission, TlsMode::Plain), ("submissions", &smtp.submissions, tls)];
     for (name, addresses, mode) in of_users {
-        let service = smtp_service(config, &sessions, Role::Submission);
+        let service = smtp_service(&sessions, Role::Submission);
         let users = users.clone();
         let handler = move |connection| submission::serve(service.clone(), users.clone(), connection);
-        ports.add(addresses, smtp_options(config, name, mode), handler)?;
+        ports.add(addresses, smtp_options(&sessions, name, mode), handler)?;
     }
     Ok(users)
+}
+
+/// The parts of SMTP's policies that outlast a change of the settings.
+#[derive(Clone)]
+pub(crate) struct InboundParts {
+    pub(crate) recipients: RecipientResolver,
+    pub(crate) directory: Directory,
+    pub(crate) acceptor: Acceptor,
+    pub(crate) advisor: Advisor,
+    pub(crate) probing: ProbingLimit,
+    pub(crate) rates: RateLimits,
+    pub(crate) observer: Observer,
+}
+
+/// Returns the policy for mail from other servers.
+pub(crate) fn inbound(config: &LiveConfig, parts: InboundParts) -> anyhow::Result<Live<Mx>> {
+    let input = |config: &Config| {
+        (config.policy.clone(), config.filters.clone(), config.outbound.ipv6, config.outbound.loopback)
+    };
+    config.derive(input, move |config| {
+        let InboundParts { recipients, directory, acceptor, advisor, probing, rates, observer } =
+            parts.clone();
+        let dns = DnsConfig { retries: 1, ..config.dns.dns_config(&config.outbound) };
+        let mut names = config.public_names();
+        names.push(config.host_name());
+        let judge =
+            Judge::new(Resolver::new(&dns)?, directory, config.policy.clone(), &config.filters, names);
+        let milters = Milters::new(&config.filters.milter);
+        Ok(Mx {
+            recipients,
+            acceptor,
+            judge: judge.with_spam_filter(advisor),
+            probing,
+            rates,
+            observer,
+            milters,
+        })
+    })
+}
+
+/// Returns the policy for the mail of users.
+fn submission(context: &NodeContext, parts: InboundParts) -> anyhow::Result<Live<Submission>> {
+    let NodeContext { authenticator, intake, groupware, .. } = context.clone();
+    let signers = Arc::new(dkim::SignerCache::default());
+    let may_send_meetings = groupware::may_send_meetings(&groupware);
+    let input =
+        |config: &Config| (config.policy.clone(), config.filters.clone(), config.smtp.recipients_per_day);
+    context.config.derive(input, move |config| {
+        let filters = &config.filters;
+        Ok(Submission {
+            authenticator: authenticator.clone(),
+            recipients: parts.recipients.clone(),
+            acceptor: parts.acceptor.clone(),
+            signers: signers.clone(),
+            milters: if filters.outgoing { Milters::new(&filters.milter) } else { Milters::default() },
+            outgoing_filter: OutgoingFilter::new(filters, &config.host_name()),
+            recipients_per_day: config.smtp.recipients_per_day,
+            policy: config.policy.clone(),
+            intake: intake.clone(),
+            advisor: config.policy.enabled.then(|| parts.advisor.clone()),
+            may_send_meetings: Some(may_send_meetings.clone()),
+        })
+    })
 }
 
 /// Binds only port 25.
@@ -88,27 +146,20 @@ pub(crate) fn bind_mx(
     config: &Config,
     sessions: &SessionResources,
     clients: &Arc<ClientAdmission>,
-    inbound: Arc<Mx>,
+    inbound: Live<Mx>,
 ) -> anyhow::Result<Vec<BoundListener>> {
     let mut ports = Ports::new(sessions, clients);
     add_mx(config, sessions, inbound, &mut ports)?;
     Ok(ports.into_bound())
 }
 
-/// Creates the `Judge`, which checks mail from other servers.
-pub(crate) fn judge(config: &Config, directory: Directory) -> anyhow::Result<Judge> {
-    let dns = DnsConfig { retries: 1, ..config.dns.dns_config(&config.outbound) };
-    let mut names = config.public_names();
-    names.push(config.host_name());
-    Ok(Judge::new(Resolver::new(&dns)?, directory, config.policy.clone(), &config.filters, names))
-}
-
-fn smtp_options(config: &Config, name: &'static str, mode: TlsMode) -> ListenerOptions {
+fn smtp_options(sessions: &SessionResources, name: &'static str, mode: TlsMode) -> ListenerOptions {
     ListenerOptions {
         name,
         mode,
-        connections: config.smtp.connections,
-        connections_per_source: config.smtp.connections_per_source,
+        connections: sessions
+            .config
+            .map(|config| (config.smtp.connections, config.smtp.connections_per_source)),
         for_users: true,
         busy: BUSY_SMTP,
     }
@@ -118,29 +169,34 @@ fn smtp_options(config: &Config, name: &'static str, mode: TlsMode) -> ListenerO
 fn add_mx(
     config: &Config,
     sessions: &SessionResources,
-    inbound: Arc<Mx>,
+    inbound: Live<Mx>,
     ports: &mut Ports,
 ) -> anyhow::Result<()> {
-    let options = smtp_options(config, "mx", TlsMode::Plain);
+    let options = smtp_options(sessions, "mx", TlsMode::Plain);
     let is_open = sessions.readiness.is_mx_open();
-    sessions.drain.spawn(inbound.judge.clone().watch_lists(sessions.drain.clone()));
-    let handler = serve_inbound(config, sessions, inbound, Role::Mx);
+    let watched = inbound.clone();
+    sessions.drain.spawn_until_shutdown(async move {
+        loop {
+            tokio::time::sleep(BLOCKLIST_WATCH_INTERVAL).await;
+            watched.load().judge.retest_lists().await;
+        }
+    });
+    let handler = serve_inbound(sessions, inbound, Role::Mx);
     ports.add_closable(&config.smtp.mx, &options, &is_open, handler)
 }
 
 /// Returns the handler of connections from other mail servers.
 fn serve_inbound(
-    config: &Config,
     sessions: &SessionResources,
-    inbound: Arc<Mx>,
+    inbound: Live<Mx>,
     role: Role,
 ) -> impl Fn(Connection) -> BoxFuture<'static, ()> + Clone + Send + Sync + 'static {
-    let service = smtp_service(config, sessions, role);
+    let service = smtp_service(sessions, role);
     move |connection| Box::pin(mx::serve(service.clone(), inbound.clone(), connection))
 }
 
-fn smtp_service(config: &Config, sessions: &SessionResources, role: Role) -> ServerContext {
-    let session = session::Config {
+fn smtp_service(sessions: &SessionResources, role: Role) -> ServerContext {
+    let session = sessions.config.map(move |config| session::Config {
         role,
         host_name: config.host_name().to_string(),
         message_octets: usize::try_from(config.smtp.message_octets).unwrap_or(usize::MAX),
@@ -150,11 +206,13 @@ fn smtp_service(config: &Config, sessions: &SessionResources, role: Role) -> Ser
         trusted_networks: config.login.trusted_networks.clone(),
         command_timeout: Duration::from_secs(config.limits.command_timeout_seconds).min(COMMAND_TIMEOUT),
         reply_timeout: Duration::from_secs(config.limits.write_timeout_seconds),
-    };
+    });
     ServerContext {
-        config: Arc::new(session),
+        config: session,
         tls: Some(sessions.tls.for_protocols(SMTP_PROTOCOLS)),
-        failed_handshakes: FailedHandshakes::new(config.login.shared_sources.as_slice().into()),
+        failed_handshakes: FailedHandshakes::new(
+            sessions.config.map(|config| config.login.shared_sources.clone()),
+        ),
         budget: sessions.budget.clone(),
         drain: sessions.drain.clone(),
     }

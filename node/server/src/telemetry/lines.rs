@@ -3,12 +3,12 @@
 
 use std::io::{self, IsTerminal};
 
-use sterna_node_config::{LogFormat, LogSection};
+use sterna_node_config::{Config, LiveConfig, LogFormat};
 use tracing::Dispatch;
 use tracing_subscriber::filter::{FilterExt, LevelFilter, ParseError, dynamic_filter_fn};
 use tracing_subscriber::layer::{Filter, SubscriberExt};
 use tracing_subscriber::util::SubscriberInitExt;
-use tracing_subscriber::{EnvFilter, Layer, Registry, fmt};
+use tracing_subscriber::{EnvFilter, Layer, Registry, fmt, reload};
 
 use super::SpanExport;
 
@@ -20,24 +20,31 @@ use super::SpanExport;
 const QUIET: &str = "openraft=error,hickory=error,lsm_tree::compaction=off,sterna_spans=off";
 
 /// Starts logging for this process. `RUST_LOG` takes precedence over the configured level.
-pub fn start(config: &LogSection, spans: Option<&SpanExport>) -> anyhow::Result<()> {
-    let filter = match std::env::var("RUST_LOG") {
-        Ok(directives) if !directives.is_empty() => filter(&directives)?,
-        _ => filter(&config.level)?,
+pub fn start(config: &LiveConfig, spans: Option<&SpanExport>) -> anyhow::Result<()> {
+    let level = |config: &Config| match std::env::var("RUST_LOG") {
+        Ok(directives) if !directives.is_empty() => directives,
+        _ => config.log.level.clone(),
     };
+    let (reloadable, handle) = reload::Layer::new(filter(&level(&config.current()))?);
+    config.follow(level, move |config| {
+        let filter = filter(&level(config))?;
+        let handle = handle.clone();
+        // It fails only if logging has ended.
+        Ok(Box::new(move || drop(handle.reload(filter))))
+    });
     let lines = fmt::layer().with_writer(io::stderr);
-    let lines = match config.format {
+    let lines = match config.current().log.format {
         LogFormat::Plain => lines.with_ansi(io::stderr().is_terminal()).boxed(),
         LogFormat::Json => lines.json().flatten_event(true).boxed(),
     };
-    let started = subscriber(lines, filter, spans).try_init();
+    let started = subscriber(lines, reloadable, spans).try_init();
     started.map_err(|error| anyhow::anyhow!("logging is already started: {error}"))
 }
 
 /// Combines the layer that writes log lines with the export of spans.
 fn subscriber(
     lines: impl Layer<Registry> + Send + Sync,
-    filter: EnvFilter,
+    filter: impl Filter<Registry> + Send + Sync + 'static,
     spans: Option<&SpanExport>,
 ) -> Dispatch {
     let layers = tracing_subscriber::registry().with(lines.with_filter(asked_each_time(filter)));
@@ -52,7 +59,7 @@ fn subscriber(
 /// Makes the subscriber consult the filter again for each enabled log line. A layer's filter caches its last
 /// answer per thread. If a library asks whether a level is enabled and then logs nothing, a negative answer
 /// can remain in that cache. Without this wrapper, the stale answer would suppress the next log line.
-fn asked_each_time(filter: EnvFilter) -> impl Filter<Registry> {
+fn asked_each_time(filter: impl Filter<Registry>) -> impl Filter<Registry> {
     filter.and(dynamic_filter_fn(|_, _| true).with_max_level_hint(LevelFilter::TRACE))
 }
 
