@@ -63,14 +63,15 @@ async fn run(options: GlobalOptions, command: Command) -> anyhow::Result<()> {
 
 /// Loads the configuration, starts logging, and runs the node until it is stopped.
 async fn serve(options: &GlobalOptions) -> anyhow::Result<()> {
-    let config = options.configuration()?;
+    let live = options.live_configuration()?;
+    let config = live.current();
     let export = config.monitoring.opentelemetry.as_ref();
     let spans = export.map(|export| SpanExport::start(export, config.host_name().to_string())).transpose()?;
-    telemetry::start(&config.log, spans.as_ref())?;
+    telemetry::start(&live, spans.as_ref())?;
     let file = options.file()?.map_or_else(|| "none".into(), |file| file.display().to_string());
     let version = env!("CARGO_PKG_VERSION");
     tracing::info!(version, host = %config.host_name(), configuration = file, "starting");
-    let Some(node) = Node::start(&config).await? else { return Ok(()) };
+    let Some(node) = Node::start(live).await? else { return Ok(()) };
     // Meaning: clients are served from now on.
     tracing::info!("ready");
     let outcome = node.run().await;

@@ -7,7 +7,7 @@ use std::time::Duration;
 use clap::Args;
 use sterna_gateway_net::Drain;
 use sterna_node_cluster::witness::Witness;
-use sterna_node_config::Config;
+use sterna_node_config::{Config, LiveConfig};
 use sterna_node_server::telemetry;
 use tokio::signal::unix::{SignalKind, signal};
 
@@ -30,7 +30,7 @@ pub struct Arguments {
 
 /// Runs the witness until SIGTERM or SIGINT.
 pub async fn run(arguments: Arguments) -> anyhow::Result<()> {
-    telemetry::start(&Config::default().log, None)?;
+    telemetry::start(&LiveConfig::fixed(Config::default()), None)?;
     let mut terminate = signal(SignalKind::terminate())?;
     let mut interrupt = signal(SignalKind::interrupt())?;
     let drain = Drain::new();

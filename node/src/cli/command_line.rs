@@ -14,6 +14,7 @@ use super::commands::bodies::BodiesCommand;
 use super::commands::calendar::CalendarCommand;
 use super::commands::check::CheckArgs;
 use super::commands::cluster::ClusterCommand;
+use super::commands::config::ConfigCommand;
 use super::commands::damage::DamageCommand;
 use super::commands::doctor::DoctorArgs;
 use super::commands::domain::DomainCommand;
@@ -81,7 +82,7 @@ pub enum Command {
     /// List, share and restore calendars and address books
     #[command(subcommand)]
     Calendar(CalendarCommand),
-    /// Create and change domains, accounts, aliases and groups to match the given files
+    /// Create and change domains, accounts, aliases, groups and the configuration to match the given files
     Apply(ApplyArgs),
     /// Copy existing mail, calendars and contacts into an account. A repeated run copies only what is new
     #[command(subcommand)]
@@ -165,7 +166,10 @@ pub enum Command {
     /// Write all that is readable of a stopped single server with damaged metadata into a new data folder. The exit
     /// status is 3 if anything is lost
     Salvage(SalvageArgs),
-    /// Show and change global settings
+    /// Show and change the configuration of all nodes, and roll it back
+    #[command(subcommand)]
+    Config(ConfigCommand),
+    /// Show and change the default domain and the postmaster
     #[command(subcommand)]
     Settings(SettingsCommand),
     /// Show where mail to an address is delivered

@@ -7,7 +7,7 @@ use anyhow::Context as _;
 use clap::Args;
 use sterna_node_api::moment;
 use sterna_node_cluster::ClusterFolder;
-use sterna_node_config::{Config, trial};
+use sterna_node_config::{Config, LiveConfig, trial};
 use sterna_storage_types::Timestamp;
 
 /// Options that locate the configuration and the server, and select the output format.
@@ -42,17 +42,21 @@ pub(crate) const DEFAULT_CONFIG: &str = "/etc/sterna/sterna.toml";
 impl GlobalOptions {
     /// Loads the configuration file, or returns the defaults if there is none.
     pub fn configuration(&self) -> anyhow::Result<Config> {
-        let mut config = match self.file()? {
-            Some(path) if !(self.names_server_and_token() && is_forbidden(path)) => Config::load(path)?,
-            _ => Config::default(),
-        };
-        let data = &config.server.data;
-        if trial::is_marked(data).with_context(|| format!("reading {}", data.display()))? {
-            config.confine_to_trial();
-        } else if ClusterFolder::below(&config.server.data).is_promoted() {
-            config.use_own_bodies();
-        }
-        Ok(config)
+        Ok(Config::clone(&self.live_configuration()?.current()))
+    }
+
+    /// Like [`Self::configuration`], in the form that takes the cluster's values.
+    pub fn live_configuration(&self) -> anyhow::Result<LiveConfig> {
+        let file = self.file()?.filter(|path| !(self.names_server_and_token() && is_forbidden(path)));
+        LiveConfig::load(file, |mut config| {
+            let data = &config.server.data;
+            if trial::is_marked(data).with_context(|| format!("reading {}", data.display()))? {
+                config.confine_to_trial();
+            } else if ClusterFolder::below(&config.server.data).is_promoted() {
+                config.use_own_bodies();
+            }
+            Ok(config)
+        })
     }
 
     /// Returns the path of the configuration file: the given one, else the default path if it exists.

@@ -2,7 +2,7 @@
 
 use sterna_node_api::client::{Refusal, requests};
 use sterna_node_cluster::regions::rejoin::prepare_return;
-use sterna_node_config::{Config, trial};
+use sterna_node_config::{Config, LiveConfig, trial};
 use sterna_node_server::recovery::mark_restored;
 use sterna_node_server::shortened_stores::accept_store;
 use sterna_storage_types::Timestamp;
@@ -10,6 +10,7 @@ use sterna_storage_types::Timestamp;
 use super::api_client::{base_url, connect};
 use super::api_commands::ApiCommands;
 use super::command_line::Command;
+use super::commands::account::AccountCommand;
 use super::commands::backup::BackupCommand;
 use super::commands::bodies::BodiesCommand;
 use super::commands::check::CheckArgs;
@@ -63,7 +64,8 @@ async fn run_remotely(
         Some(saved) => saved.client(options)?,
         None => connect(options, &options.configuration()?)?,
     };
-    match Box::pin(run_on_server(ApiCommands { client, output }, Config::default(), command)).await {
+    let defaults = LiveConfig::fixed(Config::default());
+    match Box::pin(run_on_server(ApiCommands { client, output }, &defaults, command)).await {
         Err(error) if Refusal::is(&error, "forbidden") && saved.as_ref().is_some_and(SavedLogin::is_token) => {
             Err(error.context(
                 "refused for your API token. If your role comes from single sign-on, a login to the console renews it",
@@ -75,7 +77,8 @@ async fn run_remotely(
 
 /// Runs a command with the configuration of this machine.
 async fn run_on_node(options: &GlobalOptions, command: Command, output: Output) -> anyhow::Result<()> {
-    let config = options.configuration()?;
+    let live = options.live_configuration()?;
+    let config = live.current();
     if config.is_trial && reaches_beyond_trial(&command) {
         anyhow::bail!("this command is not available, because {}", trial::NOTICE);
     }
@@ -124,7 +127,7 @@ async fn run_on_node(options: &GlobalOptions, command: Command, output: Output) 
         }
         _ => {}
     }
-    Box::pin(run_on_server(ApiCommands { client: connect(options, &config)?, output }, config, command)).await
+    Box::pin(run_on_server(ApiCommands { client: connect(options, &config)?, output }, &live, command)).await
 }
 
 /// Returns whether a command itself changes other machines or buckets, and not through the server.
@@ -159,21 +162,29 @@ async fn promote(
 }
 
 /// Runs a command through the admin API.
-async fn run_on_server(commands: ApiCommands, config: Config, command: Command) -> anyhow::Result<()> {
+async fn run_on_server(commands: ApiCommands, config: &LiveConfig, command: Command) -> anyhow::Result<()> {
+    if matches!(
+        command,
+        Command::Doctor(_)
+            | Command::Account(AccountCommand::Import(_))
+            | Command::Region(RegionCommand::Drill { .. })
+    ) {
+        commands.add_cluster_values(config, matches!(command, Command::Doctor(_))).await?;
+    }
     let is_endangered = commands.endangers_administrator(&command).await;
-    let result = send_to_server(&commands, config, command).await;
+    let result = send_to_server(&commands, &config.current(), command).await;
     if is_endangered {
         commands.warn_without_administrator().await?;
     }
     result
 }
 
-async fn send_to_server(commands: &ApiCommands, config: Config, command: Command) -> anyhow::Result<()> {
+async fn send_to_server(commands: &ApiCommands, config: &Config, command: Command) -> anyhow::Result<()> {
     match command {
         Command::Cluster(command) => commands.cluster(command).await,
-        Command::Doctor(given) => commands.doctor(&config, given).await,
-        Command::Domain(command) => commands.domain(&config, command).await,
-        Command::Account(command) => commands.account(&config, command).await,
+        Command::Doctor(given) => commands.doctor(config, given).await,
+        Command::Domain(command) => commands.domain(config, command).await,
+        Command::Account(command) => commands.account(config, command).await,
         Command::Alias(command) => commands.alias(command).await,
         Command::Group(command) => commands.group(command).await,
         Command::Calendar(command) => commands.calendar(command).await,
@@ -197,13 +208,12 @@ async fn send_to_server(commands: &ApiCommands, config: Config, command: Command
         Command::Backup(command) => commands.backup(command).await,
         Command::Bodies(command) => commands.bodies(command).await,
         Command::Damage(command) => commands.damage(command).await,
-        Command::Move(command) => commands.moving(&config, command).await,
+        Command::Move(command) => commands.moving(config, command).await,
         Command::Spam(command) => commands.spam(command).await,
         Command::Search(command) => commands.search(command).await,
-        Command::Region(RegionCommand::Drill { authority }) => {
-            commands.region_drill(&config, authority).await
-        }
+        Command::Region(RegionCommand::Drill { authority }) => commands.region_drill(config, authority).await,
         Command::Region(command) => commands.region(command).await,
+        Command::Config(command) => commands.config(command).await,
         Command::Settings(command) => commands.settings(command).await,
         Command::Resolve { address } => commands.resolve(&address).await,
         Command::Check(_) => commands.check_directory().await,

@@ -28,7 +28,10 @@ const HEADINGS: [(&str, &[&str]); 6] = [
     ),
     (
         "Getting started",
-        &["setup", "demo", "serve", "check", "domain", "settings", "import", "move", "apply", "sync"],
+        &[
+            "setup", "demo", "serve", "check", "config", "domain", "settings", "import", "move", "apply",
+            "sync",
+        ],
     ),
     (
         "Mail and reports",

@@ -14,17 +14,18 @@ const COMMANDS: [(&str, &str); 7] = [
     ("start", "`sterna serve`, or `systemctl start sterna`"),
     ("stop", "`systemctl stop sterna`"),
     ("restart", "`systemctl restart sterna`"),
-    ("reload", "`systemctl reload sterna`, which reads certificates again"),
+    ("reload", "`systemctl reload sterna`, which reads the configuration file and certificates again"),
     ("log", "`journalctl -u sterna`"),
 ];
 
 /// Names of commands on any level, each with the other names that people try.
-const SYNONYMS: [(&str, &[&str]); 15] = [
+const SYNONYMS: [(&str, &[&str]); 16] = [
     ("add", &["create", "new"]),
     ("delete", &["remove", "rm", "del"]),
     ("remove", &["delete", "rm"]),
     ("list", &["ls"]),
     ("show", &["get", "info"]),
+    ("get", &["show", "list"]),
     ("set", &["update", "edit", "modify", "change"]),
     ("password", &["passwd", "set-password"]),
     ("delete-name", &["remove-name"]),

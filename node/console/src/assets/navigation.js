@@ -18,6 +18,9 @@ const everyone = () => true;
 /** @type {(...names: Schema<'LimitedRoleName'>[]) => Audience} */
 const adminsAnd = (...names) => (session) => isAdmin(session) || holds(session, ...names);
 
+/** @type {Audience} */
+const readsServer = (session) => isServerAdmin(session) || (holds(session, 'auditor') && Boolean(session.role.limited?.server));
+
 /**
  * Returns the groups of pages, in the order of the navigation.
  * @returns {{title?: string, pages: Page[]}[]}
@@ -79,6 +82,8 @@ export function pageGroups() {
           icon: 'M13 3L5 14h6l-1 7 8-11h-6z' },
         { name: 'audit', title: t('Audit log'), isFor: adminsAnd('auditor'), load: () => import('./pages/audit.js'),
           icon: 'M12 4a8 8 0 108 8M12 8v5l3 2M20 4v5h-5' },
+        { name: 'configuration', title: t('Configuration'), isFor: readsServer, load: () => import('./pages/configuration.js'),
+          icon: 'M8 6l-5 6 5 6M16 6l5 6-5 6' },
         { name: 'settings', title: t('Settings'), isFor: isServerAdmin, load: () => import('./pages/settings.js'),
           icon: 'M4 7h8M16 7h4M14 4v6M4 17h4M12 17h8M10 14v6' },
         { name: 'review', title: t('Settings'), isFor: (session) => holds(session, 'auditor'), load: () => import('./pages/review.js'),

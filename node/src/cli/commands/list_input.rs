@@ -1,14 +1,16 @@
-//! Opens the files with lists that commands take.
+//! Opens the files with lists and documents that commands take.
 
 use std::fs::File;
 use std::io::{self, Cursor, Read};
 use std::path::{Path, PathBuf};
 
-use anyhow::Context as _;
+use anyhow::{Context as _, anyhow};
 use clap::Args;
 use encoding_rs::Encoding;
+use serde::de::DeserializeOwned;
 use sterna_gateway_message::documents::DOCUMENT_OCTETS;
 use sterna_node_api::TypedAddress;
+use sterna_node_config::toml_text;
 use sterna_node_import::directory_files::account_line;
 use sterna_node_import::directory_files::address_file::{self, AddressFile, ListEntry, ListKind};
 use sterna_node_import::directory_files::workbook::{self, SheetTable, WORKBOOK_START_OCTETS};
@@ -74,4 +76,20 @@ pub(in crate::cli) fn open(file: &Path) -> anyhow::Result<Box<dyn Read>> {
         Some("-") => Ok(Box::new(io::stdin().lock())),
         _ => Ok(Box::new(File::open(file).with_context(|| format!("opening {}", file.display()))?)),
     }
+}
+
+/// Parses TOML or JSON. An error quotes no line, and no value in a wrong place: either may be a password.
+pub(in crate::cli) fn parse_document<T: DeserializeOwned>(text: &str) -> anyhow::Result<T> {
+    let parsed = match text.trim_start().starts_with('{') {
+        true => serde_json::from_str(text).map_err(|error| error.to_string()),
+        false => toml_text::parse(text).map_err(|error| {
+            let before = text.bytes().take(error.span().map_or(0, |span| span.start));
+            let line = 1 + before.filter(|octet| *octet == b'\n').count();
+            format!("{} at line {line}", error.message().trim_end())
+        }),
+    };
+    parsed.map_err(|cause| match cause.rsplit_once(", expected ") {
+        Some((found, wanted)) if found.starts_with("invalid ") => anyhow!("expected {wanted}"),
+        _ => anyhow!(cause),
+    })
 }

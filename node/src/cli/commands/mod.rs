@@ -10,6 +10,7 @@ pub(super) mod bodies;
 pub(super) mod calendar;
 pub(super) mod check;
 pub(super) mod cluster;
+pub(super) mod config;
 pub(super) mod damage;
 mod deleted;
 mod deleted_accounts;

@@ -4,27 +4,50 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-use anyhow::{Context as _, anyhow, bail};
-use serde::Serialize;
-use serde::de::DeserializeOwned;
+use anyhow::{Context as _, bail};
+use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
-use sterna_node_config::toml_text;
+use sterna_node_config::flatten;
 use sterna_node_import::directory_files::utf8::read_text;
 use sterna_node_mailbox::printable;
 use sterna_node_provision::applied::{StatedFile, Statements};
 use sterna_node_provision::model::{AccountState, DirectoryState, DomainState, GroupState};
 use sterna_node_provision::plan::fields;
 
-use crate::cli::commands::list_input::open;
+use crate::cli::commands::list_input::{open, parse_document};
+
+/// The table `[config]`, which may contain secrets.
+pub(super) struct ConfigTable {
+    pub(super) file_name: String,
+    pub(super) values: BTreeMap<String, toml::Value>,
+}
+
+#[derive(Deserialize)]
+struct ConfigPart {
+    config: Option<toml::Table>,
+}
+
+/// Returns the name under which a file is recorded. It lacks the folder, because each checkout of a repository can have
+/// another.
+pub(super) fn name_of(file: &Path) -> String {
+    file.file_name().unwrap_or_default().to_string_lossy().into_owned()
+}
 
 /// Reads several files that together describe one directory of domains and accounts.
-pub(super) fn read(files: &[PathBuf]) -> anyhow::Result<(DirectoryState, Statements)> {
+pub(super) fn read(files: &[PathBuf]) -> anyhow::Result<(DirectoryState, Statements, Option<ConfigTable>)> {
     let mut all = DirectoryState::default();
     let mut statements = Statements::default();
+    let mut table = None;
     for file in files {
-        let (part, stated) = read_one(file).with_context(|| file.display().to_string())?;
-        // The folder is left out, because each checkout of a repository can have another.
-        statements.add(&file.file_name().unwrap_or_default().to_string_lossy(), stated);
+        let (part, stated, ConfigPart { config }) =
+            read_one(file).with_context(|| file.display().to_string())?;
+        let file_name = name_of(file);
+        statements.add(&file_name, stated);
+        if let Some(config) = config
+            && table.replace(ConfigTable { file_name, values: flatten(config) }).is_some()
+        {
+            bail!("{}: another file has [config] too", file.display());
+        }
         if part.settings.is_some() && all.settings.is_some() {
             bail!("{}: another file has [settings] too", file.display());
         }
@@ -42,7 +65,7 @@ pub(super) fn read(files: &[PathBuf]) -> anyhow::Result<(DirectoryState, Stateme
     if let Some(twice) = addresses.into_iter().find(|address| !seen.insert(*address)) {
         bail!("{twice} is defined twice: an address can belong to only one account, alias or group");
     }
-    Ok((all, statements))
+    Ok((all, statements, table))
 }
 
 fn merge<K: Ord + ToString, T>(
@@ -59,32 +82,16 @@ fn merge<K: Ord + ToString, T>(
     Ok(())
 }
 
-/// An error quotes no line, and no value in a wrong place: either may be a password.
-fn parse<T: DeserializeOwned>(text: &str) -> anyhow::Result<T> {
-    let parsed = match text.trim_start().starts_with('{') {
-        true => serde_json::from_str(text).map_err(|error| error.to_string()),
-        false => toml_text::parse(text).map_err(|error| {
-            let before = text.bytes().take(error.span().map_or(0, |span| span.start));
-            let line = 1 + before.filter(|octet| *octet == b'\n').count();
-            format!("{} at line {line}", error.message().trim_end())
-        }),
-    };
-    parsed.map_err(|cause| match cause.rsplit_once(", expected ") {
-        Some((found, wanted)) if found.starts_with("invalid ") => anyhow!("expected {wanted}"),
-        _ => anyhow!(cause),
-    })
-}
-
-fn read_one(file: &Path) -> anyhow::Result<(DirectoryState, StatedFile)> {
+fn read_one(file: &Path) -> anyhow::Result<(DirectoryState, StatedFile, ConfigPart)> {
     let text = read_text(open(file)?)?;
-    let mut state: DirectoryState = parse(&text)?;
+    let mut state: DirectoryState = parse_document(&text)?;
     if let Some((address, _)) = state.groups.iter().find(|(_, group)| group.owners.is_empty()) {
         bail!("group {address} needs owners");
     }
     for account in state.accounts.values_mut() {
         account.role = account.role.normalized();
     }
-    Ok((state, parse(&text)?))
+    Ok((state, parse_document(&text)?, parse_document(&text)?))
 }
 
 /// Returns the text of the file that describes `state`. Fields that have their default value are left out.
@@ -162,7 +169,7 @@ members = ["ann@a.example", "bob@c.example"]
             fs::write(&file, text).expect("written");
             file
         };
-        read(&texts.iter().enumerate().map(write).collect::<Vec<_>>()).map(|(state, _)| state)
+        read(&texts.iter().enumerate().map(write).collect::<Vec<_>>()).map(|(state, ..)| state)
     }
 
     #[test]
@@ -186,6 +193,7 @@ members = ["ann@a.example", "bob@c.example"]
         assert!(both.contains("Ann@a.example is defined twice"), "{both}");
         let typo = error(&[b"[domains.\"a.example\"]\ncatchall = \"ann@a.example\""]);
         assert!(typo.contains("line 2") && typo.contains("catch_all"), "{typo}");
+        assert!(error(&[b"[config]", b"[config.smtp]"]).contains("another file has [config] too"));
         assert!(error(&[b"[groups.\"team@a.example\"]"]).contains("needs owners"));
     }
 }

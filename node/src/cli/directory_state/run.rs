@@ -11,16 +11,18 @@ use sterna_node_api::byte_size::FileQuota;
 use sterna_node_api::client::{Refusal, Request, requests};
 use sterna_node_api::routes::{self, RouteId};
 use sterna_node_import::directory_files::quota::SMALLEST_QUOTA_OCTETS;
-use sterna_node_provision::applied::{Decision, Run, exported_accounts, origin_of};
+use sterna_node_provision::applied::{ConfigRun, Decision, Run, exported_accounts, origin_of};
 use sterna_node_provision::model::DirectoryState;
 use sterna_node_provision::plan::{Action, Difference, Kind, Removal, Step, domains, plan};
 use sterna_storage_directory::{GROUP_MEMBERS_BATCH, RELAY_RECIPIENTS_BATCH};
 use sterna_storage_types::Address;
 
 use super::arguments::ApplyArgs;
+use super::config::AppliedConfig;
 use super::current::{current, deleted_accounts};
 use super::{file, record};
 use crate::cli::api_commands::ApiCommands;
+use crate::cli::commands::config::change_in_words;
 use crate::cli::old_server::RelayDomains;
 
 /// Number of changes that `sterna apply` requests at the same time.
@@ -84,7 +86,7 @@ impl ApiCommands {
     /// Makes the changes that the files have had since they were last applied.
     pub(in crate::cli) async fn apply(&self, arguments: ApplyArgs) -> anyhow::Result<()> {
         let ApplyArgs { dry_run, force, .. } = arguments;
-        let (mut files, statements) = file::read(&arguments.files)?;
+        let (mut files, statements, table) = file::read(&arguments.files)?;
         // The record is read first. Otherwise an object that another run creates meanwhile would seem deleted.
         let last = record::read(&self.client, &files).await?;
         let found = current(&self.client, Some(&domains(&files))).await?;
@@ -107,14 +109,29 @@ impl ApiCommands {
             force,
             removal,
         };
-        let Decision { mut target, drift, before, after } = run.decide()?;
+        let Decision { mut target, mut drift, before, after } = run.decide()?;
         place_new_accounts(&found, &mut target);
         let (steps, kept) = plan(&found, &target, removal)?;
         steps.iter().try_for_each(check_quota)?;
         if !dry_run {
             record::write(&self.client, &last, &before).await.context("nothing is changed")?;
         }
-        let applied = self.take_all(&steps, dry_run).await?;
+        // A file that has lost its whole table takes its values back too.
+        let mut names = arguments.files.iter().map(|path| file::name_of(path));
+        let emptied = names.find(|name| ConfigRun::has_values_of(&last, name));
+        let table =
+            table.or(emptied.map(|file_name| file::ConfigTable { file_name, values: Default::default() }));
+        let config = match &table {
+            Some(table) => self.apply_config(table, &last, &arguments).await.context("[config]")?,
+            None => AppliedConfig::default(),
+        };
+        if let Some(step) = &config.step {
+            describe(step).lines().try_for_each(|line| self.output.say(line))?;
+        }
+        config.reply.iter().try_for_each(|reply| self.warn_of_config(reply))?;
+        drift.extend(config.drift);
+        let mut applied = self.take_all(&steps, dry_run).await?;
+        applied.shown.splice(..0, config.step.iter().map(to_json));
         let Applied { failed, refused, .. } = applied;
         let recorded = match failed {
             _ if dry_run => Ok(()),
@@ -297,6 +314,7 @@ fn step_requests(step: &Step) -> Vec<StepRequest> {
     };
     // `create` is the first request for a new object, and `sent` names the fields that it already contains.
     let (create, sent, update): (Option<StepRequest>, &[&str], RouteId) = match step.kind {
+        Kind::Config => return Vec::new(),
         Kind::Settings => (None, &[], routes::change_settings()),
         Kind::Alias if !is_new => return vec![(routes::set_alias(), json!(new("targets")))],
         Kind::Alias => {
@@ -344,7 +362,7 @@ fn step_requests(step: &Step) -> Vec<StepRequest> {
 /// Returns the request that deletes an object. The settings cannot be deleted.
 fn deletion(kind: Kind) -> Option<StepRequest> {
     let route = match kind {
-        Kind::Settings => return None,
+        Kind::Config | Kind::Settings => return None,
         Kind::Domain => routes::delete_domain(),
         Kind::DomainAlias => routes::delete_domain_alias(),
         Kind::Account => routes::delete_account(),
@@ -394,6 +412,7 @@ fn describe(step: &Step) -> String {
         text.push_str(&format!("\n    {}: ", field.name));
         let show = |value: &Value| if value.is_null() { "none".to_owned() } else { value.to_string() };
         match (&field.new, step.action) {
+            (new, _) if step.kind == Kind::Config => text.push_str(&change_in_words(&field.old, new)),
             _ if field.name == "password_hash" => text.push_str("set"),
             (Value::Array(_), _) => {
                 let (added, removed) = list_difference(&field.old, &field.new);

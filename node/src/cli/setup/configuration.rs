@@ -18,7 +18,7 @@ pub(super) const AUTHORITY_FILE: &str = "/etc/sterna/acme-ca.pem";
 /// Returns the settings of a new server. Values are quoted as in JSON, whose strings are valid in TOML.
 pub(super) fn new_settings(given: &SetupArgs, wishes: &Wishes, protection: &Protection) -> String {
     let mut text = format!(
-        "# Written by `sterna setup`. `sterna check` validates this file. Changes take effect after a restart.\n\n\
+        "# Written by `sterna setup`. `sterna check` validates this file. A value here wins over `sterna config set`.\n\n\
          [server]\nhost_name = {}\n\n\
          [public]\nhttps = [\"[::]:443\"]\nhttp = [\"[::]:80\"]\nconsole = true\ndav = true\nwebmail = true\n",
         json!(wishes.host_name.as_str())

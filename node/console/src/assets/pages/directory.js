@@ -25,7 +25,7 @@ servers = ["ldaps://dc1.example.org"]
 search_base = "dc=example,dc=org"
 search_filter = "(mail={address})"
 search_login = "cn=sterna,dc=example,dc=org"
-search_password_file = "/etc/sterna/ldap.password"
+search_password = "…"
 
 [login.ldap.sync]`;
 
@@ -58,7 +58,7 @@ async function overview() {
       ],
     }),
     !sources.some(canRun) && card(t('Connect LDAP or Active Directory'), body(
-      h('p', {}, t('Add this to the configuration file, and restart the server. You will see the first changes here before they apply.')),
+      h('p', {}, t('Pass this to “sterna config set --file”. You will see the first changes here before they apply.')),
       h('pre', { class: 'code settings-example' }, EXAMPLE))),
     await scimSetup(),
   ];

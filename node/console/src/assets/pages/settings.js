@@ -32,7 +32,7 @@ async function general({ role }) {
     h('div', { class: 'fields' },
       field(t('Default domain'), domain, t('For login names without a domain')),
       field(t('Postmaster'), postmaster, t('Gets the mail to postmaster without a domain'))),
-    h('p', { class: 'muted small' }, t('Ports, limits and connections to other services are set in the configuration file.')),
+    h('p', { class: 'small' }, h('a', { href: '#/configuration' }, t('Limits, filters and connections to other services'))),
   ];
   if (!role.mail_access) {
     domain.disabled = true;

@@ -1,0 +1,92 @@
+//! Applies the table `[config]`, as one revision of the cluster's settings.
+
+use std::collections::BTreeMap;
+
+use anyhow::Context as _;
+use serde_json::{Value, json};
+use sterna_node_api::client::requests;
+use sterna_node_api::{ConfigChange, ConfigChangedView};
+use sterna_node_config::ClusterValues;
+use sterna_node_provision::applied::{ConfigDecision, ConfigRun, Fingerprints, StatedValue};
+use sterna_node_provision::plan::{Action, Difference, Kind, Step};
+
+use super::arguments::ApplyArgs;
+use super::file::ConfigTable;
+use super::record;
+use crate::cli::api_commands::ApiCommands;
+
+/// What a run has done with the settings.
+#[derive(Default)]
+pub(super) struct AppliedConfig {
+    pub(super) step: Option<Step>,
+    pub(super) drift: Option<Step>,
+    pub(super) reply: Option<ConfigChangedView>,
+}
+
+impl ApiCommands {
+    /// Makes the changes that the table has had since it was last applied. A dry run has the server check them.
+    pub(super) async fn apply_config(
+        &self,
+        table: &ConfigTable,
+        last: &Fingerprints,
+        arguments: &ApplyArgs,
+    ) -> anyhow::Result<AppliedConfig> {
+        let ApplyArgs { dry_run, force, .. } = *arguments;
+        let view = self.client.send(&requests::config()).await?;
+        let stored = view.settings.into_iter().filter_map(|one| Some((one.key, one.value?))).collect();
+        let stated = self.compare_config(table, &stored).await?;
+        let file_name = &table.file_name;
+        let run =
+            ConfigRun { file_name, stated: &stated, stored: &stored, last, force, new_salt: rand::random() };
+        let ConfigDecision { changes, drift, after } = run.decide()?;
+        let mut change = ConfigChange { based_on: Some(view.revision), dry_run, ..ConfigChange::default() };
+        for Difference { name, .. } in &changes {
+            match stated.get(name) {
+                Some(one) => drop(change.set.insert(name.clone(), one.value.clone())),
+                None => change.unset.push(name.clone()),
+            }
+        }
+        let reply = match changes.is_empty() {
+            true => None,
+            false => Some(self.client.send(&requests::change_config(&change)).await?),
+        };
+        if !dry_run {
+            record::write(&self.client, last, &after).await.context("run the same command again")?;
+        }
+        let step = |fields: Vec<Difference>| {
+            (!fields.is_empty()).then(|| Step { fields, ..Step::plain(Action::Change, Kind::Config, &"") })
+        };
+        Ok(AppliedConfig { step: step(changes), drift: step(drift), reply })
+    }
+
+    /// Masks the table's values, and compares them with the cluster's.
+    async fn compare_config(
+        &self,
+        table: &ConfigTable,
+        stored: &BTreeMap<String, Value>,
+    ) -> anyhow::Result<BTreeMap<String, StatedValue>> {
+        let mut values = ClusterValues::default();
+        for (key, value) in &table.values {
+            values.set(key, value.clone())?;
+        }
+        let shown = values.shown();
+        let mut stated = BTreeMap::new();
+        // Only the server can compare secrets.
+        let mut probe = ConfigChange { dry_run: true, ..ConfigChange::default() };
+        for (key, value) in &table.values {
+            let value = json!(value);
+            let masked = json!(shown.get(key));
+            let differs = stored.get(key) != Some(&masked);
+            if !differs && value != masked {
+                probe.set.insert(key.clone(), value.clone());
+            }
+            stated.insert(key.clone(), StatedValue { value, masked, differs });
+        }
+        if !probe.set.is_empty() {
+            for change in self.client.send(&requests::change_config(&probe)).await?.changes {
+                stated.entry(change.key).and_modify(|one| one.differs = true);
+            }
+        }
+        Ok(stated)
+    }
+}
