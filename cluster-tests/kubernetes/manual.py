@@ -282,7 +282,7 @@ def gitops() -> None:
         expect("moved@" in site.run(sync, done, "kubectl exec sterna-0 -- sterna export --directory"), False)
         expect(site.field("statefulset/sterna", ".status.updateRevision"), revision)
         site.expect_mail(site.field("pod --selector app.kubernetes.io/component=frontend", "..metadata.name"), "first")
-        site.refuses(f"curl --max-time 2 http://{site.field('pod/sterna-0', '.status.podIP')}:8425/health/live", "(28)")
+        site.refuses(f"curl --max-time 2 http://{site.field('pod/sterna-0', '.status.podIP')}:8429/health/live", "(28)")
 
 
 def two_regions() -> None:

@@ -130,8 +130,8 @@ backup:
 
 # Access to the admin API for the Jobs of `directory` and `jobs`.
 adminApi:
-  # Secret with the key `token`: at least 16 random characters. The pods then serve the API on port 8425, without TLS.
-  # The network policy admits only the Jobs.
+  # Secret with the key `token`: at least 16 random characters. The pods then serve the API on port 8429, with TLS
+  # whose key is derived from the token. The network policy admits only the Jobs.
   existingSecret: ""
 
 # Domains, accounts, administrators, aliases and groups (docs/admin/directory-files.md). A Job applies them after a change.
@@ -350,6 +350,7 @@ witness:
     annotations: {}
 
 # Any setting of sterna.toml, such as {imap: {connections: 100000}}. node/sterna.example.toml documents them.
+# A setting here hides the one of `sterna config set`.
 # A filter or an old server in front is {policy: {gateway: [{networks: [192.0.2.9]}]}} (docs/admin/gateways.md).
 config: {}
 

@@ -319,7 +319,7 @@
 {{- define "sterna.configChecks" -}}
 {{- $wrong := list -}}
 {{- $instead := dict "smtp.mx" "mail.ports" "smtp.submission" "mail.ports" "smtp.submissions" "mail.ports" "imap.imap" "mail.ports" "imap.imaps" "mail.ports" "pop3.pop3" "mail.ports" "pop3.pop3s" "mail.ports" "managesieve.listen" "mail.ports" "public.https" "mail.ports" "public.http" "mail.ports" "server.host_name" "hostName" "server.public_names" "publicNames" "outbound.public_addresses" "outbound.addresses" "proxy_protocol.networks" "mail.trustedBalancers" "proxy_protocol.ports" "mail.clientAddress" "cluster.voters" "nodes.voters" "cluster.secret_file" "join.existingSecret" "cluster.region" "region.name" "cluster.standby" "region.standby" "tls.certificate" "tls.existingSecret" "tls.key" "tls.existingSecret" "bodies.bucket" "bodies.bucket" -}}
-{{- $fixed := list "server.data" "cluster.listen" "cluster.address" "cluster.frontend" "monitoring.listen" -}}
+{{- $fixed := list "server.data" "cluster.listen" "cluster.address" "cluster.frontend" "monitoring.listen" "http.tls_listen" -}}
 {{- range $section, $settings := .Values.config -}}
 {{- if kindIs "map" $settings -}}
 {{- range $key, $_ := $settings -}}

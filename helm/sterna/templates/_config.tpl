@@ -185,14 +185,18 @@ max_lag_seconds: {{ int64 . }}
 
 {{- define "sterna.serverConfig" -}}
 host_name: {{ .Values.hostName }}
-public_names: {{ include "sterna.publicNames" . }}
+{{- with .Values.publicNames }}
+public_names: {{ toJson . }}
+{{- end }}
 data: /var/lib/sterna/data
 # Time for balancers to notice that a node is not ready any more.
 closing_delay_seconds: 10
 {{- end -}}
 
 {{- define "sterna.outboundConfig" -}}
-public_addresses: {{ .Values.outbound.addresses | toJson }}
+{{- with .Values.outbound.addresses }}
+public_addresses: {{ toJson . }}
+{{- end }}
 {{- with .Values.outbound.relay }}
 {{- if .host }}
 route:
@@ -216,7 +220,10 @@ route:
 {{- end }}
 {{- end -}}
 
-{{/* The whole configuration as YAML: the settings derived from the values, overridden by `config`. */}}
+{{/*
+The whole configuration as YAML: the settings derived from the values, overridden by `config`. It repeats no default,
+because a setting in the file hides the one of `sterna config set`.
+*/}}
 {{- define "sterna.config" -}}
 {{- $config := include "sterna.listenConfig" . | fromYaml -}}
 {{- $_ := set $config "server" (include "sterna.serverConfig" . | fromYaml) -}}
@@ -235,7 +242,7 @@ route:
 {{- $_ := set $config "failover" (include "sterna.failoverConfig" . | fromYaml) -}}
 {{- end -}}
 {{- if (.Values.adminApi).existingSecret -}}
-{{- $_ := set $config "http" (dict "listen" (list "[::]:8425") "token_file" "/run/sterna/admin-api/token") -}}
+{{- $_ := set $config "http" (dict "tls_listen" (list "[::]:8429") "token_file" "/run/sterna/admin-api/token") -}}
 {{- end -}}
 {{- if (.Values.ingress).host -}}
 {{- $_ := set $config.public (ternary "console" "jmap" (dig "console" true .Values.ingress)) true -}}
@@ -247,8 +254,9 @@ route:
 {{- $_ := set $config.public "dav_port" (int .) -}}
 {{- end -}}
 {{- range $service := list "dav" "webmail" -}}
-{{- if and (index $.Values $service | default dict).public $.Values.mail.ports.https -}}
-{{- $_ := set $config.public $service true -}}
+{{- $isPublic := (index $.Values $service | default dict).public -}}
+{{- if and (kindIs "bool" $isPublic) $.Values.mail.ports.https -}}
+{{- $_ := set $config.public $service $isPublic -}}
 {{- end -}}
 {{- end -}}
 {{- with (.Values.jmap).origins -}}
@@ -266,7 +274,7 @@ route:
 {{- $_ := set $config "acme" $acme -}}
 {{- end -}}
 {{- with include "sterna.filtersConfig" . | fromYaml }}{{ $_ := set $config "filters" . }}{{ end -}}
-{{- $_ := set $config "outbound" (include "sterna.outboundConfig" . | fromYaml) -}}
+{{- with include "sterna.outboundConfig" . | fromYaml }}{{ $_ := set $config "outbound" . }}{{ end -}}
 {{- mergeOverwrite $config (deepCopy .Values.config) | toYaml -}}
 {{- end -}}
 
@@ -300,6 +308,25 @@ data = {{ (include "sterna.serverConfig" . | fromYaml).data | quote }}
 {{- end -}}
 {{- end -}}
 
+{{/*
+The settings whose change replaces the pods, as JSON. That includes each one that names a file: the old pods may lack the
+file, and `sterna check` only warns of that.
+*/}}
+{{- define "sterna.restartSettings" -}}
+{{- $lists := .Files.Get "files/at-once.yaml" | fromYaml -}}
+{{- $found := dict -}}
+{{- range $section, $settings := include "sterna.config" . | fromYaml -}}
+{{- range $key, $value := $settings -}}
+{{- $name := printf "%s.%s" $section $key -}}
+{{- $isAtOnce := and (or (has $section $lists.include) (has $name $lists.include)) (not (has $name $lists.except)) -}}
+{{- if or (not $isAtOnce) (regexMatch `(_file|authority)":|:"/` (toJson (dict $key $value))) -}}
+{{- $_ := set $found $name $value -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
+{{- toJson $found -}}
+{{- end -}}
+
 {{- define "sterna.configMap" -}}
-{{ include "sterna.fullname" . }}-{{ print (include "sterna.toml" .) (include "sterna.frontendToml" .) (include "sterna.localToml" .) | sha256sum | trunc 10 }}
+{{ include "sterna.fullname" . }}-{{ print (include "sterna.image" .) (include "sterna.restartSettings" .) (empty (include "sterna.frontendToml" .)) (include "sterna.localToml" .) | sha256sum | trunc 10 }}
 {{- end -}}

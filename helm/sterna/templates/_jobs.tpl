@@ -68,7 +68,8 @@ spec:
       args: {{ toJson $job.args }}
       {{- end }}
       env:
-        - {name: STERNA_SERVER, value: "http://{{ include "sterna.fullname" . }}-admin:8425"}
+        # The key of this port's TLS is derived from the token.
+        - {name: STERNA_SERVER, value: "https://{{ include "sterna.fullname" . }}-admin:8429"}
         - name: STERNA_TOKEN
           valueFrom: {secretKeyRef: {name: {{ (.Values.adminApi).existingSecret | quote }}, key: token}}
       resources: {requests: {cpu: 50m, memory: 64Mi}, limits: {memory: 1Gi}}

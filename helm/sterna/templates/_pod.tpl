@@ -88,6 +88,10 @@ spec:
         - name: cluster
           containerPort: 8426
         {{- end }}
+        {{- if (.Values.adminApi).existingSecret }}
+        - name: admin
+          containerPort: 8429
+        {{- end }}
         - name: monitoring
           containerPort: 8427
       {{- range $name, $probe := include "sterna.probes" . | fromYaml }}

@@ -1,12 +1,11 @@
 {{- if not (.Values.witness).enabled }}
-# The ConfigMap's name contains a hash of its content, and Helm keeps the previous ConfigMap. If an old pod
-# restarts during an upgrade, it therefore still finds its old settings.
+# The name contains a hash of the image and of the settings that need a restart, so their change replaces the pods. Helm keeps
+# the previous ConfigMap for an old pod that restarts meanwhile. Other settings change in place, and the running pods read them.
 apiVersion: v1
 kind: ConfigMap
 metadata:
   {{- $metadata := include "sterna.metadata" (list . "" (dict "helm.sh/resource-policy" "keep")) | fromYaml }}
   {{- set $metadata "name" (include "sterna.configMap" .) | toYaml | nindent 2 }}
-immutable: true
 data:
   sterna.toml: |
     {{- include "sterna.toml" . | nindent 4 }}

@@ -46,7 +46,7 @@ spec:
             matchLabels:
               {{- include "sterna.jobSelector" . | nindent 14 }}
       ports:
-        - {protocol: TCP, port: 8425}
+        - {protocol: TCP, port: admin}
     {{- end }}
     # Health checks and metrics, from all pods of the Kubernetes cluster.
     - from:

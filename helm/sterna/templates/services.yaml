@@ -85,7 +85,7 @@ spec:
   selector:
     {{- include "sterna.selector" . | nindent 4 }}
   ports:
-    - {name: admin, port: 8425}
+    - {name: admin, port: 8429, targetPort: admin}
 {{- end }}
 {{- with .Values.region.healthCheckers }}
 ---
