@@ -143,6 +143,7 @@ def directory() -> None:
     api("PUT", "/domains/example.test/logo", LOGO)
     sterna("domain set example.test", "--rule", "quarantine sender held.test", "--rule", "junk sender junk.test")
     sterna(f"settings set --default-domain example.test --postmaster {BOSS}")
+    sterna("config set smtp.recipients 900")
     for address in (ANN, BOB, CARL, DORA, BOSS, OLGA):
         add_account(address)
     sterna(f"account role {BOSS} --whole-server --mail-access")
@@ -426,6 +427,7 @@ def gap() -> None:
         "domain set other.test --no-external-forwarding",
         "domain add-name gap.test other.test",
         f"settings set --postmaster {BOB}",
+        "config set smtp.recipients 800",
         f"spam block {BOB} gap.test",
         f"webhook delete {api('GET', '/webhooks')['items'][0]['id']}",
     ):

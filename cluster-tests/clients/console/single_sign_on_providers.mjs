@@ -1,9 +1,10 @@
 // One account at two providers. Only the first makes the group `admins` administrators of the server.
 
 import assert from 'node:assert/strict';
+import { readFileSync, writeFileSync } from 'node:fs';
 
 import { startProvider } from './identity_provider.mjs';
-import { api } from './server.mjs';
+import { api, server, waitFor } from './server.mjs';
 import { ANN, CONSOLE_URL, logIn, nodeUrl } from './sign_on_client.mjs';
 
 const provider = await startProvider(CONSOLE_URL, { ann: { email: ANN, groups: ['admins', 'helpdesk'] } });
@@ -25,6 +26,13 @@ async function check() {
   assert.deepEqual(await first(), [200, 200], 'a login at the second provider takes nothing from the first');
   await api('DELETE', `/accounts/${ANN}/identity`);
   assert.equal((await api('GET', `/accounts/${ANN}/identity`)).role, null);
+
+  const again = await credentials(0);
+  assert.deepEqual(await again(), [200, 200]);
+  writeFileSync(server.configuration, readFileSync(server.configuration, 'utf8').split('[[login.oidc]]')[0]);
+  process.kill(server.pid, 'SIGHUP');
+  await waitFor('the token to lose its role', async () => (await again())[1] !== 200);
+  assert.equal((await again())[0], 403, 'a session keeps no role of a removed provider');
 }
 
 await check().finally(provider.stop);

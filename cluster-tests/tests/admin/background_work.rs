@@ -4,6 +4,8 @@ use sterna_cluster_tests::host::wait_for;
 use sterna_cluster_tests::server::{Options, Service, TestServer};
 use sterna_storage_kv::{Database, LocalConfig, LocalEngine};
 
+use crate::support::incoming::json;
+
 /// Writes keys into the metadata of a stopped server.
 fn write(server: &TestServer, pairs: &[(Vec<u8>, Vec<u8>)]) {
     let runtime = tokio::runtime::Runtime::new().expect("a runtime");
@@ -36,6 +38,24 @@ fn stuck_email_index_shows_in_task_age() {
         let series = "sterna_background_oldest_task_age_seconds{kind=\"mailbox_tasks\"} ";
         let age: f64 = page.lines().find_map(|line| line.strip_prefix(series))?.parse().ok()?;
         (age > 14.0).then_some(())
+    });
+}
+
+#[test]
+fn backups_follow_schedule_without_restart() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let settings =
+        format!("[backup]\nstore = \"folder\"\nfolder = {:?}\ninterval_seconds = 0\n", folder.path());
+    let environment = vec![("STERNA_TEST_INTERVALS", "backup=1")];
+    let server = TestServer::start_with(&["ann"], &Options { settings, environment, ..Options::default() });
+    server.reconfigure("\ninterval_seconds = 0", "");
+    server.reload();
+    wait_for("a backup", || server.log().contains("backup complete").then_some(()));
+
+    server.cli(&["config", "set", "backup.point_interval_seconds", "1"]);
+    wait_for("a restore point", || {
+        let list = json(&server, &["backup", "list"]);
+        list["restore_points"].as_array().is_some_and(|points| !points.is_empty()).then_some(())
     });
 }
 

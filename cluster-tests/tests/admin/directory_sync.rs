@@ -595,6 +595,43 @@ fn another_node_takes_over_the_sync() {
 }
 
 #[test]
+fn sync_follows_sources_without_restart() {
+    require!(needs::program("slapd"));
+    let mut ldap = OpenLdap::with_entries(&user(1, "ann", ""));
+    let bodies = tempfile::tempdir().expect("a temporary folder");
+    let settings = format!("[bodies]\nfolder = {:?}\n", bodies.path());
+    let cluster = TestCluster::start_with(&[], &Options { settings, ..Options::default() });
+    let server = &cluster.nodes[0];
+    let set_interval = |url: &str, seconds: u64| {
+        let source = json!({
+            "domains": [DOMAIN], "servers": [url], "tls": "off", "search_base": BASE,
+            "search_filter": "(mail={address})", "search_login": READER, "search_password": READER_PASSWORD,
+            "sync": { "interval_seconds": seconds, "max_changes_percent": 100 },
+        });
+        ApiCaller::token(server).ok("PATCH", "/config", &json!({ "set": { "login.ldap": [source] } }));
+    };
+    let succeeds = |arguments: &[&str]| run(&mut server.command(arguments)).status.success().then_some(());
+    set_interval(&ldap.url(), 3600);
+    wait_for("the first run", || succeeds(&["account", "show", &address("ann")]));
+
+    ldap.replace_entries(&user(1, "anna", ""));
+    set_interval(&ldap.url(), 60);
+    wait_for("the new interval", || (status(server)["interval_seconds"] == 60).then_some(()));
+    wait_for("a run of the new worker", || succeeds(&["sync", "run"]));
+    assert_eq!(account(server, "anna")["source"], "ldap");
+
+    server.cli(&["config", "unset", "login.ldap"]);
+    for node in &cluster.nodes {
+        wait_for("the end of the duty", || {
+            let (_, metrics) = node.get(Service::Monitoring, "/metrics")?;
+            let has = |line| metrics.lines().any(|one| one == line);
+            let is_idle = has("sterna_background_shards{kind=\"directory_sync\"} 0");
+            (is_idle && has("sterna_sync_failed{source=\"ldap\"} NaN")).then_some(())
+        });
+    }
+}
+
+#[test]
 fn nodes_share_the_sources() {
     require!(needs::program("slapd"));
     const SOURCES: usize = 20;

@@ -1,6 +1,7 @@
 //! Clusters of three nodes and more.
 
 mod certificates;
+pub(crate) mod configuration;
 mod failover;
 mod formation;
 

@@ -135,6 +135,12 @@ fn backups_and_settings_are_operated() {
 }
 
 #[test]
+fn configuration_is_changed_and_rolled_back() {
+    require!(script::needs());
+    run("configuration");
+}
+
+#[test]
 fn users_and_administrators_work_with_quarantine() {
     require!(script::needs());
     run("quarantine");

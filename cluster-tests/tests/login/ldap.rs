@@ -4,6 +4,7 @@ use std::process::Command;
 use std::time::Instant;
 
 use serde_json::{Value, json};
+use sterna_cluster_tests::host::wait_for;
 use sterna_cluster_tests::line_client::LineClient;
 use sterna_cluster_tests::openldap::{BASE, OpenLdap, READER, READER_PASSWORD};
 use sterna_cluster_tests::programs::run;
@@ -85,6 +86,46 @@ fn ldap_user_is_found_by_search() {
 }
 
 #[test]
+fn ldap_directory_is_added_and_removed_without_restart() {
+    require!(needs::program("slapd"));
+    let ldap = OpenLdap::start(&address("ann"), "ldap word");
+    let server = TestServer::start(&["bob"]);
+    server.cli(&["account", "add", &address("ann"), "--no-password"]);
+    let mut session = LineClient::connect_tls(server.port(Service::Imaps), server.authority());
+    session.expect("* OK");
+    let mut ask = |command: &str| {
+        session.send_line(&format!("t {command}"));
+        let response = session.expect_after("t ").pop().expect("a tagged line");
+        assert!(response.starts_with("t OK"), "{command}: {response}");
+    };
+    ask(&format!("LOGIN {} \"{PASSWORD}\"", address("bob")));
+    let await_login = |expected: &str| {
+        wait_for(expected, || log_in(&server, "ann", "ldap word").contains(expected).then_some(()));
+    };
+    await_login("AUTHENTICATIONFAILED");
+
+    let file = ldap.authority().with_file_name("ldap.toml");
+    let table = format!(
+        "[[login.ldap]]\nservers = [\"{}\"]\ntls = \"off\"\nsearch_base = \"{BASE}\"\n\
+         search_filter = \"(mail={{address}})\"\nsearch_login = \"{READER}\"\nsearch_password = \"{READER_PASSWORD}\"\n",
+        ldap.url()
+    );
+    std::fs::write(&file, table).expect("a writable folder");
+    let set = server.cli(&["config", "set", "--file", file.to_str().expect("UTF-8")]);
+    await_login("t OK");
+    assert!(log_in(&server, "ann", "other word").contains("AUTHENTICATIONFAILED"));
+    ask("SELECT INBOX");
+
+    let unset = server.cli(&["config", "unset", "login.ldap"]);
+    // The directory still runs, and the login was cached.
+    await_login("AUTHENTICATIONFAILED");
+    ask("NOOP");
+    for output in [set.stdout, set.stderr, unset.stdout, unset.stderr, server.log()] {
+        assert!(!output.contains(READER_PASSWORD), "{output}");
+    }
+}
+
+#[test]
 fn ldap_user_cannot_set_local_password() {
     require!(needs::program("slapd"), needs::program("curl"));
     let ldap = OpenLdap::start(&address("ann"), "ldap word");
@@ -125,6 +166,6 @@ fn excessive_ldap_responses_are_refused() {
     for count in 1..=2 {
         assert!(log_in(&server, "ann", &format!("word {count}")).contains("UNAVAILABLE"));
         let is_logged = || server.log().matches("too large or nested too deeply").count() == count;
-        sterna_cluster_tests::host::wait_for("the warning", || is_logged().then_some(()));
+        wait_for("the warning", || is_logged().then_some(()));
     }
 }

@@ -10,7 +10,7 @@ use metrics_exporter_prometheus::PrometheusBuilder;
 use sterna_cluster_tests::openldap::{BASE, OpenLdap, READER, READER_PASSWORD};
 use sterna_cluster_tests::{needs, require};
 use sterna_gateway_login::session_validity::{self, SessionValidity};
-use sterna_gateway_login::{Authenticator, LdapConfig, LdapUser, LoginConfig, Protocol};
+use sterna_gateway_login::{Authenticator, LdapConfig, LdapUser, LoginConfig, PasswordSource, Protocol};
 use sterna_storage_directory::{Account, Directory, NewAccount, NewDomain};
 use sterna_storage_kv::{Database, MemoryEngine};
 use sterna_storage_types::Secret;
@@ -29,7 +29,7 @@ fn searched(ldap: &OpenLdap, domain: &str) -> LdapConfig {
         user: LdapUser::Search {
             base: BASE.into(),
             filter: "(mail={address})".into(),
-            reader: Some((READER.into(), file)),
+            reader: Some((READER.into(), PasswordSource::File(file))),
             hash_attribute: None,
         },
         ids: None,

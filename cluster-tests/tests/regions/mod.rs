@@ -1,6 +1,7 @@
 //! Backup regions: mail held for the primary region, the standby, its promotion, and the later merge.
 
 pub(crate) mod backup_mx;
+mod configuration;
 mod equal_mx;
 mod faults;
 mod key_rotation;
