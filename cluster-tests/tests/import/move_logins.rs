@@ -206,9 +206,13 @@ fn mail_for_reused_address_waits_for_rename() {
 
 /// Starts both servers with Ann, Bob and Cai, who are on the old one. No move runs.
 fn relaying() -> (TestServer, TestServer) {
+    relaying_with(&options())
+}
+
+fn relaying_with(options: &Options) -> (TestServer, TestServer) {
     let accounts = ["ann", "bob", "cai"];
     let old = old_server::start(&accounts);
-    let new = TestServer::start_with(&[], &options());
+    let new = TestServer::start_with(&[], options);
     new.cli(&["domain", "set", DOMAIN, "--relay-to", &format!("127.0.0.1:{}", old.port(Service::Mx))]);
     new.cli(&["domain", "set", DOMAIN, "--new-accounts-on-old-server"]);
     accounts.iter().for_each(|account| new.add_account(account));
@@ -415,6 +419,93 @@ fn mail_after_deletion_reaches_only_old_mailbox() {
     wait_for("the next attempt", || (is_deferred() || !mail::queue(&new).contains(&id)).then_some(()));
     assert!(is_deferred(), "it has followed the alias");
     assert_eq!(held(&new, "cai"), "");
+}
+
+/// Releases a message from its hold. Returns how many of its recipients then wait as those of deleted accounts.
+fn release_and_count_waiting(new: &TestServer, id: &str) -> usize {
+    new.cli(&["queue", "release", id]);
+    run(&mut new.command(&["queue", "retry", "--all"]));
+    wait_for("the next attempt", || {
+        let listed = new.cli(&["queue", "list", "--json"]).stdout;
+        let waiting = listed.matches("deleted account").count();
+        (waiting > 0 || !listed.contains(id)).then_some(waiting)
+    })
+}
+
+#[test]
+fn queued_mail_follows_no_alias_of_its_subaddress() {
+    let (mut old, new) = relaying();
+    let id = queue_early_mail(&mut old, &new, ["ann+shop", "bob+shop"]);
+    let cai = address("cai");
+    new.cli(&["account", "set", &cai, "--no-on-old-server"]);
+    new.cli(&["account", "delete", &address("ann"), "--yes"]);
+    for alias in ["ann+shop", "bob+shop"] {
+        new.cli(&["alias", "add", &address(alias), &cai]);
+    }
+    let waiting = release_and_count_waiting(&new, &id);
+    assert_eq!((waiting, held(&new, "cai").as_str()), (1, ""));
+    mail::wait_for_messages(&old, "bob", 1);
+}
+
+#[test]
+fn mail_keeps_its_user_before_first_attempt() {
+    let (mut old, new) = relaying();
+    let [ann, bob, cai] = ["ann", "bob", "cai"].map(address);
+    new.cli(&["account", "set", &cai, "--no-on-old-server"]);
+    new.cli(&["account", "delete", &ann, "--yes"]);
+    // The message then stays in the queue, even if the hold comes late.
+    old.stop();
+    mail::submit_with(&new, "cai", "HOLDFOR=4", &[&ann, &bob], "Subject: m-early\r\n\r\nHello.\r\n");
+    let id = mail::queue(&new).remove(0);
+    new.cli(&["queue", "hold", &id]);
+    new.cli(&["account", "delete", &bob, "--yes"]);
+    for alias in [&ann, &bob] {
+        new.cli(&["alias", "add", alias, &cai]);
+    }
+    let waiting = release_and_count_waiting(&new, &id);
+    assert_eq!((waiting, held(&new, "cai").as_str()), (2, ""));
+}
+
+#[test]
+fn old_mailbox_keeps_first_of_two_deleted_holders() {
+    let (mut old, new) = relaying();
+    let ann = address("ann");
+    let id = queue_early_mail(&mut old, &new, ["ann", "bob"]);
+    new.cli(&["account", "delete", &ann, "--yes"]);
+    new.add_account("ann");
+    send_and_see_deferred(&new, "ann");
+    new.cli(&["account", "delete", &ann, "--yes"]);
+    new.cli(&["queue", "release", &id]);
+    run(&mut new.command(&["queue", "retry", "--all"]));
+    let listed = |error: &str| new.cli(&["queue", "list", "--error", error]).stdout;
+    wait_for("the next attempts", || {
+        let has_ended = !mail::queue(&new).contains(&id) || listed("another user").contains(&id);
+        (has_ended && listed("deleted account").contains(&ann)).then_some(())
+    });
+    assert!(!mail::queue(&new).contains(&id), "the first holder's mail waits");
+    mail::wait_for_empty_queue(&old);
+    assert_eq!(held(&old, "ann"), "early");
+}
+
+#[test]
+fn queued_mail_follows_restored_account() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let mut options = options();
+    options.settings +=
+        &format!("[backup]\nstore = \"folder\"\nfolder = {:?}\ninterval_seconds = 0\n", folder.path());
+    let (mut old, new) = relaying_with(&options);
+    new.cli(&["backup", "run"]);
+    let id = queue_early_mail(&mut old, &new, ["ann", "bob"]);
+    // Each restore gives Ann another id.
+    for account in ["ann", "ann", "bob"].map(address) {
+        new.cli(&["account", "delete", &account, "--yes"]);
+        new.cli(&["account", "purge", &account, "--yes"]);
+        new.cli(&["backup", "restore", "--account", &account]);
+    }
+    new.cli(&["account", "set", &address("bob"), "--no-on-old-server"]);
+    assert_eq!(release_and_count_waiting(&new, &id), 0);
+    mail::wait_for_messages(&old, "ann", 1);
+    mail::wait_for_messages(&new, "bob", 1);
 }
 
 #[test]

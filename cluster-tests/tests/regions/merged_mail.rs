@@ -306,24 +306,36 @@ fn merge_holds_mail_for_address_with_another_user() {
     options.settings += &format!("[standby]\nbodies = {{ folder = {:?} }}\n", north_bodies.path());
     let mut north = node_behind(&options, |port| network.add_proxy(1, port));
     join(&mut north, &south);
-    let dan = "dan@relay.test";
-    let add_dan = |node: &TestServer| node.cli(&["account", "add", dan, "--no-password", "--on-old-server"]);
+    let [dan, eve, fay] = ["dan@relay.test", "eve@relay.test", "fay@relay.test"];
+    let add = |node: &TestServer, account: &str| {
+        node.cli(&["account", "add", account, "--no-password", "--on-old-server"]);
+    };
     south.cli(&["domain", "add", "relay.test", "--relay-to", "127.0.0.1:1"]);
-    add_dan(&south);
+    [dan, eve, fay].iter().for_each(|account| add(&south, account));
     await_copies(&north);
 
     north.terminate();
     north.wait();
+    let queue_for = |to: &str| {
+        let id =
+            send(&south, "far@far.test", &[to], "From: far@far.test\r\nSubject: hello\r\n\r\nHello.\r\n");
+        let is_deferred = || south.cli(&["queue", "list", "--error", "4."]).stdout.contains(&id);
+        wait_for("the first attempt", || is_deferred().then_some(()));
+        id
+    };
     south.cli(&["account", "delete", dan, "--yes"]);
-    add_dan(&south);
-    let id = send(&south, "far@far.test", &[dan], "From: far@far.test\r\nSubject: welcome\r\n\r\nHello.\r\n");
-    let is_deferred = || south.cli(&["queue", "list", "--error", "another user"]).stdout.contains(&id);
-    wait_for("the first attempt", || is_deferred().then_some(()));
+    add(&south, dan);
+    let ids = [dan, eve, fay].map(queue_for);
+    // No attempt follows this change.
+    south.cli(&["account", "rename", eve, "lee@relay.test"]);
+    south.cli(&["alias", "delete", eve]);
+    add(&south, eve);
     south.kill();
     north.cli(&["region", "promote", "--accept-loss"]);
     north.run();
 
     let report = merge(&north, &south);
-    assert!(north.cli(&["queue", "list", "--state", "held"]).stdout.contains(&id), "{report}");
+    let held = north.cli(&["queue", "list", "--state", "held"]).stdout;
+    assert_eq!(ids.map(|id| held.contains(&id)), [true, true, false], "{report}");
     assert!(report.contains("has got another user"), "{report}");
 }

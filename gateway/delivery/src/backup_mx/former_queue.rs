@@ -14,7 +14,6 @@ use sterna_storage_types::{BodyId, Error, OperationId, QueueId, Result, Timestam
 
 use super::former_progress::former_envelope;
 use super::primary::{HAND_OVER_RETENTION, PrimaryStores};
-use crate::deliver::other_user::awaits_other_user;
 use crate::deliver::{Envelope, queue_id_reservation, reserve_queue_id};
 
 /// Result of the merge: the number of queued messages for each outcome.
@@ -125,6 +124,29 @@ async fn is_known(former: &FormerPrimary, here: &PrimaryStores, id: QueueId) -> 
             && !here.mail.delivered_bodies(id).await?.is_empty()))
 }
 
+/// Returns whether the address of a pending recipient does not lead to its addressee in both regions. This region may
+/// know neither the new user of the address nor the change.
+async fn has_reassigned_address(
+    former: &FormerPrimary,
+    here: &PrimaryStores,
+    envelope: &Envelope,
+) -> Result<bool> {
+    for (at, recipient) in envelope.recipients.iter().enumerate() {
+        let Some(address) = recipient.remote_address() else { continue };
+        let addressee = match envelope.addressees.get(&at) {
+            Some(recorded) => Some(*recorded),
+            None => former.directory.addressee(&address).await?,
+        };
+        if let Some(id) = addressee
+            && (former.directory.is_reassigned(&address, id).await?
+                || here.directory.is_reassigned(&address, id).await?)
+        {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
 /// Merges one queue entry.
 async fn merge_entry(
     former: &FormerPrimary,
@@ -142,11 +164,17 @@ async fn merge_entry(
     }
     let hold = if former.is_stale() {
         Some("is put on hold: a node that had stopped earlier has it, so it may have been sent")
-    } else if envelope.recipients.iter().any(awaits_other_user) {
-        // This region may know neither the new user of the address nor the change.
-        Some("is put on hold: the address of a recipient has got another user")
     } else {
-        None
+        match has_reassigned_address(former, here, &envelope).await {
+            Ok(false) => None,
+            Ok(true) => {
+                Some("is put on hold: the address of a recipient has got another user in one of the regions")
+            }
+            Err(Error::Corrupt(_)) => {
+                Some("is put on hold: the directory's entry of a recipient cannot be read")
+            }
+            Err(error) => return Err(error),
+        }
     };
     if is_dry_run {
         return Ok(Outcome::New { hold });

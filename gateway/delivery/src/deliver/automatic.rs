@@ -9,7 +9,7 @@ use sterna_storage_types::{DomainId, QueueId, Result, Timestamp, boxed};
 use super::accept::{Deliverer, PreparedMessage};
 use super::envelope::{Envelope, Origin};
 use super::routes::{Route, Routes};
-use super::{expand, further_domains, marking, metrics};
+use super::{addressees, expand, further_domains, marking, metrics};
 
 /// A message that this server generates. If it cannot be delivered, no DSN is sent.
 pub struct AutomaticMail {
@@ -66,6 +66,7 @@ impl AutomaticMail {
         let octets = async { Ok((message.clone(), ())) };
         further_domains::check(deliverer.domain_checks(), directory, &mut envelope, octets).await?;
         marking::mark(directory, &mut envelope).await?;
+        addressees::record_all(directory, &mut envelope).await;
         let id = QueueId::new(written);
         deliverer
             .accept(PreparedMessage {

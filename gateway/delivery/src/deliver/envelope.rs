@@ -142,13 +142,17 @@ pub struct Envelope {
     /// The domain that [`Origin::account`] had when it submitted the message; `None` from an earlier release.
     #[serde(default)]
     pub submitter_domain: Option<DomainId>,
-    /// Wall-clock time up to which the recipients in relay domains have followed the renames of their accounts; `None`
-    /// before the first attempt.
+    /// Wall-clock time at which the last attempt began; `None` before the first one. A recipient without an addressee
+    /// stands for the first account that has left its address since.
     #[serde(default)]
     pub renames_followed: Option<Timestamp>,
-    /// The positions of the recipients for which another time counts instead, such as redirected ones.
+    /// The positions of the recipients that were redirected since, each with the time that counts instead.
     #[serde(default)]
     pub own_rename_times: Vec<(u32, Timestamp)>,
+    /// The accounts for which remote recipients in relay domains stand, by the recipients' positions. Whatever puts another
+    /// recipient at a position must remove its entry.
+    #[serde(default)]
+    pub addressees: BTreeMap<usize, AccountId>,
 }
 
 /// Whether the address in From is authenticated.
@@ -353,6 +357,7 @@ impl Envelope {
             submitter_domain: None,
             renames_followed: None,
             own_rename_times: Vec::new(),
+            addressees: BTreeMap::new(),
         }
     }
 
@@ -625,6 +630,11 @@ impl Recipient {
     pub fn directory_address(&self) -> Option<Address> {
         self.address.address()
     }
+
+    /// Like [`Self::directory_address`], if the recipient is remote and pending.
+    pub(crate) fn remote_address(&self) -> Option<Address> {
+        (self.target == DeliveryTarget::Remote && !self.is_final()).then(|| self.directory_address())?
+    }
 }
 
 /// Returns the id of the operation that stores a message in an account. The id is the same for every attempt
@@ -690,6 +700,7 @@ mod tests {
             submitter_domain: None,
             renames_followed: None,
             own_rename_times: Vec::new(),
+            addressees: BTreeMap::new(),
         }
     }
 
@@ -698,7 +709,7 @@ mod tests {
         let written = Envelope { verdict: None, holds_on_failure: false, ..envelope(Vec::new()) };
         let octets = written.encode();
         // Each field that was added later takes one octet if it has its default.
-        for missing in 1..=24 {
+        for missing in 1..=25 {
             assert_eq!(Envelope::decode(&octets[..octets.len() - missing]).expect("decodes"), written);
         }
     }

@@ -5,7 +5,7 @@
 //! [`submission`] (scheduled and tracked mail),
 //! [`envelope`] (the payload of a queue entry), [`filing`] (what scripts decide), [`expand`]
 //! (turns resolved addresses into distinct recipients), [`forwarding`] (restricts forwards after the checks),
-//! `sent_only` (the recipient for the copy in Sent), `other_user` (why mail for a reused address waits),
+//! `sent_only` (the recipient for the copy in Sent), `addressees` (the accounts behind relayed recipients),
 //! `submission_status` (what senders see of their deliveries), [`parties`] (in whose statistics they count),
 //! [`Deliverer`] (takes responsibility for a message), [`AutomaticMail`] (messages that this server
 //! generates), `reach` (the final recipients of addresses), [`journal`] (copies for archives),
@@ -19,6 +19,7 @@
 //! and [`storage_reply`] (SMTP replies for storage errors).
 
 mod accept;
+pub(crate) mod addressees;
 mod automatic;
 pub(crate) mod blocked_senders;
 mod claim_end;
@@ -41,7 +42,6 @@ pub(crate) mod marking;
 pub mod marks;
 pub mod metrics;
 mod muting;
-pub(crate) mod other_user;
 pub mod parties;
 pub mod paths;
 pub(crate) mod quarantine;

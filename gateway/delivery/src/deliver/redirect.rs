@@ -83,6 +83,7 @@ impl RedirectTarget {
             }
         }
         // The administrator means the account that has the new address now.
+        envelope.addressees.retain(|at, _| !moved.contains(at));
         envelope.own_rename_times.retain(|(at, _)| !moved.contains(&(*at as usize)));
         envelope.own_rename_times.extend(moved.iter().map(|at| (*at as u32, Timestamp::now())));
         envelope.own_rename_times.sort_unstable();

@@ -101,7 +101,6 @@ impl Worker {
         let Some(positions) = allowed else { return lost() };
         let mut due = DueRecipients { positions, retry_requested, servers };
         Box::pin(self.defer_returned(&claim.entry, &mut envelope, &mut due)).await;
-        Box::pin(self.defer_renamed(id, &mut envelope, &mut due)).await;
         if !self.deliver_remote(&claim, &mut envelope, &due, slot).await {
             return lost();
         }

@@ -55,6 +55,7 @@ impl Worker {
             // The former target must not count as served: a script or a group may still lead to it.
             recipient.address = sources[0].clone();
             recipient.target = DeliveryTarget::Remote;
+            envelope.addressees.remove(&at);
             envelope.unfiltered.retain(|position| *position as usize != at);
             if sources.iter().any(|source| destinations.found[source].is_some()) {
                 replaced.push((at, sources));

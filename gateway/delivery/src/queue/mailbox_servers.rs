@@ -15,8 +15,6 @@ use crate::reports::is_report_sender;
 /// The mailbox servers for the pending recipients of one message.
 pub(super) struct MailboxServers {
     by_domain: HashMap<DomainName, (DomainId, Destination)>,
-    /// The recipient domains that are in the directory, with or without a relay.
-    local: HashMap<DomainName, DomainId>,
     /// The recipients on these servers that have an account here.
     accounts: HashSet<SmtpAddress>,
     /// The recipient domains whose lookup has failed.
@@ -34,17 +32,6 @@ impl MailboxServers {
         self.find(recipient).map(|(domain, _)| *domain)
     }
 
-    /// Returns the domain of a remote recipient if it is in the directory. It may have relayed its mail earlier.
-    pub(super) fn local_domain(&self, recipient: &Recipient) -> Option<DomainId> {
-        self.local.get(remote_domain(recipient)?).copied()
-    }
-
-    /// Returns whether the domain of a remote recipient is in the directory, or its lookup has failed.
-    pub(super) fn may_be_local(&self, recipient: &Recipient) -> bool {
-        remote_domain(recipient)
-            .is_some_and(|name| self.local.contains_key(name) || self.unknown.contains(name))
-    }
-
     /// Returns whether the recipient is an account that is still on the old server.
     pub(super) fn has_account(&self, recipient: &Recipient) -> bool {
         self.accounts.contains(&recipient.address)
@@ -57,7 +44,6 @@ impl MailboxServers {
     /// Adds the results of a later lookup for all pending recipients.
     pub(super) fn extend(&mut self, later: Self) {
         self.by_domain.extend(later.by_domain);
-        self.local.extend(later.local);
         self.accounts.extend(later.accounts);
         self.unknown = later.unknown;
     }
@@ -85,16 +71,11 @@ impl Worker {
     /// Looks up the domains of the pending remote recipients.
     pub(super) async fn mailbox_servers(&self, id: QueueId, envelope: &Envelope) -> MailboxServers {
         let names = envelope.recipients.iter().filter(|one| !one.is_final()).filter_map(remote_domain);
-        let mut found = MailboxServers {
-            by_domain: HashMap::new(),
-            local: HashMap::new(),
-            accounts: HashSet::new(),
-            unknown: HashSet::new(),
-        };
+        let mut found =
+            MailboxServers { by_domain: HashMap::new(), accounts: HashSet::new(), unknown: HashSet::new() };
         for name in names.collect::<HashSet<_>>() {
             match self.inner.parts.directory.domain(name).await {
                 Ok(domain) => {
-                    found.local.extend(domain.as_ref().map(|domain| (name.clone(), domain.id)));
                     let relay = domain.and_then(|domain| Some((domain.id, domain.relay.clone()?)));
                     found.by_domain.extend(relay.map(|(domain, relay)| {
                         let host = relay.host;

@@ -14,7 +14,7 @@ use super::mailbox_servers::MailboxServers;
 use super::worker::Worker;
 use crate::deliver::envelope::{DeliveryTarget, Envelope, Forward, Recipient, RecipientState};
 use crate::deliver::paths::DeliveryPath;
-use crate::deliver::{RecipientFailure, expand, sent_only, storage_reply};
+use crate::deliver::{RecipientFailure, addressees, expand, sent_only, storage_reply};
 
 /// Backoff of a recipient of new mail after a failed lookup. It is short, because most such failures end
 /// with an election or a recovery of the database.
@@ -33,7 +33,7 @@ enum NextStep {
     Deliver,
     Distribute(Box<AddressGroup>),
     Replace(Box<expand::ResolvedRecipient>),
-    NoSuchUser,
+    Defer(RecipientFailure),
 }
 
 impl Worker {
@@ -74,7 +74,7 @@ impl Worker {
         let mut heirs = Vec::new();
         let mut failures = Vec::new();
         for at in due {
-            match self.next_step(&envelope.recipients[at], &routed.servers).await {
+            match self.guarded_step(envelope, at, &routed.servers).await {
                 Ok(NextStep::Deliver) => routed.positions.push(at),
                 Ok(NextStep::Distribute(group)) => routed.groups.push((at, *group)),
                 Ok(NextStep::Replace(wanted)) => {
@@ -85,7 +85,7 @@ impl Worker {
                     }
                     heirs.extend(new);
                 }
-                Ok(NextStep::NoSuchUser) => failures.push((at, no_such_user())),
+                Ok(NextStep::Defer(failure)) => failures.push((at, failure)),
                 Err(error) => failures.extend(self.postpone_lookup(entry, envelope, at, &error)),
             }
         }
@@ -115,6 +115,20 @@ impl Worker {
         None
     }
 
+    /// Like [`Self::next_step`], but defers a recipient whose mail could reach another user than its addressee.
+    async fn guarded_step(
+        &self,
+        envelope: &mut Envelope,
+        at: usize,
+        servers: &MailboxServers,
+    ) -> Result<NextStep> {
+        addressees::record(&self.inner.parts.directory, envelope, at).await?;
+        let recipient = &envelope.recipients[at];
+        let step = self.next_step(recipient, servers).await?;
+        let relay_domain = servers.relay_domain(recipient).filter(|_| matches!(step, NextStep::Deliver));
+        Ok(self.other_user(envelope, at, relay_domain).await?.map_or(step, NextStep::Defer))
+    }
+
     /// Asks the directory what to do with a recipient.
     async fn next_step(&self, recipient: &Recipient, servers: &MailboxServers) -> Result<NextStep> {
         let address = recipient.directory_address().filter(|_| recipient.target == DeliveryTarget::Remote);
@@ -132,7 +146,7 @@ impl Worker {
                 Some(group) => Ok(NextStep::Distribute(Box::new(group))),
                 None => Ok(NextStep::Deliver),
             },
-            Resolution::Unknown => Ok(NextStep::NoSuchUser),
+            Resolution::Unknown => Ok(NextStep::Defer(no_such_user())),
             Resolution::Deliver { accounts, forwards, groups, .. }
                 if accounts.is_empty() && forwards.iter().eq([&address]) =>
             {
@@ -197,6 +211,7 @@ pub(super) fn replace_recipient(
     resolved: &[expand::ResolvedRecipient],
 ) -> Vec<usize> {
     let before = envelope.recipients[index].clone();
+    envelope.addressees.remove(&index);
     let into = expand::expand(resolved, before.next_attempt);
     let goes_there = |new: &Recipient, known: &Recipient| match new.target {
         DeliveryTarget::Local { .. } => known.target == new.target,

@@ -59,7 +59,7 @@ async fn relayed_address(
 }
 
 /// Returns the account's address, with the detail after `+` if the recipient has that address.
-pub(super) fn with_detail(account: &Account, recipient: &Recipient) -> SmtpAddress {
+fn with_detail(account: &Account, recipient: &Recipient) -> SmtpAddress {
     let is_own = recipient.address.address().is_some_and(|address| {
         let base = address.local_part().split('+').next().unwrap_or_default();
         address.domain() == account.address.domain()

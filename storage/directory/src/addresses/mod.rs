@@ -1,5 +1,6 @@
 //! Aliases, the resolution of addresses, and searches for addresses and for what refers to them.
 
+pub(crate) mod addressees;
 pub(crate) mod alias;
 pub(crate) mod alias_index;
 pub(crate) mod former_places;

@@ -70,17 +70,17 @@ pub struct Crossing {
 
 /// Separates the user from the detail in a local part (RFC 5233 §1). The user may choose any detail.
 /// `ann+lists@` resolves to `ann@`, unless an address `ann+lists@` exists.
-const DETAIL_SEPARATOR: char = '+';
+pub(super) const DETAIL_SEPARATOR: char = '+';
 
 /// An address in an expansion: a case-folded local part in a domain of the directory, or an external address.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
-enum ExpansionNode {
+pub(super) enum ExpansionNode {
     Here(DomainId, String),
     Elsewhere(Address),
 }
 
 /// What an address leads to.
-enum ExpansionStep {
+pub(super) enum ExpansionStep {
     Nothing,
     Elsewhere,
     Account(Arc<Account>),
@@ -358,7 +358,7 @@ impl Lookup<'_> {
         Ok(places)
     }
 
-    async fn step(&self, place: &ExpansionNode) -> Result<ExpansionStep> {
+    pub(super) async fn step(&self, place: &ExpansionNode) -> Result<ExpansionStep> {
         let ExpansionNode::Here(id, local_part) = place else { return Ok(ExpansionStep::Elsewhere) };
         let domain = self.domain_by_id(*id).await?.filter(|domain| domain.enabled);
         let Some(domain) = domain else { return Ok(ExpansionStep::Nothing) };

@@ -12,7 +12,7 @@ use crate::tables::{LEFT_ADDRESSES, address_of, folded, left_address};
 
 /// Maximum former holders that are stored for an address of a relay domain.
 ///
-/// Past the limit: the oldest is forgotten. Its queued mail goes to the next one, if no delivery was attempted meanwhile.
+/// Past the limit: the oldest is forgotten. That affects only mail that was queued before it got the address, or by 1.1.
 const LEFT_ADDRESS_HOLDERS: usize = 100;
 
 /// Records that an account leaves an address, if its domain relays. A switched account has a mailbox there too.
@@ -52,10 +52,12 @@ pub(crate) async fn release(
 
 /// Gives a restored account the old mailbox of the deleted account whose place it takes.
 pub(crate) async fn inherit(tx: &mut Transaction, account: &Account, deleted: AccountId) -> Result<()> {
-    if let Some(left) = left_address(account.domain, &account.address).get(tx).await? {
-        let heir = |id: AccountId| if id == deleted { account.id } else { id };
-        let holders = left.holders.iter().map(|(id, time)| (heir(*id), *time)).collect();
-        let left = LeftAddress { owner: left.owner.map(heir), holders };
+    if let Some(mut left) = left_address(account.domain, &account.address).get(tx).await? {
+        if left.heirs.len() >= LEFT_ADDRESS_HOLDERS {
+            left.heirs.remove(0);
+        }
+        left.heirs.push((deleted, account.id));
+        left.owner = left.owner.map(|owner| if owner == deleted { account.id } else { owner });
         left_address(account.domain, &account.address).set(tx, &left);
     }
     Ok(())
@@ -76,8 +78,8 @@ impl Directory {
         Ok(exact)
     }
 
-    /// Returns whether the old server's mailbox at an address counts as that of another account than `holder`, which has
-    /// the address now. Without a holder, its mail is for the account that had it last.
+    /// Returns whether the old server's mailbox at an address counts as that of another account than `holder`, for which
+    /// its mail is meant. Without a holder, its mail is for the account that had it last.
     pub async fn is_left_by_another(
         &self,
         domain: DomainId,

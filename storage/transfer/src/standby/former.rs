@@ -71,7 +71,7 @@ impl FormerPrimary {
         let promoted = now.time_of_loss(loss).await?;
         let quarantine = mail.quarantine_by_body(stopped).await?;
         let spam = SpamStore::new(database.clone(), config.clone(), cluster_key.clone());
-        let directory = Directory::open(config).await?;
+        let directory = Directory::open(config).await?.with_cluster_key(cluster_key.clone());
         let groupware = GroupwareStore::new(mail.clone(), cluster_key);
         Ok(Self { directory, mail, groupware, spam, bodies, database, loss, stopped, promoted, quarantine })
     }
