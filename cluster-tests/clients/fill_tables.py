@@ -163,8 +163,11 @@ def directory() -> None:
     for name in ("maiden", "gone"):
         add_account(f"{name}@other.test")
     sterna(f"group add club@other.test --owner {OLGA} --member gone@other.test --member maiden@other.test")
+    # Only a relay domain records the addresses that they leave.
+    sterna("domain set other.test --relay-to 127.0.0.1:1")
     sterna("account rename maiden@other.test married@example.test")
     sterna("account delete gone@other.test --yes")
+    sterna("domain set other.test --no-relay")
 
 
 def provisioning() -> None:

@@ -39,7 +39,6 @@ const UNFILLED: &[(Filled, &str, &[&str])] = &[
         &["RESTORE_STATE", "UNCOPIED_OBJECTS", "RESTORED_OBJECTS"],
     ),
     (NEVER, "it takes four nodes and 512 accounts", &["BLOCK_BITS", "GC_CANDIDATES_BY_SHARD"]),
-    (NEVER, "it takes a relay domain; the tests of moves cover it", &["LEFT_ADDRESSES"]),
     (NEVER, "it takes a recalled invitation", &["RECALLED_INVITATIONS", "RECALL_MARKS"]),
     (NEVER, "it takes a recall that leaves out an account", &["RECALLED_COPIES"]),
     (
