@@ -466,6 +466,41 @@ fn mail_keeps_its_user_before_first_attempt() {
     assert_eq!((waiting, held(&new, "cai").as_str()), (2, ""));
 }
 
+/// Schedules a message from Cai, and puts it on hold. Returns its id.
+fn schedule_and_hold(new: &TestServer, to: &str) -> String {
+    mail::submit_with(new, "cai", "HOLDFOR=6", &[&address(to)], "Subject: m-early\r\n\r\nHello.\r\n");
+    let id = mail::queue(new).remove(0);
+    new.cli(&["queue", "hold", &id]);
+    id
+}
+
+#[test]
+fn switch_back_follows_no_alias_of_subaddress() {
+    let (old, new) = relaying();
+    let [ann, cai] = ["ann", "cai"].map(address);
+    for account in [&ann, &cai] {
+        new.cli(&["account", "set", account, "--no-on-old-server"]);
+    }
+    let id = schedule_and_hold(&new, "ann+shop");
+    new.cli(&["alias", "add", &address("ann+shop"), &cai]);
+    new.cli(&["account", "set", &ann, "--on-old-server"]);
+    assert_eq!((release_and_count_waiting(&new, &id), held(&new, "cai").as_str()), (0, ""));
+    mail::wait_for_messages(&old, "ann", 1);
+}
+
+#[test]
+fn scheduled_mail_to_alias_keeps_relayed_user() {
+    let (old, new) = relaying();
+    let sales = address("sales");
+    new.cli(&["alias", "add", &sales, &address("ann")]);
+    let id = schedule_and_hold(&new, "sales");
+    new.cli(&["alias", "delete", &sales]);
+    new.add_account("sales");
+    new.cli(&["account", "set", &sales, "--no-on-old-server"]);
+    assert_eq!((release_and_count_waiting(&new, &id), held(&new, "sales").as_str()), (0, ""));
+    mail::wait_for_messages(&old, "ann", 1);
+}
+
 #[test]
 fn old_mailbox_keeps_first_of_two_deleted_holders() {
     let (mut old, new) = relaying();

@@ -14,7 +14,7 @@ use sterna_storage_types::{QueueId, Result};
 
 use super::reresolve::replace_recipient;
 use super::worker::Worker;
-use crate::deliver::envelope::{DeliveryTarget, Envelope, Recipient, RecipientState};
+use crate::deliver::envelope::{DeliveryTarget, Envelope, RecipientState};
 use crate::deliver::expand::ResolvedRecipient;
 use crate::deliver::paths::DeliveryPath;
 use crate::deliver::{RecipientFailure, forwarding, storage_reply};
@@ -34,9 +34,9 @@ impl Worker {
         let directory = &self.inner.parts.directory;
         let mut destinations = Destinations::default();
         let mut ended = Vec::new();
-        for (at, recipient) in envelope.recipients.iter().enumerate() {
+        for at in 0..envelope.recipients.len() {
             let sources = sources(envelope, at);
-            if has_ended(directory, recipient, &sources, &mut destinations).await? {
+            if has_ended(directory, envelope, at, &sources, &mut destinations).await? {
                 ended.push((at, sources));
             }
         }
@@ -98,15 +98,24 @@ fn sources(envelope: &Envelope, at: usize) -> Vec<SmtpAddress> {
 /// Returns whether none of `sources` is known to lead to the recipient. If so, `destinations` has them all.
 async fn has_ended(
     directory: &Directory,
-    recipient: &Recipient,
+    envelope: &Envelope,
+    at: usize,
     sources: &[SmtpAddress],
     destinations: &mut Destinations,
 ) -> Result<bool> {
+    let recipient = &envelope.recipients[at];
     if recipient.is_final() || sources.is_empty() {
         return Ok(false);
     }
-    // An account keeps the mail to an address of its own customer, also if it has been renamed since.
-    if let DeliveryTarget::Local { domain, .. } = recipient.target {
+    // An account keeps the mail to an address of its own customer, also if it has been renamed since, or is on the old server.
+    let domain = match (&recipient.target, recipient.directory_address()) {
+        (DeliveryTarget::Local { domain, .. }, _) => Some(*domain),
+        (DeliveryTarget::Remote, Some(address)) if envelope.addressees.contains_key(&at) => {
+            directory.domain(address.domain()).await?.map(|domain| domain.id)
+        }
+        (DeliveryTarget::Remote, _) => None,
+    };
+    if let Some(domain) = domain {
         for source in sources {
             let Some(address) = source.address() else { return Ok(false) };
             let named = match directory.receiving_domain(address.domain()).await {

@@ -2,13 +2,13 @@
 //! other direction.
 
 use sterna_gateway_smtp::codec::SmtpAddress;
-use sterna_storage_directory::{Account, Directory};
-use sterna_storage_types::{QueueId, Result};
+use sterna_storage_directory::Directory;
+use sterna_storage_types::{AccountId, QueueId, Result};
 
 use super::reresolve::replace_recipient;
 use super::worker::Worker;
 use crate::deliver::RecipientFailure;
-use crate::deliver::envelope::{DeliveryTarget, Envelope, Recipient};
+use crate::deliver::envelope::{DeliveryTarget, Envelope};
 use crate::deliver::expand::ResolvedRecipient;
 
 impl Worker {
@@ -25,9 +25,11 @@ impl Worker {
         for at in due {
             match relayed_address(&self.inner.parts.directory, envelope, at).await {
                 Ok(None) => left.push(at),
-                Ok(Some(address)) => {
+                Ok(Some((account, address))) => {
                     envelope.unfiltered.retain(|position| *position as usize != at);
-                    left.extend(replace_recipient(envelope, at, &[ResolvedRecipient::remote(address)]));
+                    let heirs = replace_recipient(envelope, at, &[ResolvedRecipient::remote(address)]);
+                    envelope.addressees.extend(heirs.iter().map(|heir| (*heir, account)));
+                    left.extend(heirs);
                 }
                 Err(error) => failures.push((at, RecipientFailure::from(&error).into_temporary())),
             }
@@ -40,12 +42,12 @@ impl Worker {
     }
 }
 
-/// Returns the address under which the old server gets the copy of a local recipient, if the account is there.
+/// Returns the account of a local recipient if it is on the old server, with the address under which that gets the copy.
 async fn relayed_address(
     directory: &Directory,
     envelope: &Envelope,
     at: usize,
-) -> Result<Option<SmtpAddress>> {
+) -> Result<Option<(AccountId, SmtpAddress)>> {
     let recipient = &envelope.recipients[at];
     let DeliveryTarget::Local { account, domain } = recipient.target else { return Ok(None) };
     // The old server would take a copy for the folder Sent for new mail.
@@ -55,15 +57,12 @@ async fn relayed_address(
         return Ok(None);
     }
     let account = directory.account(account).await?.filter(|account| account.on_old_server);
-    Ok(account.map(|account| with_detail(&account, recipient)))
-}
-
-/// Returns the account's address, with the detail after `+` if the recipient has that address.
-fn with_detail(account: &Account, recipient: &Recipient) -> SmtpAddress {
-    let is_own = recipient.address.address().is_some_and(|address| {
-        let base = address.local_part().split('+').next().unwrap_or_default();
-        address.domain() == account.address.domain()
-            && base.eq_ignore_ascii_case(account.address.local_part())
-    });
-    if is_own { recipient.address.clone() } else { SmtpAddress::from(&account.address) }
+    let Some(account) = account else { return Ok(None) };
+    // The detail after `+` stays, unless that address has become another's.
+    let address = match recipient.address.address().filter(|given| given.domain() == account.address.domain())
+    {
+        Some(given) if !directory.is_reassigned(&given, account.id).await? => recipient.address.clone(),
+        _ => SmtpAddress::from(&account.address),
+    };
+    Ok(Some((account.id, address)))
 }
