@@ -152,5 +152,7 @@ fn apply_changes_only_settings_edited_in_file() {
 
     fs::write(&file, "").expect("written");
     server.cli(&["apply", "-f", file.to_str().expect("UTF-8")]);
+    assert!(stored(&server)["outbound"].is_object());
+    server.cli(&["apply", "-f", file.to_str().expect("UTF-8"), "--prune"]);
     assert_eq!(stored(&server), json!({ "smtp": { "recipients": 400, "recipients_per_day": 9 } }));
 }

@@ -125,7 +125,7 @@ fn masked_table(table: &Table) -> Table {
         match labels[..] {
             _ if names_secret(name) => SEALED.into(),
             // The zone of a DNS list may begin with the customer's key, which is longer than the name of a list.
-            [first, _, .., domain, top] if name == "zone" && first.len() >= LIST_KEY_CHARACTERS => {
+            [first, .., domain, top] if name == "zone" && first.len() >= LIST_KEY_CHARACTERS => {
                 format!("{SEALED}.{domain}.{top}").into()
             }
             _ => field.clone(),

@@ -40,24 +40,6 @@ pub(crate) fn without_restart(started: &Values, wanted: &Values) -> (Values, Vec
     (running, waiting)
 }
 
-/// Changes the cluster's values from `present` towards `wanted`, one at a time, as far as they stay valid with the file.
-pub(crate) fn approach(file: &Values, mut present: Values, wanted: &Values) -> Values {
-    let mut left = ClusterValues(present.clone()).changed_keys(&ClusterValues(wanted.clone()));
-    loop {
-        let before = left.len();
-        left.retain(|key| {
-            let mut next = present.clone();
-            next.remove(key);
-            next.extend(wanted.get(key).map(|value| (key.clone(), value.clone())));
-            parse(over(file, next.clone())).map(|_| present = next).is_err()
-        });
-        // One value may have made room for another.
-        if left.len() == before {
-            return present;
-        }
-    }
-}
-
 /// Checks the values as if they stood in one file, and returns that configuration.
 pub(crate) fn parse(values: Values) -> Result<Config, ConfigErrors> {
     let mut root = Table::new();

@@ -130,11 +130,17 @@ impl LiveConfig {
     pub fn apply(&self, values: &ClusterValues, is_starting: bool) -> anyhow::Result<()> {
         let mut state = self.state.lock();
         let file = state.file.clone();
-        let applied = self.change(&mut state, file.clone(), usable(values), is_starting);
-        if applied.is_err() {
-            let fitting = layers::approach(&file, state.cluster.clone(), &usable(values));
-            // The first error is the one to report.
-            let _ = self.change(&mut state, file, fitting, is_starting);
+        let wanted = ClusterValues(usable(values));
+        let applied = self.change(&mut state, file.clone(), wanted.0.clone(), is_starting);
+        let mut left = wanted.changed_keys(&ClusterValues(state.cluster.clone()));
+        // One value may make room for another.
+        for _ in 0..2 {
+            left.retain(|key| {
+                let mut next = state.cluster.clone();
+                next.remove(key);
+                next.extend(wanted.0.get(key).map(|value| (key.clone(), value.clone())));
+                self.change(&mut state, file.clone(), next, is_starting).is_err()
+            });
         }
         applied
     }

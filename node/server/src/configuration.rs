@@ -95,7 +95,12 @@ impl Configuration {
                 Ok(newest) if tried == Some((newest.number, newest.at)) => {}
                 Ok(newest) => {
                     tried = Some((newest.number, newest.at));
+                    let is_new = self.progress.borrow().seen != newest.number;
                     let problem = self.apply(&newest, false).await.err();
+                    // Nobody sends SIGHUP for a ConfigMap that has not fitted the former revision.
+                    if is_new && self.progress.borrow().file_problem.is_some() && self.live.is_linked() {
+                        self.reload();
+                    }
                     self.note_revision(Some(newest.number), problem);
                 }
                 Err(error) if error.is_temporary() => {}

@@ -168,7 +168,7 @@ impl ApiCommands {
             let _ = values.set(&key, value);
         }
         if let Err(error) = config.apply(&values, true) {
-            self.output.warn(format!("this command ignores the cluster's settings: {error:#}"))?;
+            self.output.warn(format!("this command ignores some of the cluster's settings: {error:#}"))?;
         }
         Ok(())
     }

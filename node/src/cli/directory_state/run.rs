@@ -116,9 +116,9 @@ impl ApiCommands {
         if !dry_run {
             record::write(&self.client, &last, &before).await.context("nothing is changed")?;
         }
-        // A file that has lost its whole table takes its values back too.
+        // A file without the table may be an export that has got the name of the applied one.
         let mut names = arguments.files.iter().map(|path| file::name_of(path));
-        let emptied = names.find(|name| ConfigRun::has_values_of(&last, name));
+        let emptied = names.find(|name| arguments.prune && ConfigRun::has_values_of(&last, name));
         let table =
             table.or(emptied.map(|file_name| file::ConfigTable { file_name, values: Default::default() }));
         let config = match &table {
