@@ -26,20 +26,17 @@ use sterna_storage_types::{AccountId, Cache, Credential, DomainName, Login, Secr
 use tokio::sync::watch;
 use tokio::time::timeout;
 
-pub use self::settings::LoginChange;
-use self::settings::Settings;
+use self::settings::{Settings, VerifiedPassword};
 use super::app_password;
+use super::config::LoginConfig;
 use super::error::LoginError;
 use super::external::{GivenPassword, Source, WatchedUser};
-use super::identity_provider::IdentityProviderConfig;
-use super::ldap::LdapConfig;
-use super::password::{CheckPriority, HashCost, PasswordError, PasswordPool, normalize};
+use super::password::{CheckPriority, Hashing, PasswordError, PasswordPool, normalize};
 use super::protocol::Protocol;
 use super::recent_logins::RecentLogins;
 use super::sasl::{Accepted, Credentials, Mechanisms, Proof};
 use super::session_validity::SessionKind;
 use super::shared_cache::SharedLoginCache;
-use super::sql::SqlConfig;
 use super::throttle::{AttemptKeys, Decision, Key, Throttle, Verification};
 use crate::metrics;
 
@@ -55,66 +52,6 @@ const HASH_REPLACEMENT_TIMEOUT: Duration = Duration::from_secs(3);
 ///
 /// Past the limit: a wrong login is answered after this time, or a multiple of it.
 const LOGIN_REFUSAL_INTERVAL: Duration = Duration::from_millis(500);
-
-/// Login settings.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct LoginConfig {
-    /// Networks in which many users share one address, for example behind a webmail server or load balancer.
-    /// Failures from these networks are counted only per login name, not per source.
-    pub shared_sources: Vec<Network>,
-    /// Memory per password hash, in KiB.
-    pub hash_memory_kib: u32,
-    /// Number of passes over the memory per password hash (argon2 `t`).
-    pub hash_passes: u32,
-    /// Threads for hashing; limited to the number of cores.
-    pub hash_threads: usize,
-    /// How long after its last use a correct password is accepted without being hashed again.
-    pub cache_idle: Duration,
-    /// LDAP directories that check passwords. They are used for accounts with no password stored in Sterna.
-    pub ldap: Vec<LdapConfig>,
-    /// SQL databases that hold password hashes. They are used for accounts with no password stored in Sterna.
-    pub sql: Vec<SqlConfig>,
-    /// Identity providers for logins by token.
-    pub identity_providers: Vec<IdentityProviderConfig>,
-    /// Whether SCRAM keys are stored. If so, SCRAM is offered once keys exist for all passwords.
-    pub scram: bool,
-    /// Whether a hint (a few bits of a hash) is stored for each password. During an attack, passwords that
-    /// match their hint are checked first.
-    pub stored_hints: bool,
-}
-
-impl LoginConfig {
-    /// Returns the SASL mechanisms that work with these settings, regardless of the accounts in the
-    /// directory.
-    pub fn mechanisms(&self) -> Mechanisms {
-        match self.identity_providers.iter().any(IdentityProviderConfig::serves_mail_programs) {
-            true => Mechanisms::PASSWORDS_AND_TOKENS,
-            false => Mechanisms::PASSWORDS,
-        }
-    }
-
-    fn hash_cost(&self) -> HashCost {
-        HashCost { memory_kib: self.hash_memory_kib, passes: self.hash_passes }
-    }
-}
-
-impl Default for LoginConfig {
-    fn default() -> Self {
-        let cost = HashCost::default();
-        Self {
-            shared_sources: Vec::new(),
-            hash_memory_kib: cost.memory_kib,
-            hash_passes: cost.passes,
-            hash_threads: 64,
-            cache_idle: Duration::from_secs(60 * 60),
-            ldap: Vec::new(),
-            sql: Vec::new(),
-            identity_providers: Vec::new(),
-            scram: true,
-            stored_hints: false,
-        }
-    }
-}
 
 /// Why logins cannot be verified with these settings.
 #[derive(Debug, thiserror::Error)]
@@ -156,24 +93,37 @@ struct Shared {
     refusal_interval: Duration,
 }
 
-/// Which password was correct.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum VerifiedPassword {
-    Own,
-    /// The temporary password, which is valid until the given time.
-    Temporary(Timestamp),
+/// New settings that are ready to be put in force.
+#[must_use]
+pub struct LoginChange {
+    authenticator: Authenticator,
+    settings: Settings,
+    hashing: Hashing,
 }
 
-impl VerifiedPassword {
-    fn credential(self) -> Credential {
-        match self {
-            Self::Own => Credential::Password,
-            Self::Temporary(_) => Credential::TemporaryPassword,
-        }
+impl Authenticator {
+    /// Builds all that `config` needs, and changes nothing. `hash_threads` and `stored_hints` keep the values that
+    /// [`Self::new`] has got.
+    pub fn prepare(&self, config: &LoginConfig) -> Result<LoginChange, SetUpError> {
+        Ok(LoginChange {
+            authenticator: self.clone(),
+            settings: Settings::new(config, Some(&self.shared.settings()))?,
+            hashing: Hashing::new(config.hash_cost())?,
+        })
     }
+}
 
-    fn is_expired(self) -> bool {
-        matches!(self, Self::Temporary(expires) if expires <= Timestamp::now())
+impl LoginChange {
+    /// Puts the settings in force. A password check that has begun uses its former directory. No session ends.
+    pub fn apply(self) {
+        let Self { authenticator: Authenticator { shared }, settings, hashing } = self;
+        let idle = settings.successes.idle;
+        shared.passwords.set_hashing(hashing);
+        settings.external.report_spared_users();
+        let previous = shared.settings.send_replace(Arc::new(settings));
+        if let Some(cache) = shared.shared_cache.get().filter(|_| previous.successes.idle != idle) {
+            cache.restart(idle);
+        }
     }
 }
 
@@ -648,7 +598,7 @@ mod tests {
     use sterna_storage_kv::{Database, MemoryEngine};
 
     use super::*;
-    use crate::password::PASSWORD_CHECKS_WAITING;
+    use crate::password::{HashCost, PASSWORD_CHECKS_WAITING};
     use crate::session_validity::{SessionValidity, check};
     use crate::throttle::LOGIN_FAILURES;
 

@@ -14,6 +14,7 @@
 pub mod app_password;
 mod argon2_memory;
 mod authenticator;
+mod config;
 mod console_config;
 mod error;
 mod external;
@@ -49,7 +50,8 @@ mod token_claims;
 pub mod totp;
 mod yescrypt_hash;
 
-pub use authenticator::{Authenticator, LoginChange, LoginConfig};
+pub use authenticator::{Authenticator, LoginChange};
+pub use config::LoginConfig;
 pub use console_config::{ConsoleConfig, GroupRole};
 pub use error::LoginError;
 pub use identity_provider::IdentityProviderConfig;

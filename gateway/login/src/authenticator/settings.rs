@@ -6,12 +6,11 @@ use std::time::Duration;
 
 use sterna_gateway_net::TlsError;
 use sterna_gateway_net::ip_network::Network;
-use sterna_storage_types::Cache;
+use sterna_storage_types::{Cache, Credential, Timestamp};
 
-use super::{Authenticator, LoginConfig, SetUpError, VerifiedPassword};
+use crate::config::LoginConfig;
 use crate::external::{ExternalDirectories, LOGIN_CACHE_ENTRIES};
 use crate::identity_provider::{IdentityProvider, IdentityProviderConfig};
-use crate::password::Hashing;
 use crate::sasl::Mechanisms;
 use crate::single_sign_on::ConsoleProvider;
 
@@ -35,7 +34,7 @@ pub(super) struct Settings {
 /// invalidates the account's entries at once.
 #[derive(Clone)]
 pub(super) struct Successes {
-    idle: Duration,
+    pub(super) idle: Duration,
     pub(super) recent: Cache<[u8; 32], VerifiedPassword>,
     /// For a password from LDAP or SQL, where it can change unnoticed, and for accounts whose next verification
     /// must replace the hash or add SCRAM keys.
@@ -96,37 +95,24 @@ impl Settings {
     }
 }
 
-/// New settings that are ready to be put in force.
-#[must_use]
-pub struct LoginChange {
-    authenticator: Authenticator,
-    settings: Settings,
-    hashing: Hashing,
+/// Which password was correct.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum VerifiedPassword {
+    Own,
+    /// The temporary password, which is valid until the given time.
+    Temporary(Timestamp),
 }
 
-impl Authenticator {
-    /// Builds all that `config` needs, and changes nothing. `hash_threads` and `stored_hints` keep the values that
-    /// [`Self::new`] has got.
-    pub fn prepare(&self, config: &LoginConfig) -> Result<LoginChange, SetUpError> {
-        Ok(LoginChange {
-            authenticator: self.clone(),
-            settings: Settings::new(config, Some(&self.shared.settings()))?,
-            hashing: Hashing::new(config.hash_cost())?,
-        })
-    }
-}
-
-impl LoginChange {
-    /// Puts the settings in force. A password check that has begun uses its former directory. No session ends.
-    pub fn apply(self) {
-        let Self { authenticator: Authenticator { shared }, settings, hashing } = self;
-        let idle = settings.successes.idle;
-        shared.passwords.set_hashing(hashing);
-        settings.external.report_spared_users();
-        let previous = shared.settings.send_replace(Arc::new(settings));
-        if let Some(cache) = shared.shared_cache.get().filter(|_| previous.successes.idle != idle) {
-            cache.restart(idle);
+impl VerifiedPassword {
+    pub(super) fn credential(self) -> Credential {
+        match self {
+            Self::Own => Credential::Password,
+            Self::Temporary(_) => Credential::TemporaryPassword,
         }
+    }
+
+    pub(super) fn is_expired(self) -> bool {
+        matches!(self, Self::Temporary(expires) if expires <= Timestamp::now())
     }
 }
 

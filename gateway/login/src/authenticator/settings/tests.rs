@@ -14,7 +14,8 @@ use tokio::net::TcpListener;
 use super::*;
 use crate::session_validity::{SessionValidity, check};
 use crate::{
-    ClaimRules, ConsoleConfig, HostedDomain, LOGIN_FAILURES, LdapConfig, LdapUser, LoginError, Protocol,
+    Authenticator, ClaimRules, ConsoleConfig, HostedDomain, LOGIN_FAILURES, LdapConfig, LdapUser, LoginError,
+    Protocol,
 };
 
 const HOME: IpAddr = IpAddr::V4(Ipv4Addr::new(192, 0, 2, 1));
