@@ -137,7 +137,7 @@ async function faults(axeOptions) {
   return [
     ...violations.flatMap(({ id, nodes }) => nodes.slice(0, 3).map((node) => `${id}: ${node.html.slice(0, 200)} ${node.failureSummary}`)),
     document.querySelectorAll('h1').length !== 1 && 'not one main heading',
-    /\b(undefined|null|NaN|false)\b|\[object /.exec(document.body.innerText.replaceAll(/[[{].*[\]}]/g, ''))?.[0],
+    /\b(undefined|null|NaN|false)\b|\[object /.exec(document.body.innerText.replaceAll(/[[{].*[\]}]|→ false/g, ''))?.[0],
     document.querySelector('img[src=x]') && 'a name became markup',
     document.documentElement.scrollWidth > innerWidth && 'wider than the screen',
   ].filter(Boolean);

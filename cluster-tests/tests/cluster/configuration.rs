@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 use serde_json::{Value, json};
 use sterna_cluster_tests::admin_api::ApiCaller;
 use sterna_cluster_tests::cluster::TestCluster;
+use sterna_cluster_tests::dns::NameServer;
 use sterna_cluster_tests::host::{free_port, wait_for};
 use sterna_cluster_tests::line_client::LineClient;
 use sterna_cluster_tests::relay_host::{self, RelayHost};
@@ -175,10 +176,15 @@ fn route_with_sealed_password_carries_queued_mail() {
     let port = free_port();
     let sink = Sink::accepting(Ipv4Addr::LOCALHOST, port);
     let relay = RelayHost::start(port);
-    let server = TestServer::start(&["ann"]);
+    let names = NameServer::start();
+    names.add_address(relay_host::RELAY_NAME, Ipv4Addr::LOCALHOST);
+    // The cluster stores no path of a CA, so the system must trust it.
+    let environment = vec![("SSL_CERT_FILE", &*relay.authority().display().to_string().leak())];
+    let options = Options { name_server: Some(names.address()), environment, ..Options::default() };
+    let server = TestServer::start_with(&["ann"], &options);
     let route = |password: &str| {
         json!({ "outbound.route": [{
-            "domain": "*", "host": "127.0.0.1", "port": relay.starttls_port, "tls": "opportunistic",
+            "domain": "*", "host": relay_host::RELAY_NAME, "port": relay.starttls_port,
             "login": relay_host::LOGIN, "password": password,
         }] })
     };

@@ -328,5 +328,5 @@ file, and `sterna check` only warns of that.
 {{- end -}}
 
 {{- define "sterna.configMap" -}}
-{{ include "sterna.fullname" . }}-{{ print (include "sterna.image" .) (include "sterna.restartSettings" .) (empty (include "sterna.frontendToml" .)) (include "sterna.localToml" .) | sha256sum | trunc 10 }}
+{{ include "sterna.fullname" . }}-{{ print (include "sterna.restartSettings" .) (empty (include "sterna.frontendToml" .)) (include "sterna.localToml" .) | sha256sum | trunc 10 }}
 {{- end -}}

@@ -1,6 +1,6 @@
 {{- if not (.Values.witness).enabled }}
-# The name contains a hash of the image and of the settings that need a restart, so their change replaces the pods. Helm keeps
-# the previous ConfigMap for an old pod that restarts meanwhile. Other settings change in place, and the running pods read them.
+# The name contains a hash of the settings that need a restart, so their change replaces the pods. Helm keeps the previous
+# ConfigMap for an old pod that restarts meanwhile. Other settings change in place, and the running pods read them.
 apiVersion: v1
 kind: ConfigMap
 metadata:

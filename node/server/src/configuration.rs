@@ -161,9 +161,9 @@ impl Configuration {
             match &problem {
                 // Meaning: the node has read its file again, after SIGHUP or a change of its ConfigMap.
                 None => tracing::info!("configuration file applied"),
-                // Meaning: the node runs with the former content, and would not start with this one.
-                // Remedy: correct the file, and send SIGHUP.
                 Some(error) => {
+                    // Meaning: the node runs with the former content of its file.
+                    // Remedy: correct the file before the next start, and send SIGHUP.
                     tracing::error!(error, "cannot apply the configuration file, keeping the last good one")
                 }
             }
