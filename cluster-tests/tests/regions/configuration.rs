@@ -18,7 +18,7 @@ fn settings_survive_failover_merge_and_restore() {
     let places = Places::new();
     let (mut south, [mut north]) = places.start();
     let set_size = |node: &_, octets: u64| set(node, json!({ "smtp.message_octets": octets }));
-    set_size(&south, 1_000_000);
+    wait_for("the reports of both regions", || (set_size(&south, 1_000_000)["of_nodes"] == 2).then_some(()));
     wait_for("the backup MX", || (size(&north) == 1_000_000).then_some(()));
     north.stop();
     set_size(&south, 2_000_000);

@@ -216,6 +216,8 @@ const WALL_CLOCK: &[(&str, &str)] = &[
     ("node/admin/src/http/api/installation/statistics.rs", "the hours and days that are shown"),
     ("gateway/delivery/src/trace/steps.rs", "time of a trace step, for display"),
     ("node/import/src/directory_files/state.rs", "imported accounts that have expired"),
+    ("storage/directory/src/configuration.rs", "the time of a revision, for display"),
+    ("node/operations/src/doctor/configuration.rs", "the age of a revision, for a finding"),
     ("node/api/src/moment.rs", "ages that administrators type"),
     ("node/src/cli/commands/check.rs", "certificates"),
     ("node/src/cli/commands/doctor.rs", "certificates, the age of queued messages"),

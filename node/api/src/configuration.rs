@@ -51,7 +51,7 @@ pub struct ConfigNodeView {
     pub node: Option<u64>,
     /// The newest revision that the node has read.
     pub seen: u64,
-    /// The revision that is in force on the node.
+    /// The last revision that the node has applied in full. Of later ones, it has the values that fit its file.
     pub running: u64,
     /// Why the node cannot apply the revision `seen`, or its file. It keeps the last good settings.
     pub problem: Option<String>,

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{RangeOptions, Transaction};
-use sterna_storage_types::{ClusterKey, Error, Result, Secret, boxed};
+use sterna_storage_types::{ClusterKey, Error, Result, Secret, Timestamp, boxed};
 
 use crate::caching::cache::CachedValue;
 use crate::caching::source::ReadSource;
@@ -55,11 +55,11 @@ impl Directory {
         let sealed =
             self.sealing_key()?.seal(&ConfigRevisionRecord::context(number), text.expose().as_bytes());
         let id = rand::random();
+        let at = Timestamp::now();
         self.change(async |tx| {
             if newest_number(tx).await? != newest {
                 return Err(Error::Changed("the configuration".into()));
             }
-            let at = tx.now().await?;
             let record = ConfigRevisionRecord { id, at, author: author.to_owned(), sealed: sealed.clone() };
             CONFIG_REVISIONS.at(number).set(tx, &record);
             if number > CONFIG_REVISIONS_KEPT {

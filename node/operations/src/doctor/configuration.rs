@@ -8,7 +8,7 @@ use sterna_node_api::{ConfigDifferenceView, ConfigVariantView, Text, text};
 use sterna_node_config::{ClusterValues, catalogue};
 use sterna_storage_directory::Directory;
 use sterna_storage_mail::queue::{NodeSettings, Queue, RunningNodes};
-use sterna_storage_types::boxed;
+use sterna_storage_types::{Timestamp, boxed};
 use toml::Value;
 use x509_parser::extensions::GeneralName;
 use x509_parser::prelude::{FromDer as _, X509Certificate};
@@ -96,7 +96,7 @@ pub async fn check_configuration(directory: &Directory, queue: &Queue) -> Vec<Fi
         let newest = directory.configuration().await?;
         let mut running = queue.running_nodes().await?;
         for node in running.reports.iter_mut().filter(|node| node.seen < newest.number) {
-            if queue.now().since(newest.at) > REVISION_DELAY {
+            if Timestamp::now().since(newest.at) > REVISION_DELAY {
                 node.problem.get_or_insert_with(|| format!("revision {} has not arrived", newest.number));
             }
         }

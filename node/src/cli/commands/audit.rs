@@ -47,7 +47,9 @@ impl ApiCommands {
 /// Describes a changed field, or a parameter of the request.
 fn in_words(AuditValueView { field, old, new }: &AuditValueView) -> String {
     let name = field.trim_matches(['?', '{', '}']);
-    let label = name.trim_end_matches("_octets").replace('_', " ");
+    // The key of a setting stays as it is typed.
+    let label =
+        if name.contains('.') { name.to_owned() } else { name.trim_end_matches("_octets").replace('_', " ") };
     // The log has strings as they are, and other values as JSON.
     let value = |text: &str| match serde_json::from_str::<Value>(text) {
         Ok(value) if !value.is_string() && !value.is_f64() && !value.is_null() => format_value(name, &value),
@@ -72,6 +74,7 @@ mod tests {
             ("?older_than_seconds", None, Some("60"), "older than seconds: 60"),
             ("{to}", None, Some("a.example"), "to: a.example"),
             ("quota_octets", Some("2000000"), None, "quota: was 2.0 MB"),
+            ("smtp.message_octets", Some("2000000"), None, "smtp.message_octets: was 2.0 MB"),
             ("forward", Some("[]"), Some(r#"["a@b.c","d@e.f"]"#), "forward: a@b.c, d@e.f"),
             ("name", Some("1e3"), Some(r#""Ann""#), r#"name: 1e3 -> "Ann""#),
         ] {

@@ -228,8 +228,8 @@ impl ApiCommands {
         }
         for node in view.nodes.iter().filter(|node| node.running < node.seen) {
             self.output.warn(format!(
-                "{} still runs revision {}: see `sterna config diff`",
-                node.name, node.running
+                "{} cannot apply all values, and keeps earlier ones for some: see `sterna config diff`",
+                node.name
             ))?;
         }
         Ok(())
@@ -329,9 +329,11 @@ fn in_files<'a>(key: &str, nodes: &'a [ConfigNodeView]) -> BTreeMap<&'a str, Vec
 /// Returns a line for each node that has failed, is behind or needs a restart.
 fn node_states(nodes: &[ConfigNodeView], revision: u64, silent_nodes: usize) -> Vec<String> {
     let mut lines = Vec::new();
-    for ConfigNodeView { name, seen, running, problem, awaiting_restart, .. } in nodes {
+    for ConfigNodeView { name, seen, problem, awaiting_restart, .. } in nodes {
         if let Some(problem) = problem {
-            lines.push(format!("{name} keeps its last good settings, of revision {running}: {problem}"));
+            lines.push(format!(
+                "{name} cannot apply all changes, and keeps its last good values for these: {problem}"
+            ));
         }
         if *seen < revision {
             lines.push(format!("{name} has not read revision {revision} yet"));

@@ -281,7 +281,7 @@ pub struct Settings {
 pub struct ConfigRevision {
     /// Counts from 1. The default, 0, stands for a cluster that has stored nothing.
     pub number: u64,
-    /// When it was stored, by the store clock.
+    /// When it was stored, by the wall clock.
     pub at: Timestamp,
     /// The account or token that has stored it, as in the audit log.
     pub author: String,

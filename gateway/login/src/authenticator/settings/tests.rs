@@ -12,6 +12,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpListener;
 
 use super::*;
+use crate::authenticator::SetUpError;
 use crate::session_validity::{SessionValidity, check};
 use crate::{
     Authenticator, ClaimRules, ConsoleConfig, HostedDomain, LOGIN_FAILURES, LdapConfig, LdapUser, LoginError,
