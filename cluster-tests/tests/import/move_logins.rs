@@ -502,6 +502,24 @@ fn scheduled_mail_to_alias_keeps_relayed_user() {
 }
 
 #[test]
+fn changed_forward_reaches_present_user_of_address() {
+    let (old, new) = relaying();
+    let [ann, sales] = ["ann", "sales"].map(address);
+    new.cli(&["alias", "add", &sales, "desk@far.test"]);
+    let id = schedule_and_hold(&new, "sales");
+    rename(&old, "ann", "lee");
+    rename(&new, "ann", "lee");
+    new.add_account("ann");
+    old.add_account("ann");
+    new.cli(&["domain", "delete-recipient", &ann]);
+    new.cli(&["alias", "delete", &sales]);
+    new.cli(&["alias", "add", &sales, &ann]);
+    assert_eq!(release_and_count_waiting(&new, &id), 0);
+    mail::wait_for_empty_queue(&old);
+    assert_eq!([held(&old, "ann"), held(&old, "lee")], ["early", ""]);
+}
+
+#[test]
 fn old_mailbox_keeps_first_of_two_deleted_holders() {
     let (mut old, new) = relaying();
     let ann = address("ann");

@@ -218,6 +218,7 @@ const WALL_CLOCK: &[(&str, &str)] = &[
     ("node/import/src/directory_files/state.rs", "imported accounts that have expired"),
     ("storage/directory/src/configuration.rs", "the time of a revision, for display"),
     ("node/operations/src/doctor/configuration.rs", "the age of a revision, for a finding"),
+    ("gateway/delivery/src/queue/ended_forwards.rs", "compared with the times of renames"),
     ("node/api/src/moment.rs", "ages that administrators type"),
     ("node/src/cli/commands/check.rs", "certificates"),
     ("node/src/cli/commands/doctor.rs", "certificates, the age of queued messages"),

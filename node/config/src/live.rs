@@ -270,13 +270,15 @@ mod tests {
     }
 
     #[test]
-    fn failing_part_changes_no_other() {
-        let (live, _file) = start("");
+    fn file_with_failing_part_changes_nothing() {
+        let (live, file) = start("");
         let first = live.map(|config| config.smtp.recipients);
         live.follow(|config| config.outbound.port, |_| anyhow::bail!("cannot be built"));
-        live.apply(&values("smtp.recipients = 300\noutbound.port = 26"), false).expect_err("fails");
+        std::fs::write(&file, "smtp.recipients = 300\noutbound.port = 26").expect("written");
+        live.reload().expect_err("fails");
         assert_eq!((*first.load(), live.current().smtp.recipients), (1000, 1000));
-        live.apply(&values("smtp.recipients = 300"), false).expect("the part is unchanged");
+        std::fs::write(&file, "smtp.recipients = 300").expect("written");
+        live.reload().expect("the part is unchanged");
         assert_eq!(*first.load(), 300);
     }
 

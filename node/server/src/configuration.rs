@@ -181,7 +181,8 @@ impl Configuration {
         let changed = spawn_blocking(move || {
             let known = this.live.current().warnings();
             let waiting = this.live.awaiting_restart();
-            change(&this.live).map_err(|error| format!("{error:#}"))?;
+            // A change that fails may have applied some values.
+            let changed = change(&this.live).map_err(|error| format!("{error:#}"));
             if this.has_started.load(Ordering::Relaxed) {
                 this.log_warnings(&known);
             }
@@ -189,7 +190,7 @@ impl Configuration {
                 // Remedy: restart the nodes, one at a time.
                 tracing::warn!(setting, "changed setting applies after a restart");
             }
-            Ok(())
+            changed
         });
         changed.await.map_err(|error| error.to_string())?
     }

@@ -10,7 +10,7 @@ use std::collections::{HashMap, HashSet};
 use sterna_gateway_message::received;
 use sterna_gateway_smtp::codec::SmtpAddress;
 use sterna_storage_directory::{Directory, Resolution};
-use sterna_storage_types::{QueueId, Result};
+use sterna_storage_types::{QueueId, Result, Timestamp};
 
 use super::reresolve::replace_recipient;
 use super::worker::Worker;
@@ -111,7 +111,10 @@ async fn has_ended(
     let domain = match (&recipient.target, recipient.directory_address()) {
         (DeliveryTarget::Local { domain, .. }, _) => Some(*domain),
         (DeliveryTarget::Remote, Some(address)) if envelope.addressees.contains_key(&at) => {
-            directory.domain(address.domain()).await?.map(|domain| domain.id)
+            match directory.domain(address.domain()).await {
+                Err(error) if !error.is_temporary() => None,
+                found => found?.map(|domain| domain.id),
+            }
         }
         (DeliveryTarget::Remote, _) => None,
     };
@@ -176,6 +179,9 @@ fn replace(envelope: &mut Envelope, ended: &[(usize, Vec<SmtpAddress>)], destina
             new.filter_map(|source| destinations.found[source].clone()).collect();
         let heirs = replace_recipient(envelope, *at, &new);
         for heir in &heirs {
+            // It stands for the account that has its address now.
+            envelope.own_rename_times.retain(|(position, _)| *position as usize != *heir);
+            envelope.own_rename_times.push((*heir as u32, Timestamp::now()));
             let recipient = &mut envelope.recipients[*heir];
             recipient.state = RecipientState::Pending;
             if recipient.target != DeliveryTarget::Remote {
