@@ -30,7 +30,7 @@ const OWN_SETTINGS: [(&str, &str); 15] = [
     ("pop3", "pop3 pop3s"),
     ("managesieve", "listen"),
     ("public", "https http console webmail dav dav_port"),
-    ("http", "listen token_file"),
+    ("http", "listen tls_listen token_file"),
     ("monitoring", "listen"),
     // The certificate authority.
     ("acme", "enabled contact directory authority"),

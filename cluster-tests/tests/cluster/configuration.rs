@@ -11,6 +11,7 @@ use sterna_cluster_tests::cluster::TestCluster;
 use sterna_cluster_tests::dns::NameServer;
 use sterna_cluster_tests::host::{free_port, wait_for};
 use sterna_cluster_tests::line_client::LineClient;
+use sterna_cluster_tests::programs::run;
 use sterna_cluster_tests::relay_host::{self, RelayHost};
 use sterna_cluster_tests::server::{Options, Service, TestServer, address};
 use sterna_cluster_tests::smtp_sink::Sink;
@@ -189,11 +190,11 @@ fn route_with_sealed_password_carries_queued_mail() {
         }] })
     };
     set(&server, route("not the word"));
-    mail::submit(&server, "ann", &["bob@far.test"], &format!("From: {}\r\n\r\nHello.\r\n", address("ann")));
+    mail::submit(&server, "ann", &["bob@far.test"], "Subject: far\r\n\r\nHello.\r\n");
     wait_for("the refusal", || server.log().contains("login at the relay host failed").then_some(()));
     set(&server, route(relay_host::PASSWORD));
     wait_for("the delivery", || {
-        server.cli(&["queue", "retry", "--all"]);
+        run(&mut server.command(&["queue", "retry", "--all"]));
         (!sink.messages().is_empty()).then_some(())
     });
     let shown =

@@ -223,6 +223,7 @@ const WALL_CLOCK: &[(&str, &str)] = &[
     ("node/src/cli/commands/check.rs", "certificates"),
     ("node/src/cli/commands/doctor.rs", "certificates, the age of queued messages"),
     ("gateway/login/src/authenticator.rs", "temporary passwords"),
+    ("gateway/login/src/authenticator/settings.rs", "temporary passwords"),
     ("gateway/login/src/app_password.rs", "when a password was used, for display; passwords that expire"),
     ("gateway/login/src/session_validity.rs", "credentials that expire"),
     ("gateway/login/src/ldap.rs", "end dates of users in Active Directory"),

@@ -69,6 +69,8 @@ fn commented_example_settings_are_valid() {
             Some(setting) if setting.starts_with("[[") => setting,
             // A witness needs a cluster, and the example is a single server.
             Some(setting) if setting.starts_with("witness = ") => line,
+            // A secret excludes the file that the next line names.
+            Some(setting) if setting.contains(" = \"the ") && !setting.contains('{') => line,
             Some(setting) if setting.contains(" = ") && !setting.contains(": ") => setting,
             _ => line,
         })

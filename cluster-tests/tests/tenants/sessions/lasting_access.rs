@@ -115,6 +115,7 @@ fn lasting_changes_need_confirmed_session() {
         ("POST", "/webhooks".into(), json!({ "url": url })),
         ("PATCH", webhook.clone(), json!({ "url": url })),
         ("PATCH", webhook.clone(), json!({ "paused": false })),
+        ("PATCH", "/config".into(), json!({ "set": { "smtp.recipients": 300 } })),
     ];
     let codes = add_second_factor(&admin, "ann", &Value::Null);
     let log_in = |code: &Value| {

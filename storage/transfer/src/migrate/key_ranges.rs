@@ -133,16 +133,16 @@ mod tests {
             ranges.iter().map(bounds).collect::<Vec<_>>().join(" ")
         };
         let stopped = copied_ranges().into_iter().map(|(range, _)| range).collect();
-        // No release before data format 18 has keys in the gaps `bRq` and `bRs`.
+        // No release before data format 18 has keys in the gaps `bRq` and `bRs`, and none before 2.0 in `7`.
         assert_eq!(
             text(stopped),
-            r"\x00-N O-W Y-bRq bRr-bRs bRt-bh bi-c d-dl dm-dt du-dv dw-e e-k l-t u-w x-\xff"
+            r"\x00-7 8-N O-W Y-bRq bRr-bRs bRt-bh bi-c d-dl dm-dt du-dv dw-e e-k l-t u-w x-\xff"
         );
         assert_eq!(text(live_ranges(DatabaseRole::Mail)), r"\x00-X Y-c e-w x-\xff");
         assert_eq!(text(live_ranges(DatabaseRole::Config)), "c-dl dm-dt du-dv dw-e");
         assert_eq!(
             text(backed_up_ranges(DatabaseRole::Mail)),
-            r"\x00-N O-W Y-bRq bRr-bRs bRt-bh bi-c e-k l-w x-\xff"
+            r"\x00-7 8-N O-W Y-bRq bRr-bRs bRt-bh bi-c e-k l-w x-\xff"
         );
         assert_eq!(text(backed_up_ranges(DatabaseRole::Config)), "d-dl dm-dt du-dv dw-e t-u");
     }

@@ -113,17 +113,6 @@ async fn only_token_changes_guarded_setting() {
 }
 
 #[tokio::test]
-async fn change_needs_confirmed_session() {
-    let server = Server::with_roles().await;
-    let root = server.log_in("root@b.example").await;
-    for (dry_run, kind) in [(true, Value::Null), (false, json!("confirmation_needed"))] {
-        let body = json!({ "set": { "smtp.recipients": 300 }, "dry_run": dry_run });
-        assert_eq!(server.call_once(&root, Method::PATCH, "/config", body).await.1["error"]["kind"], kind);
-    }
-    assert_eq!(server.stored_config().await, "");
-}
-
-#[tokio::test]
 async fn rollback_replaces_invalid_revision() {
     let server = Server::start().await;
     server.set_config("smtp.recipients", json!(300)).await;
