@@ -134,10 +134,13 @@ export async function noticeAfter(page, act) {
 async function faults(axeOptions) {
   await new Promise((done) => requestAnimationFrame(() => requestAnimationFrame(done)));
   const { violations } = await axe.run({ resultTypes: ['violations'], ...axeOptions });
+  // The values and descriptions of settings may say "false".
+  const settings = location.hash.startsWith('#/configuration') ? [...document.querySelectorAll('main :is(code, .sub)')] : [];
+  const text = settings.reduce((rest, { innerText }) => rest.replace(innerText, innerText.replaceAll('false', '')), document.body.innerText);
   return [
     ...violations.flatMap(({ id, nodes }) => nodes.slice(0, 3).map((node) => `${id}: ${node.html.slice(0, 200)} ${node.failureSummary}`)),
     document.querySelectorAll('h1').length !== 1 && 'not one main heading',
-    /\b(undefined|null|NaN|false)\b|\[object /.exec(document.body.innerText.replaceAll(/[[{].*[\]}]|→ false/g, ''))?.[0],
+    /\b(undefined|null|NaN|false)\b|\[object /.exec(text.replaceAll(/[[{].*[\]}]/g, ''))?.[0],
     document.querySelector('img[src=x]') && 'a name became markup',
     document.documentElement.scrollWidth > innerWidth && 'wider than the screen',
   ].filter(Boolean);
