@@ -135,7 +135,7 @@ async function faults(axeOptions) {
   await new Promise((done) => requestAnimationFrame(() => requestAnimationFrame(done)));
   const { violations } = await axe.run({ resultTypes: ['violations'], ...axeOptions });
   // The values and descriptions of settings may say "false".
-  const settings = location.hash.startsWith('#/configuration') ? [...document.querySelectorAll('main :is(code, .sub)')] : [];
+  const settings = document.location.hash.startsWith('#/configuration') ? [...document.querySelectorAll('main :is(code, .sub)')] : [];
   const text = settings.reduce((rest, { innerText }) => rest.replace(innerText, innerText.replaceAll('false', '')), document.body.innerText);
   return [
     ...violations.flatMap(({ id, nodes }) => nodes.slice(0, 3).map((node) => `${id}: ${node.html.slice(0, 200)} ${node.failureSummary}`)),
