@@ -1,5 +1,7 @@
 //! Request extractors with errors in the API's format.
 
+use std::ops::Deref;
+
 use axum::Json;
 use axum::body::HttpBody as _;
 use axum::extract::path::ErrorKind;
@@ -41,6 +43,14 @@ impl<S: Send + Sync, T: DeserializeOwned + Default> FromRequest<S> for OptionalJ
 /// A request's query. An invalid one is rejected with an [`ApiError`].
 pub(super) struct ApiQuery<T>(pub(super) T);
 
+impl<T> Deref for ApiQuery<T> {
+    type Target = T;
+
+    fn deref(&self) -> &T {
+        &self.0
+    }
+}
+
 impl<S: Send + Sync, T: DeserializeOwned> FromRequestParts<S> for ApiQuery<T> {
     type Rejection = ApiError;
 
@@ -52,6 +62,14 @@ impl<S: Send + Sync, T: DeserializeOwned> FromRequestParts<S> for ApiQuery<T> {
 
 /// A parameter in a request's path. An invalid one is rejected with an [`ApiError`].
 pub(super) struct ApiPath<T>(pub(super) T);
+
+impl<T> Deref for ApiPath<T> {
+    type Target = T;
+
+    fn deref(&self) -> &T {
+        &self.0
+    }
+}
 
 impl<S: Send + Sync, T: DeserializeOwned + Send> FromRequestParts<S> for ApiPath<T> {
     type Rejection = ApiError;

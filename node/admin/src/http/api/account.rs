@@ -36,8 +36,8 @@ pub(in crate::http) async fn list(
     name: ApiPath<DomainName>,
     query: ApiQuery<PageQuery>,
 ) -> ApiResult<Json<Page<AccountView>>> {
-    let limit = query.0.limit.unwrap_or(ADMIN_PAGE_ITEMS);
-    let page = state.directory.accounts(&name.0, query.0.after.as_deref(), limit).await?;
+    let limit = query.limit.unwrap_or(ADMIN_PAGE_ITEMS);
+    let page = state.directory.accounts(&name, query.after.as_deref(), limit).await?;
     Ok(Json(Page { items: views(&state, page.items).await?, next: page.next }))
 }
 
@@ -66,7 +66,7 @@ pub(in crate::http) async fn show(
     caller: Caller,
     address: ApiPath<Address>,
 ) -> ApiResult<Tagged<Json<AccountDetails>>> {
-    let account = load_or_404(&state, &address.0).await?;
+    let account = load_or_404(&state, &address).await?;
     let mut details = details(&state, &account).await?;
     if caller.has_mail_access() {
         details.filter_forwards = filter_targets(&state.directory, &account).await?;
@@ -111,11 +111,10 @@ pub(in crate::http) async fn update(
     if_match: IfMatch,
     change: ApiJson<AccountChange>,
 ) -> ApiResult<Tagged<Json<WithPropagation<AccountView>>>> {
-    let was_here =
-        state.directory.account_by_address(&address.0).await?.is_some_and(|one| !one.on_old_server);
+    let was_here = state.directory.account_by_address(&address).await?.is_some_and(|one| !one.on_old_server);
     let is_stored = change.0.dry_run != Some(true);
     let account =
-        state.administration.change_account(author.caller.actor(), &address.0, change.0, if_match.0).await?;
+        state.administration.change_account(author.caller.actor(), &address, change.0, if_match.0).await?;
     if was_here && is_stored {
         admit_new(&state, &author, &[account.id]).await;
     }
@@ -130,7 +129,7 @@ pub(in crate::http) async fn rename(
     given: ApiJson<AccountRename>,
 ) -> ApiResult<Naming<Tagged<Json<WithPropagation<WithReferences<AccountView>>>>>> {
     let ReferencedAccount { account, references: found } =
-        state.administration.rename_account(caller.actor(), &address.0, &given.0.address, if_match.0).await?;
+        state.administration.rename_account(caller.actor(), &address, &given.0.address, if_match.0).await?;
     let renamed = references::with(view(&state, &account).await?, &caller, found);
     Ok(Naming::one(&account.address, Tagged::new(&*account, state.changed(renamed).await)))
 }
@@ -141,6 +140,6 @@ pub(in crate::http) async fn delete(
     address: ApiPath<Address>,
     if_match: IfMatch,
 ) -> ApiResult<Json<WithPropagation<WithReferences<Empty>>>> {
-    let deleted = state.administration.delete_account(caller.actor(), &address.0, if_match.0).await?;
+    let deleted = state.administration.delete_account(caller.actor(), &address, if_match.0).await?;
     Ok(state.changed(references::with(Empty {}, &caller, deleted.references)).await)
 }

@@ -93,7 +93,7 @@ pub(in crate::http) async fn show(
     state: Context,
     name: ApiPath<DomainName>,
 ) -> ApiResult<Tagged<Json<DomainView>>> {
-    let domain = load_or_404(&state, &name.0).await?;
+    let domain = load_or_404(&state, &name).await?;
     Ok(Tagged::new(&*domain, Json(DomainView::from(&domain))))
 }
 
@@ -108,7 +108,7 @@ pub(in crate::http) async fn update(
     if_match: IfMatch,
     change: ApiJson<DomainChange>,
 ) -> ApiResult<Tagged<Json<WithPropagation<DomainView>>>> {
-    let domain = rules(&state).change(caller.actor(), &name.0, change.0, if_match.0).await?;
+    let domain = rules(&state).change(caller.actor(), &name, change.0, if_match.0).await?;
     Ok(Tagged::new(&*domain, state.changed(DomainView::from(&domain)).await))
 }
 
@@ -142,7 +142,7 @@ pub(in crate::http) async fn delete(
     let guarded = state.directory.only_if(if_match.0);
     // If no accounts are to be deleted, the deletion is quick. It then runs before the response starts, so
     // that an error can still set the HTTP status.
-    if !query.0.accounts {
+    if !query.accounts {
         let deleted = delete_empty(&state, &guarded, &name, 0).await?;
         return Ok(progress_response(async move |_| Ok(deleted)));
     }

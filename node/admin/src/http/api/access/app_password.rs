@@ -26,7 +26,7 @@ pub(in crate::http) async fn list(
     state: Context,
     address: ApiPath<Address>,
 ) -> ApiResult<Json<Page<AppPasswordView>>> {
-    let account = load_or_404(&state, &address.0).await?;
+    let account = load_or_404(&state, &address).await?;
     let passwords = state.directory.app_passwords(account.id).await?;
     Ok(Json(Page { items: passwords.into_iter().map(Into::into).collect(), next: None }))
 }
@@ -39,7 +39,7 @@ pub(in crate::http) async fn create(
     address: ApiPath<Address>,
     given: ApiJson<NewAppPasswordView>,
 ) -> ApiResult<Created<NewAppPasswordReply>> {
-    let account = load_or_404(&state, &address.0).await?;
+    let account = load_or_404(&state, &address).await?;
     let password = generate();
     let created = Timestamp::now();
     let restrictions = restrictions(&given.0, created)?;

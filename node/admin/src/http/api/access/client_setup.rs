@@ -22,7 +22,7 @@ pub(in crate::http) async fn show(
     headers: HeaderMap,
     address: ApiPath<Address>,
 ) -> ApiResult<Json<ClientSetupView>> {
-    let address = load_or_404(&state, &address.0).await?.address.clone();
+    let address = load_or_404(&state, &address).await?.address.clone();
     let servers = &state.public.client_setup.servers;
     // On the public port, the `Host` header shows a name and port at which clients reach this server.
     let requested = headers.get(header::HOST).filter(|_| listener == ListenerKind::Public);

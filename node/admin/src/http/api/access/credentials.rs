@@ -17,7 +17,7 @@ pub(in crate::http) async fn revoke_all(
     caller: Caller,
     address: ApiPath<Address>,
 ) -> ApiResult<Json<WithPropagation<Empty>>> {
-    let account = load_or_404(&state, &address.0).await?;
+    let account = load_or_404(&state, &address).await?;
     state.directory.revoke_credentials(account.id, caller.session().map(|session| session.id)).await?;
     tracing::info!(account = %account.address, "all credentials revoked");
     Ok(state.changed(Empty {}).await)
@@ -27,7 +27,7 @@ pub(in crate::http) async fn show_identity(
     state: Context,
     address: ApiPath<Address>,
 ) -> ApiResult<Json<IdentityView>> {
-    let account = load_or_404(&state, &address.0).await?;
+    let account = load_or_404(&state, &address).await?;
     let role = state.directory.admin_role_parts(account.id).await?.of_providers();
     let role = RoleView::unless_empty(&state.directory, &role).await?;
     let (issuer, subject) =
@@ -40,6 +40,6 @@ pub(in crate::http) async fn reset_identity(
     caller: Caller,
     address: ApiPath<Address>,
 ) -> ApiResult<Json<WithPropagation<Empty>>> {
-    state.administration.reset_identity(caller.actor(), &address.0).await?;
+    state.administration.reset_identity(caller.actor(), &address).await?;
     Ok(state.changed(Empty {}).await)
 }

@@ -29,7 +29,7 @@ pub(in crate::http) async fn sessions(
     caller: Caller,
     address: ApiPath<Address>,
 ) -> ApiResult<Json<Page<BrowserSessionView>>> {
-    let account = load_or_404(&state, &address.0).await?;
+    let account = load_or_404(&state, &address).await?;
     let own = caller.session().map(|session| session.id);
     let view = |WebSession { id, created, expires, source, client, login, .. }| BrowserSessionView {
         id: shown_id::format(id),
@@ -73,7 +73,7 @@ pub(in crate::http) async fn end_all(
     caller: Caller,
     address: ApiPath<Address>,
 ) -> ApiResult<Json<WithPropagation<Empty>>> {
-    let account = load_or_404(&state, &address.0).await?;
+    let account = load_or_404(&state, &address).await?;
     state.directory.end_sessions(account.id, caller.session().map(|session| session.id)).await?;
     tracing::info!(account = %account.address, "all sessions ended");
     Ok(state.changed(Empty {}).await)
@@ -85,7 +85,7 @@ pub(in crate::http) async fn unlock(
     caller: Caller,
     address: ApiPath<Address>,
 ) -> ApiResult<Json<WithPropagation<Empty>>> {
-    let account = load_or_404(&state, &address.0).await?;
+    let account = load_or_404(&state, &address).await?;
     let pause = if caller.has_mail_access() { Duration::ZERO } else { UNLOCK_PAUSE };
     state.directory.unlock_account(account.id, pause).await?;
     tracing::info!(account = %account.address, "account unlocked");
@@ -97,7 +97,7 @@ pub(in crate::http) async fn logins(
     state: Context,
     address: ApiPath<Address>,
 ) -> ApiResult<Json<Page<RecentLoginView>>> {
-    let account = load_or_404(&state, &address.0).await?;
+    let account = load_or_404(&state, &address).await?;
     let passwords = state.directory.app_passwords(account.id).await?;
     let view = |RecentLogin { protocol, source, credential, at }| {
         let (credential, id) = match credential {

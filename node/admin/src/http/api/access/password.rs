@@ -30,7 +30,7 @@ pub(in crate::http) async fn change(
     given: ApiJson<PasswordChange>,
 ) -> ApiResult<Json<WithPropagation<Empty>>> {
     let PasswordChange { current, new, was_given } = given.0;
-    let account = load_or_404(&state, &address.0).await?;
+    let account = load_or_404(&state, &address).await?;
     if state.authenticator.has_external_password(&account) {
         return Err(ApiError::forbidden(EXTERNAL_PASSWORD));
     }

@@ -20,7 +20,7 @@ pub(in crate::http) async fn show(
     state: Context,
     address: ApiPath<Address>,
 ) -> ApiResult<Json<RecoveryAddressView>> {
-    let account = load_or_404(&state, &address.0).await?;
+    let account = load_or_404(&state, &address).await?;
     let allowed = is_allowed(&state, &account).await?;
     let known = state.directory.recovery_address(account.id).await?;
     let confirmed = known.as_ref().is_some_and(|known| known.is_confirmed);
@@ -35,7 +35,7 @@ pub(in crate::http) async fn create(
     address: ApiPath<Address>,
     given: ApiJson<NewRecoveryAddress>,
 ) -> ApiResult<Json<Empty>> {
-    let account = load_or_404(&state, &address.0).await?;
+    let account = load_or_404(&state, &address).await?;
     let NewRecoveryAddress { address: to, password, code } = given.0;
     let to = to.into_inner();
     let recovery = recovery(&state)?;
@@ -71,7 +71,7 @@ pub(in crate::http) async fn confirm(
     address: ApiPath<Address>,
     given: ApiJson<RecoveryConfirmation>,
 ) -> ApiResult<Json<Empty>> {
-    let account = load_or_404(&state, &address.0).await?;
+    let account = load_or_404(&state, &address).await?;
     let recovery = recovery(&state)?;
     let confirmed = state.directory.confirm_recovery_address(account.id, &secret_of(&given.0.code)).await?;
     let to =
@@ -82,7 +82,7 @@ pub(in crate::http) async fn confirm(
 }
 
 pub(in crate::http) async fn remove(state: Context, address: ApiPath<Address>) -> ApiResult<Json<Empty>> {
-    let account = load_or_404(&state, &address.0).await?;
+    let account = load_or_404(&state, &address).await?;
     state.directory.remove_recovery_address(account.id).await?;
     tracing::info!(account = %account.address, "recovery address removed");
     Ok(Json(Empty {}))

@@ -29,7 +29,7 @@ pub(in crate::http) async fn show(
     state: Context,
     address: ApiPath<Address>,
 ) -> ApiResult<Json<SecondFactorView>> {
-    let account = load_or_404(&state, &address.0).await?;
+    let account = load_or_404(&state, &address).await?;
     let factor = state.directory.second_factor(account.id).await?.filter(|factor| factor.is_confirmed);
     let required = is_required(&state, &account).await?;
     Ok(Json(SecondFactorView {
@@ -56,7 +56,7 @@ pub(in crate::http) async fn create(
     address: ApiPath<Address>,
     given: OptionalJson<NewSecondFactorView>,
 ) -> ApiResult<Created<NewSecondFactorReply>> {
-    let account = load_or_404(&state, &address.0).await?;
+    let account = load_or_404(&state, &address).await?;
     // An account with a second factor gets no new secret, so there is nothing to confirm.
     if state.directory.has_second_factor(&account).await? {
         return Err(Error::Exists("a second factor of this account".into()).into());
@@ -80,7 +80,7 @@ pub(in crate::http) async fn confirm(
     address: ApiPath<Address>,
     given: ApiJson<CodeView>,
 ) -> ApiResult<Json<RecoveryCodesReply>> {
-    let account = load_or_404(&state, &address.0).await?;
+    let account = load_or_404(&state, &address).await?;
     let factor = state.directory.second_factor(account.id).await?.filter(|factor| !factor.is_confirmed);
     let factor = factor.ok_or_else(|| ApiError::not_found("unconfirmed second factor"))?;
     let Some(CodeMatch::Step(step)) = totp::find(&factor, &given.0.code, Timestamp::now()) else {
@@ -117,7 +117,7 @@ pub(in crate::http) async fn remove(
     address: ApiPath<Address>,
     query: ApiQuery<CodeQuery>,
 ) -> ApiResult<Json<WithPropagation<Empty>>> {
-    let account = load_or_404(&state, &address.0).await?;
+    let account = load_or_404(&state, &address).await?;
     state.administration.check_login_change(caller.actor(), &account).await?;
     let has_factor = state.directory.has_second_factor(&account).await?;
     if has_factor && !caller.actor().is_account(&account) {

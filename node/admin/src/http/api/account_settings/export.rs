@@ -44,7 +44,7 @@ pub(in crate::http) async fn export(
     state: Context,
     address: ApiPath<Address>,
 ) -> ApiResult<Json<AccountSettingsView>> {
-    let account = load_or_404(&state, &address.0).await?;
+    let account = load_or_404(&state, &address).await?;
     Ok(Json(collect(&state, &account).await?))
 }
 

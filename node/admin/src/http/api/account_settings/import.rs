@@ -56,7 +56,7 @@ pub(in crate::http) async fn import(
     if caller.signed_in().is_some() {
         return Err(ApiError::forbidden("this needs more rights than your account has"));
     }
-    let account = load_or_404(&state, &address.0).await?;
+    let account = load_or_404(&state, &address).await?;
     let settings = given.0;
     let mut import = Import { state: &state, account: &account, left_out: Vec::new() };
     for folder in settings.folders {

@@ -16,7 +16,7 @@ pub(in crate::http) async fn find_or_create(
     address: ApiPath<Address>,
     given: ApiJson<NewCollectionView>,
 ) -> ApiResult<Json<CollectionView>> {
-    let owner = load_or_404(&state, &address.0).await?.id;
+    let owner = load_or_404(&state, &address).await?.id;
     let key = find_or_create_for(&state.importing(), owner, given.0).await?;
     Ok(Json(view::without_shares(&view::load(&state, key).await?)))
 }

@@ -26,7 +26,7 @@ pub(in crate::http) async fn list(
     address: ApiPath<Address>,
     query: ApiQuery<PageQuery>,
 ) -> ApiResult<Json<Page<DeletedObjectView>>> {
-    let owner = load_or_404(&state, &address.0).await?.id;
+    let owner = load_or_404(&state, &address).await?.id;
     let limit = query.0.limit.unwrap_or(DELETED_PAGE_OBJECTS).clamp(1, DELETED_PAGE_OBJECTS);
     let before = query.0.after.map(|text| text.parse()).transpose();
     let before = before.map_err(|_| ApiError::invalid("after: not a number").in_field("after"))?;
@@ -88,7 +88,7 @@ pub(in crate::http) async fn restore_collection(
     state: Context,
     path: ApiPath<(Address, String)>,
 ) -> ApiResult<Json<CollectionView>> {
-    let key = view::key_at(&state, &path.0).await?;
+    let key = view::key_at(&state, &path).await?;
     state.groupware.undelete_collection(key).await?;
     Ok(Json(view::without_shares(&view::load(&state, key).await?)))
 }

@@ -43,7 +43,7 @@ pub(in crate::http) async fn export(
     caller: Caller,
     path: ApiPath<(Address, String)>,
 ) -> ApiResult<Messages> {
-    let key = view::key_at(&state, &path.0).await?;
+    let key = view::key_at(&state, &path).await?;
     let collection = view::without_shares(&view::load(&state, key).await?);
     let joiner = (collection.kind == CollectionKindView::Calendar).then(Joiner::default);
     let head = joiner.as_ref().map(|joiner| Ok(head_of(joiner, &collection).into_bytes()));

@@ -39,8 +39,8 @@ pub(in crate::http) async fn export(
     address: ApiPath<Address>,
     query: ApiQuery<DeletedExportQuery>,
 ) -> ApiResult<Messages> {
-    let owner = load_or_404(&state, &address.0).await?.id;
-    let kind = if query.0.contacts { CollectionKind::AddressBook } else { CollectionKind::Calendar };
+    let owner = load_or_404(&state, &address).await?.id;
+    let kind = if query.contacts { CollectionKind::AddressBook } else { CollectionKind::Calendar };
     let export = Export {
         signed_in: caller.signed_in().cloned(),
         objects: state.groupware.retained(owner, kind, matches!(caller, Caller::Token)),

@@ -52,7 +52,7 @@ pub(in crate::http) async fn import(
     let found = budget::compute(|| split(kind, &file, &mut split_memory, &mut result)).await?;
     memory.shrink_to(4 * file.len());
     let texts: Vec<&str> = found.iter().map(|object| object.text.as_str()).collect();
-    for (object, outcome) in found.iter().zip(state.groupware.import(key, &texts, query.0.replace).await?) {
+    for (object, outcome) in found.iter().zip(state.groupware.import(key, &texts, query.replace).await?) {
         match outcome {
             Ok(Imported::Created) => result.copied += 1,
             Ok(Imported::Updated) => result.updated += 1,

@@ -24,7 +24,7 @@ pub(in crate::http) async fn list(
     address: ApiPath<Address>,
     query: ApiQuery<CollectionsQuery>,
 ) -> ApiResult<Json<Page<CollectionView>>> {
-    let owner = load_or_404(&state, &address.0).await?.id;
+    let owner = load_or_404(&state, &address).await?.id;
     let CollectionsQuery { deleted, after, limit } = query.0;
     let limit = limit.unwrap_or(COLLECTIONS_PAGE_ITEMS).clamp(1, COLLECTIONS_PAGE_ITEMS);
     if deleted {

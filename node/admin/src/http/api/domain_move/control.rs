@@ -21,9 +21,9 @@ pub(in crate::http) async fn pause(
     state: Context,
     name: ApiPath<DomainName>,
 ) -> ApiResult<Json<DomainMoveView>> {
-    let (domain, _) = status::load_unfinished(&state, &name.0).await?;
+    let (domain, _) = status::load_unfinished(&state, &name).await?;
     state.domain_moves.update(domain.id, |job, _| job.is_paused = true).await?;
-    status::view(&state, &name.0).await
+    status::view(&state, &name).await
 }
 
 /// Makes the caller the owner, and tries all accounts at once.
@@ -34,7 +34,7 @@ pub(in crate::http) async fn resume(
     given: ApiJson<MoveResumeRequest>,
 ) -> ApiResult<Json<DomainMoveView>> {
     let caller = &author.caller;
-    let (domain, snapshot) = status::load_unfinished(&state, &name.0).await?;
+    let (domain, snapshot) = status::load_unfinished(&state, &name).await?;
     let MoveResumeRequest { connections, accept_deletions, keep_mail, admit } = given.0;
     let connections = connections.map(checked_connections).transpose()?;
     switch::check_count(accept_deletions.len() + keep_mail.len() + admit.len())?;
@@ -83,17 +83,17 @@ pub(in crate::http) async fn resume(
         job.problem = None;
     };
     state.domain_moves.update(domain.id, resume).await?;
-    status::view(&state, &name.0).await
+    status::view(&state, &name).await
 }
 
 pub(in crate::http) async fn request_passes(
     state: Context,
     name: ApiPath<DomainName>,
 ) -> ApiResult<Json<DomainMoveView>> {
-    let (domain, snapshot) = status::load_unfinished(&state, &name.0).await?;
+    let (domain, snapshot) = status::load_unfinished(&state, &name).await?;
     roster::reconcile(&state.importing(), &domain, &snapshot).await?;
     state.domain_moves.update(domain.id, |job, _| job.requests += 1).await?;
-    status::view(&state, &name.0).await
+    status::view(&state, &name).await
 }
 
 pub(in crate::http) async fn end(
@@ -101,7 +101,7 @@ pub(in crate::http) async fn end(
     name: ApiPath<DomainName>,
     given: ApiJson<MoveEndRequest>,
 ) -> ApiResult<Json<DomainMoveView>> {
-    let (domain, snapshot) = status::load_unfinished(&state, &name.0).await?;
+    let (domain, snapshot) = status::load_unfinished(&state, &name).await?;
     let MoveEndRequest { cancel, force } = given.0;
     let sum = MoveSummary::of(&snapshot, &roster::reconcile(&state.importing(), &domain, &snapshot).await?);
     if let Some(reason) = objection(&sum, &snapshot, cancel).filter(|_| !force) {
@@ -114,7 +114,7 @@ pub(in crate::http) async fn end(
     state.domain_moves.end(domain.id).await?;
     tracing::info!(domain = %domain.name, cancel, force, "move of a domain ended");
     let warnings = queued::review(&state.importing(), &domain.name).await;
-    Ok(Json(DomainMoveView { warnings, ..status::view(&state, &name.0).await?.0 }))
+    Ok(Json(DomainMoveView { warnings, ..status::view(&state, &name).await?.0 }))
 }
 
 /// Returns why a move should not end yet, if so.

@@ -56,7 +56,7 @@ pub(in crate::http) async fn start(
     given: ApiJson<NewDomainMoveView>,
 ) -> ApiResult<Created<DomainMoveView>> {
     let caller = &author.caller;
-    let domain = load_or_404(&state, &name.0).await?;
+    let domain = load_or_404(&state, &name).await?;
     let given = given.0;
     let source = source_of(&given)?;
     let connections = checked_connections(given.connections.unwrap_or(DEFAULT_CONNECTIONS))?;
@@ -89,7 +89,7 @@ pub(in crate::http) async fn start(
     state.domain_moves.start(domain.id, &job, &secrets).await?;
     tracing::info!(domain = %domain.name, "move of a domain started");
     roster::set_default(&state.importing(), &domain, true).await?;
-    let (_, snapshot) = status::load_unfinished(&state, &name.0).await?;
+    let (_, snapshot) = status::load_unfinished(&state, &name).await?;
     // A helpdesk could have created an account for the mailbox of somebody that has left.
     present.retain(|account| account.on_old_server && !account.password_origin.is_from_helpdesk());
     let scope = job.credentials_scope;
@@ -97,9 +97,9 @@ pub(in crate::http) async fn start(
         Admission { state: &state, author: &author, domain: domain.id, snapshot: &snapshot, scope };
     admission.of_unused_logins(present).await?;
     let passwords = GivenPasswords { author: &author, secrets: &secrets, are_wanted: given.set_passwords };
-    let warnings = passwords.mark(&state, &name.0).await?;
+    let warnings = passwords.mark(&state, &name).await?;
     state.domain_moves.update(domain.id, |job, _| job.is_paused = false).await?;
-    Ok(Created(Json(DomainMoveView { tested, warnings, ..status::view(&state, &name.0).await?.0 })))
+    Ok(Created(Json(DomainMoveView { tested, warnings, ..status::view(&state, &name).await?.0 })))
 }
 
 pub(in crate::http) async fn replace_credentials(
@@ -109,7 +109,7 @@ pub(in crate::http) async fn replace_credentials(
     given: ApiJson<MoveCredentialsChange>,
 ) -> ApiResult<Json<DomainMoveView>> {
     let caller = &author.caller;
-    let (domain, snapshot) = status::load_unfinished(&state, &name.0).await?;
+    let (domain, snapshot) = status::load_unfinished(&state, &name).await?;
     let owner = ownership::take(&state, caller, domain.id).await?;
     let test = LoginTest { state: &state.0, caller, domain: &domain, source: &snapshot.job.source };
     let MoveCredentialsChange { mut credentials, set_passwords, test_account } = given.0;
@@ -130,13 +130,13 @@ pub(in crate::http) async fn replace_credentials(
     // The owner changes first, so that the new credentials never act with the rights of the former one.
     state.domain_moves.update(domain.id, |job, _| job.owner.clone_from(&owner)).await?;
     let passwords = GivenPasswords { author: &author, secrets: &secrets, are_wanted: set_passwords };
-    let warnings = passwords.mark(&state, &name.0).await?;
+    let warnings = passwords.mark(&state, &name).await?;
     // During the test, a move from another host may have replaced this one. It must not get the stored password.
     let generation = keeps_dav_user.then_some(snapshot.job.generation);
     if !state.domain_moves.set_secrets(domain.id, &secrets, &scope, generation).await? {
         return Err(changed_meanwhile());
     }
-    Ok(Json(DomainMoveView { tested, warnings, ..status::view(&state, &name.0).await?.0 }))
+    Ok(Json(DomainMoveView { tested, warnings, ..status::view(&state, &name).await?.0 }))
 }
 
 /// Fails if the source has another host than the old server that the operator has named. A server of the caller's choice

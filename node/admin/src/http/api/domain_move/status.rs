@@ -49,7 +49,7 @@ pub(in crate::http) async fn show(
     state: Context,
     name: ApiPath<DomainName>,
 ) -> ApiResult<Json<DomainMoveView>> {
-    view(&state, &name.0).await
+    view(&state, &name).await
 }
 
 pub(super) async fn view(state: &ApiState, name: &DomainName) -> ApiResult<Json<DomainMoveView>> {
@@ -101,9 +101,9 @@ pub(in crate::http) async fn accounts(
     name: ApiPath<DomainName>,
     query: ApiQuery<PageQuery>,
 ) -> ApiResult<Json<Page<MovingAccountView>>> {
-    let (domain, at) = load(&state, &name.0).await?;
-    let limit = query.0.limit.unwrap_or(PAGE_ACCOUNTS).clamp(1, DIRECTORY_PAGE_ITEMS);
-    let Page { items, next } = page(&state, domain.id, query.0.after.as_deref(), limit).await?;
+    let (domain, at) = load(&state, &name).await?;
+    let limit = query.limit.unwrap_or(PAGE_ACCOUNTS).clamp(1, DIRECTORY_PAGE_ITEMS);
+    let Page { items, next } = page(&state, domain.id, query.after.as_deref(), limit).await?;
     let has_mail = has_mail(&state, domain.id, &at, &items).await?;
     let importing = state.importing();
     let view = |(entry, account): &(MovingAccount, Arc<Account>)| {
@@ -142,9 +142,9 @@ pub(in crate::http) async fn report(
     name: ApiPath<DomainName>,
     query: ApiQuery<PageQuery>,
 ) -> ApiResult<Json<Page<MoveReportView>>> {
-    let (domain, at) = load(&state, &name.0).await?;
-    let limit = query.0.limit.unwrap_or(MOVE_REPORT_PAGE).clamp(1, MOVE_REPORT_PAGE);
-    let Page { items, next } = page(&state, domain.id, query.0.after.as_deref(), limit).await?;
+    let (domain, at) = load(&state, &name).await?;
+    let limit = query.limit.unwrap_or(MOVE_REPORT_PAGE).clamp(1, MOVE_REPORT_PAGE);
+    let Page { items, next } = page(&state, domain.id, query.after.as_deref(), limit).await?;
     let has_mail = has_mail(&state, domain.id, &at, &items).await?;
     let mut views = Vec::new();
     for (entry, account) in items {

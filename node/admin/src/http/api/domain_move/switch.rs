@@ -24,7 +24,7 @@ pub(in crate::http) async fn switch(
     name: ApiPath<DomainName>,
     given: ApiJson<MoveSwitchRequest>,
 ) -> ApiResult<Naming<Json<MoveSwitchView>>> {
-    change(&state, &caller, &name.0, given.0, Stage::Switching).await
+    change(&state, &caller, &name, given.0, Stage::Switching).await
 }
 
 pub(in crate::http) async fn back(
@@ -33,7 +33,7 @@ pub(in crate::http) async fn back(
     name: ApiPath<DomainName>,
     given: ApiJson<MoveSwitchRequest>,
 ) -> ApiResult<Naming<Json<MoveSwitchView>>> {
-    change(&state, &caller, &name.0, given.0, Stage::GoingBack).await
+    change(&state, &caller, &name, given.0, Stage::GoingBack).await
 }
 
 async fn change(

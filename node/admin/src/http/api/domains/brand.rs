@@ -25,7 +25,7 @@ pub(in crate::http) async fn show_logo(
     state: Context,
     name: ApiPath<DomainName>,
 ) -> ApiResult<Json<LogoView>> {
-    let domain = load_or_404(&state, &name.0).await?;
+    let domain = load_or_404(&state, &name).await?;
     Ok(Json(LogoView { logo: logo_url(&state, &domain).await? }))
 }
 
@@ -38,7 +38,7 @@ pub(in crate::http) async fn set_logo(
         .decode(&new.0.image_base64)
         .map_err(|_| ApiError::invalid("the image is not in base64").in_field("image_base64"))?;
     let logo = Logo::new(octets.into()).in_field("image_base64")?;
-    state.directory.set_logo(&name.0, Some(&logo)).await?;
+    state.directory.set_logo(&name, Some(&logo)).await?;
     Ok(state.changed(Empty {}).await)
 }
 
@@ -46,12 +46,12 @@ pub(in crate::http) async fn delete_logo(
     state: Context,
     name: ApiPath<DomainName>,
 ) -> ApiResult<Json<WithPropagation<Empty>>> {
-    state.directory.set_logo(&name.0, None).await?;
+    state.directory.set_logo(&name, None).await?;
     Ok(state.changed(Empty {}).await)
 }
 
 pub(in crate::http) async fn show(state: Context, address: ApiPath<Address>) -> ApiResult<Json<BrandView>> {
-    let account = state.administration.account(&address.0).await?;
+    let account = state.administration.account(&address).await?;
     let domain = load_or_404(&state, account.address.domain()).await?;
     Ok(Json(BrandView {
         name: domain.display_name.clone().filter(|name| !name.trim().is_empty()),

@@ -30,7 +30,7 @@ pub(in crate::http) async fn list(
     state: Context,
     name: ApiPath<DomainName>,
 ) -> ApiResult<Json<DkimKeysView>> {
-    let DkimWork { domain, task, now } = load_work(&state, &name.0).await?;
+    let DkimWork { domain, task, now } = load_work(&state, &name).await?;
     let wall_now = Timestamp::now();
     let view = |(key, stored): (&DkimKey, Option<&InactiveState>)| {
         let (until, replaces) = match stored {
@@ -38,7 +38,7 @@ pub(in crate::http) async fn list(
             Some(InactiveState::Retired { until }) => (Some(*until), Vec::new()),
             None => (None, Vec::new()),
         };
-        let (record_name, record_value) = dkim::dns_record(&name.0, key);
+        let (record_name, record_value) = dkim::dns_record(&name, key);
         DkimKeyView {
             selector: key.selector.clone(),
             algorithm: key.algorithm.as_str().to_owned(),
@@ -66,7 +66,7 @@ pub(in crate::http) async fn check(
     state: Context,
     name: ApiPath<DomainName>,
 ) -> ApiResult<Json<DkimKeysView>> {
-    let id = load_or_404(&state, &name.0).await?.id;
+    let id = load_or_404(&state, &name).await?.id;
     state.dkim.advance(id).await?;
     state.in_force().await;
     list(state, name).await

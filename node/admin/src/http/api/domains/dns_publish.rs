@@ -72,7 +72,7 @@ pub(in crate::http) async fn preview(
     caller: Caller,
     name: ApiPath<DomainName>,
 ) -> ApiResult<Json<ZoneChangesView>> {
-    let (_, diff) = read(&state, &caller, &name.0).await?;
+    let (_, diff) = read(&state, &caller, &name).await?;
     Ok(Json(ZoneChangesView { id: diff.id(), records: diff.lines }))
 }
 
@@ -82,7 +82,7 @@ pub(in crate::http) async fn publish(
     name: ApiPath<DomainName>,
     given: ApiJson<PublishRequest>,
 ) -> ApiResult<Json<ZoneChangesView>> {
-    let (editor, diff) = read(&state, &caller, &name.0).await?;
+    let (editor, diff) = read(&state, &caller, &name).await?;
     if given.0.id.is_some_and(|id| id != diff.id()) {
         return Err(outdated());
     }
@@ -91,7 +91,7 @@ pub(in crate::http) async fn publish(
         applied.map_err(
             |error| if matches!(error, UpdateError::Outdated) { outdated() } else { failed(error) },
         )?;
-        let id = load_or_404(&state, &name.0).await?.id;
+        let id = load_or_404(&state, &name).await?.id;
         state.directory.wake_dkim_tasks(&[id]).await?;
     }
     Ok(Json(ZoneChangesView { id: diff.id(), records: diff.lines }))

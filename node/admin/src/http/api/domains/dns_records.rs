@@ -32,9 +32,9 @@ pub(in crate::http) async fn list(
     query: ApiQuery<DnsQuery>,
 ) -> ApiResult<Json<Vec<DnsRecord>>> {
     let DnsQuery { all, held, stage } = query.0;
-    let domain = load_or_404(&state, &name.0).await?;
+    let domain = load_or_404(&state, &name).await?;
     let has_subdomains = domain.subdomains;
-    let mut records = needed(&state, &domain, &name.0, stage).await?;
+    let mut records = needed(&state, &domain, &name, stage).await?;
     if all == Some(true) {
         let exchanges = records.iter().filter(|one| has_subdomains && one.kind == "MX");
         let wildcards: Vec<_> =
@@ -51,7 +51,7 @@ pub(in crate::http) async fn list(
         }));
     }
     let checker = state.doctor.checker()?;
-    let situation = Situation { stage, ..situation(&state, checker.resolver(), &domain, &name.0).await };
+    let situation = Situation { stage, ..situation(&state, checker.resolver(), &domain, &name).await };
     let mut records = advise(checker.resolver(), situation, &records).await;
     records.retain(|record| !record.is_held() || all == Some(true) || held == Some(true));
     Ok(Json(records))

@@ -19,9 +19,9 @@ pub(in crate::http) async fn list(
     caller: Caller,
     query: ApiQuery<AliasDomainQuery>,
 ) -> ApiResult<Json<Page<AliasDomainView>>> {
-    let after = parse_after(query.0.after.as_deref())?;
-    let limit = query.0.limit.unwrap_or(ADMIN_PAGE_ITEMS);
-    let domains = match &query.0.target {
+    let after = parse_after(query.after.as_deref())?;
+    let limit = query.limit.unwrap_or(ADMIN_PAGE_ITEMS);
+    let domains = match &query.target {
         Some(target) => {
             let id = state.directory.domain(target).await?.map(|domain| domain.id);
             Some(id.into_iter().filter(|id| caller.administers(*id)).collect())

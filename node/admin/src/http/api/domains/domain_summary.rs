@@ -27,7 +27,7 @@ pub(in crate::http) async fn list(
     caller: Caller,
     query: ApiQuery<SearchQuery>,
 ) -> ApiResult<Json<Page<DomainSummaryView>>> {
-    let limit = query.0.limit.unwrap_or(SUMMARY_PAGE_DOMAINS).min(SUMMARY_PAGE_DOMAINS);
+    let limit = query.limit.unwrap_or(SUMMARY_PAGE_DOMAINS).min(SUMMARY_PAGE_DOMAINS);
     let page = domain::page(&state, &caller, SearchQuery { limit: Some(limit), ..query.0 }).await?;
     let accepted = state.doctor.accepted_ids().await?;
     let mut items = Vec::new();

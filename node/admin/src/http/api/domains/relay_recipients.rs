@@ -17,8 +17,8 @@ pub(in crate::http) async fn list(
     name: ApiPath<DomainName>,
     query: ApiQuery<PageQuery>,
 ) -> ApiResult<Json<Page<String>>> {
-    let limit = query.0.limit.unwrap_or(ADMIN_PAGE_ITEMS);
-    let page = state.directory.relay_recipients(&name.0, query.0.after.as_deref(), limit).await?;
+    let limit = query.limit.unwrap_or(ADMIN_PAGE_ITEMS);
+    let page = state.directory.relay_recipients(&name, query.after.as_deref(), limit).await?;
     Ok(Json(Page { items: page.items.iter().map(Address::to_string).collect(), next: page.next }))
 }
 
@@ -27,7 +27,7 @@ pub(in crate::http) async fn change(
     name: ApiPath<DomainName>,
     change: ApiJson<RecipientsChange>,
 ) -> ApiResult<Json<WithPropagation<RecipientsChanged>>> {
-    let domain = load_or_404(&state, &name.0).await?;
+    let domain = load_or_404(&state, &name).await?;
     if domain.relay.is_none() {
         return Err(ApiError::invalid(format!(
             "{} does not relay its mail: set relay_to first",
@@ -36,8 +36,8 @@ pub(in crate::http) async fn change(
     }
     let add = into_addresses(change.0.add);
     let remove = into_addresses(change.0.remove);
-    let added = state.directory.add_relay_recipients(&name.0, &add).await?;
-    let removed = state.directory.delete_relay_recipients(&name.0, &remove).await?;
+    let added = state.directory.add_relay_recipients(&name, &add).await?;
+    let removed = state.directory.delete_relay_recipients(&name, &remove).await?;
     tracing::info!(domain = %domain.name, added, removed, "recipients of relay domain changed");
     Ok(state.changed(RecipientsChanged { added, removed }).await)
 }

@@ -20,10 +20,10 @@ pub(in crate::http) async fn dmarc(
     caller: Caller,
     query: ApiQuery<ReportQuery>,
 ) -> ApiResult<Json<Page<DmarcSourceView>>> {
-    let domain = selected(&state, &caller, &query.0).await?;
+    let domain = selected(&state, &caller, &query).await?;
     let domains = |id| domain.map_or_else(|| caller.administers(id), |domain| domain == id);
     let selection = reports::Selection { domains, has_foreign: domain.is_none() };
-    let sources = reports::dmarc_sources(&state.logs.reports, selection, age(&query.0)).await?;
+    let sources = reports::dmarc_sources(&state.logs.reports, selection, age(&query)).await?;
     Ok(Json(Page { items: sources.into_iter().map(source_view).collect(), next: None }))
 }
 
@@ -32,10 +32,10 @@ pub(in crate::http) async fn tls(
     caller: Caller,
     query: ApiQuery<ReportQuery>,
 ) -> ApiResult<Json<Page<TlsResultView>>> {
-    let domain = selected(&state, &caller, &query.0).await?;
+    let domain = selected(&state, &caller, &query).await?;
     let domains = |id| domain.map_or_else(|| caller.administers(id), |domain| domain == id);
     let selection = reports::Selection { domains, has_foreign: domain.is_none() };
-    let results = reports::tls_results(&state.logs.reports, selection, age(&query.0)).await?;
+    let results = reports::tls_results(&state.logs.reports, selection, age(&query)).await?;
     Ok(Json(Page { items: results.into_iter().map(result_view).collect(), next: None }))
 }
 

@@ -43,14 +43,14 @@ pub(in crate::http) async fn list(
     state: Context,
     address: ApiPath<Address>,
 ) -> ApiResult<Json<Vec<ScriptEntryView>>> {
-    list_of(&state, account(&state, &address.0).await?).await
+    list_of(&state, account(&state, &address).await?).await
 }
 
 pub(in crate::http) async fn list_of_domain(
     state: Context,
     name: ApiPath<DomainName>,
 ) -> ApiResult<Json<Vec<ScriptEntryView>>> {
-    list_of(&state, domain(&state, &name.0).await?).await
+    list_of(&state, domain(&state, &name).await?).await
 }
 
 pub(in crate::http) async fn show(

@@ -29,12 +29,12 @@ pub(in crate::http) async fn run(
     body: Body,
 ) -> ApiResult<Lines<FileImportView>> {
     let customer = author.caller.signed_in().map(|signed_in| signed_in.account.domain);
-    let upload = upload::receive(&state, customer, &query.0, body, |file, encoding, limits| {
-        upload::read_entries(file, &query.0, encoding, limits)
+    let upload = upload::receive(&state, customer, &query, body, |file, encoding, limits| {
+        upload::read_entries(file, &query, encoding, limits)
     });
     let Upload { content: (entries, mut view), warning, memory } = upload.await?;
     view.warnings.extend(warning);
-    let is_dry_run = query.0.dry_run;
+    let is_dry_run = query.dry_run;
     Ok(progress_response(move |progress| async move {
         let _memory = memory;
         let mut job =

@@ -92,7 +92,7 @@ pub(in crate::http) async fn list(
 ) -> ApiResult<Json<OwnQuarantineView>> {
     let OwnQuarantineQuery { mailbox, after, limit } = query.0;
     let Window { before, limit } = Window::of(after.as_deref(), limit)?;
-    let user = load_or_404(&state, &address.0).await?;
+    let user = load_or_404(&state, &address).await?;
     let Owner { account, setting } = Owner::of(&state, user.clone(), mailbox).await?;
     let mut view =
         OwnQuarantineView { digest: setting, mailboxes: Vec::new(), items: Vec::new(), next: None };

@@ -30,7 +30,7 @@ pub(in crate::http) async fn list(
     name: ApiPath<DomainName>,
     query: ApiQuery<PageQuery>,
 ) -> ApiResult<Json<Page<WithheldView>>> {
-    let mut page = withheld::page(&state, &name.0, Quarantined, query.0).await?;
+    let mut page = withheld::page(&state, &name, Quarantined, query.0).await?;
     for message in &mut page.items {
         hide_reason(&caller, &mut message.reason);
     }
@@ -50,7 +50,7 @@ pub(in crate::http) async fn show(
     id: ApiPath<String>,
 ) -> ApiResult<Naming<Json<QuarantinedView>>> {
     let reach = Reach::of(&state, caller.clone(), None).await?;
-    let message = select(&state, &reach, &id.0).await?;
+    let message = select(&state, &reach, &id).await?;
     for domain in message.domains() {
         let record = state.mail.withheld_message(domain, Quarantined, message.id).await?;
         if let (Some(domain), Some(record)) = (state.directory.domain_by_id(domain).await?, record) {
@@ -71,7 +71,7 @@ pub(in crate::http) async fn release(
     let ReleaseRequest { domain, recipients } = given.0;
     check_count(&recipients)?;
     let reach = Reach::of(&state, caller.clone(), domain.as_ref()).await?;
-    let message = select(&state, &reach, &id.0).await?;
+    let message = select(&state, &reach, &id).await?;
     for domain in message.domains() {
         if state.mail.withheld_message(domain, Recalled, message.id).await?.is_some() {
             return Err(ApiError::invalid(format!("message {} is recalled: restore it first", message.id)));
@@ -95,7 +95,7 @@ pub(in crate::http) async fn decline(
     let ReleaseRequest { domain, recipients } = given.0;
     check_count(&recipients)?;
     let reach = Reach::of(&state, caller.clone(), domain.as_ref()).await?;
-    let message = select(&state, &reach, &id.0).await?;
+    let message = select(&state, &reach, &id).await?;
     let accounts = named_accounts(&state, &reach, recipients).await?;
     let mut objects = withheld::audit_objects(&state, std::slice::from_ref(&message)).await?;
     let mut owners = MailOwners::default();

@@ -108,7 +108,7 @@ pub(in crate::http) async fn hold(
     caller: Caller,
     id: ApiPath<String>,
 ) -> ApiResult<Naming<Json<Empty>>> {
-    let (id, objects) = act(&state, &caller, &id.0, Action::Hold).await?;
+    let (id, objects) = act(&state, &caller, &id, Action::Hold).await?;
     tracing::info!(%id, "message held");
     Ok(Naming(objects, Json(Empty {})))
 }
@@ -118,7 +118,7 @@ pub(in crate::http) async fn release(
     caller: Caller,
     id: ApiPath<String>,
 ) -> ApiResult<Naming<Json<Empty>>> {
-    let (id, objects) = act(&state, &caller, &id.0, Action::Release).await?;
+    let (id, objects) = act(&state, &caller, &id, Action::Release).await?;
     tracing::info!(%id, "held message released");
     Ok(Naming(objects, Json(Empty {})))
 }
@@ -128,7 +128,7 @@ pub(in crate::http) async fn retry(
     caller: Caller,
     id: ApiPath<String>,
 ) -> ApiResult<Naming<Json<Empty>>> {
-    let (id, objects) = act(&state, &caller, &id.0, Action::Retry).await?;
+    let (id, objects) = act(&state, &caller, &id, Action::Retry).await?;
     tracing::info!(%id, "message scheduled for immediate delivery");
     Ok(Naming(objects, Json(Empty {})))
 }
@@ -138,7 +138,7 @@ pub(in crate::http) async fn cancel(
     caller: Caller,
     id: ApiPath<String>,
 ) -> ApiResult<Naming<Json<Empty>>> {
-    let (id, objects) = act(&state, &caller, &id.0, Action::Cancel).await?;
+    let (id, objects) = act(&state, &caller, &id, Action::Cancel).await?;
     tracing::info!(%id, "message removed from the queue");
     Ok(Naming(objects, Json(Empty {})))
 }

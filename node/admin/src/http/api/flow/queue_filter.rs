@@ -91,7 +91,7 @@ pub(in crate::http) async fn count(
     let mut matches = 0;
     let mut examined = 0;
     loop {
-        let listed = candidates(&state, &query.0, after, ADMIN_QUEUE_BATCH).await?;
+        let listed = candidates(&state, &query, after, ADMIN_QUEUE_BATCH).await?;
         let Some(last) = listed.last() else { return Ok(Json(QueueMatchesView { matches, complete: true })) };
         after = Some(last.entry.id);
         for entry in listed {
@@ -100,7 +100,7 @@ pub(in crate::http) async fn count(
                 return Ok(Json(QueueMatchesView { matches, complete: false }));
             }
             examined += 1;
-            matches += u64::from(selects(&query.0, &entry, state.queue.now()));
+            matches += u64::from(selects(&query, &entry, state.queue.now()));
         }
     }
 }

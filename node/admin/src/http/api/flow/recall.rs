@@ -60,7 +60,7 @@ pub(in crate::http) async fn list(
     name: ApiPath<DomainName>,
     query: ApiQuery<PageQuery>,
 ) -> ApiResult<Json<Page<WithheldView>>> {
-    Ok(Json(withheld::page(&state, &name.0, WithheldKind::Recalled, query.0).await?))
+    Ok(Json(withheld::page(&state, &name, WithheldKind::Recalled, query.0).await?))
 }
 
 pub(in crate::http) async fn list_all(

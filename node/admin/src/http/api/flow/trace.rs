@@ -170,7 +170,7 @@ pub(in crate::http) async fn show(
     query: ApiQuery<TraceRecipient>,
 ) -> ApiResult<Json<TraceView>> {
     let mut owners = MailOwners::default();
-    let recipient = query.0.recipient.as_deref().map(address);
+    let recipient = query.recipient.as_deref().map(address);
     let view = read(&state, &author.caller, id.0.parse()?, recipient.as_deref(), &mut owners).await?;
     Box::pin(owners.record_subjects(&state, &author)).await?;
     Ok(Json(view))

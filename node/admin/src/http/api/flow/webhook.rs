@@ -38,8 +38,8 @@ pub(in crate::http) async fn list(
     let parse = |text: &str| {
         shown_id::parse(text).map(WebhookId).ok_or_else(|| ApiError::invalid("after: not an id"))
     };
-    let after = query.0.after.as_deref().map(parse).transpose().in_field("after")?;
-    let limit = query.0.limit.unwrap_or(ADMIN_PAGE_ITEMS).clamp(1, DIRECTORY_PAGE_ITEMS);
+    let after = query.after.as_deref().map(parse).transpose().in_field("after")?;
+    let limit = query.limit.unwrap_or(ADMIN_PAGE_ITEMS).clamp(1, DIRECTORY_PAGE_ITEMS);
     let mut webhooks = Vec::new();
     match caller.domains() {
         None => webhooks = state.webhooks.store.list(after, limit).await?,
@@ -103,7 +103,7 @@ pub(in crate::http) async fn show(
     caller: Caller,
     id: ApiPath<String>,
 ) -> ApiResult<Tagged<Json<WebhookView>>> {
-    let webhook = load_or_404(&state, &caller, &id.0).await?;
+    let webhook = load_or_404(&state, &caller, &id).await?;
     Ok(Tagged::new(&webhook, Json(view(&state, webhook.clone()).await?)))
 }
 
@@ -114,7 +114,7 @@ pub(in crate::http) async fn update(
     if_match: IfMatch,
     change: ApiJson<WebhookChange>,
 ) -> ApiResult<Naming<Tagged<Json<WebhookView>>>> {
-    let id = load_or_404(&state, &caller, &id.0).await?.id;
+    let id = load_or_404(&state, &caller, &id).await?.id;
     let WebhookChange { url, description, events, paused } = change.0;
     description.as_deref().map(check_description).transpose()?;
     let events = events.map(checked_events).transpose()?;
@@ -149,7 +149,7 @@ pub(in crate::http) async fn delete(
     id: ApiPath<String>,
     if_match: IfMatch,
 ) -> ApiResult<Naming<Json<Empty>>> {
-    let webhook = load_or_404(&state, &caller, &id.0).await?;
+    let webhook = load_or_404(&state, &caller, &id).await?;
     if_match.0.check("the webhook", &webhook)?;
     state.webhooks.store.delete(webhook.id).await?;
     let webhook = view(&state, webhook).await?;
@@ -163,7 +163,7 @@ pub(in crate::http) async fn test(
     caller: Caller,
     id: ApiPath<String>,
 ) -> ApiResult<Json<WebhookTestView>> {
-    let webhook = load_or_404(&state, &caller, &id.0).await?;
+    let webhook = load_or_404(&state, &caller, &id).await?;
     let error = state.webhooks.test(&webhook).await?;
     if error.is_none() {
         state.webhooks.store.update(webhook.id, |_| {}).await?;

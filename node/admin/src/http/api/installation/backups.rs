@@ -88,7 +88,7 @@ pub(in crate::http) async fn verify(
     query: ApiQuery<VerifyBackupsQuery>,
 ) -> ApiResult<Lines<BackupVerificationView>> {
     let backups = service(&state)?;
-    let is_quick = query.0.quick;
+    let is_quick = query.quick;
     Ok(progress_response(async move |progress| {
         let (reached, seen) = watch::channel(0);
         let on_progress = move |done| {

@@ -51,7 +51,7 @@ pub(in crate::http) async fn verify(
 ) -> ApiResult<Lines<VerifyView>> {
     let bodies = state.bodies.clone();
     let has_mail_access = caller.has_mail_access();
-    let options = VerifyOptions { read_bodies: query.0.read };
+    let options = VerifyOptions { read_bodies: query.read };
     Ok(progress_response(async move |progress| {
         let (reached, mut looked_at) = watch::channel(0);
         let work = async move {

@@ -121,8 +121,8 @@ pub(in crate::http) async fn accept(
 }
 
 pub(in crate::http) async fn reopen(state: Context, id: ApiPath<String>) -> ApiResult<Json<Empty>> {
-    check_id(&id.0)?;
-    state.doctor.store().reopen(&id.0).await?;
+    check_id(&id)?;
+    state.doctor.store().reopen(&id).await?;
     Ok(Json(Empty {}))
 }
 

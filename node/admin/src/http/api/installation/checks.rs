@@ -31,7 +31,7 @@ pub(in crate::http) async fn server(
     query: ApiQuery<ChecksQuery>,
 ) -> ApiResult<Json<Vec<Finding>>> {
     let checker = state.doctor.checker()?;
-    let findings = server_findings(&state, &checker, query.0.hosts.unwrap_or(true)).await?;
+    let findings = server_findings(&state, &checker, query.hosts.unwrap_or(true)).await?;
     marked(&state, findings).await
 }
 
@@ -42,12 +42,12 @@ pub(in crate::http) async fn domain(
     name: ApiPath<DomainName>,
     query: ApiQuery<DomainChecksQuery>,
 ) -> ApiResult<Json<Vec<Finding>>> {
-    let findings = if query.0.records.unwrap_or(true) {
+    let findings = if query.records.unwrap_or(true) {
         let checker = state.doctor.checker()?;
-        domain_findings(&state, &checker, &name.0).await?
+        domain_findings(&state, &checker, &name).await?
     } else {
-        let domain = load_or_404(&state, &name.0).await?;
-        setting_findings(&state, &domain, &name.0).await?
+        let domain = load_or_404(&state, &name).await?;
+        setting_findings(&state, &domain, &name).await?
     };
     marked(&state, findings).await
 }

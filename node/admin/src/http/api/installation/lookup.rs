@@ -31,7 +31,7 @@ pub(in crate::http) async fn find(
     caller: Caller,
     query: ApiQuery<LookupQuery>,
 ) -> ApiResult<Json<LookupView>> {
-    let text = with_a_labels(&query.0.search).to_lowercase();
+    let text = with_a_labels(&query.search).to_lowercase();
     let mut found = LookupView::default();
     if text.is_empty() {
         return Ok(Json(found));
@@ -48,7 +48,7 @@ pub(in crate::http) async fn find(
         Box::pin(add_domains(&state, &caller, text.trim_start_matches('@'), names, &mut found)).await?;
     }
     found.items.sort_by_key(|item| item.name.to_lowercase() != text);
-    found.items.extend(Box::pin(messages(state, caller, query.0.search.trim())).await?);
+    found.items.extend(Box::pin(messages(state, caller, query.search.trim())).await?);
     Ok(Json(found))
 }
 

@@ -70,7 +70,7 @@ pub(in crate::http) async fn confirm(
     let (reports, merges) = unfinished(&state).await?;
     let merge = merges.iter().find(|merge| merge.report.as_ref() == Some(&id.0));
     let merge = merge.ok_or_else(|| ApiError::not_found("this report"))?;
-    if merge.loses_mail && !query.0.accept_loss {
+    if merge.loses_mail && !query.accept_loss {
         return Err(ApiError::invalid(
             "the report names mail that would be lost: merge it, or accept the loss",
         ));

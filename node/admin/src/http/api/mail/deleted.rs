@@ -31,7 +31,7 @@ pub(in crate::http) async fn mailboxes(
     caller: Caller,
     address: ApiPath<Address>,
 ) -> ApiResult<Json<Page<DeletedMailView>>> {
-    let account = load_or_404(&state, &address.0).await?;
+    let account = load_or_404(&state, &address).await?;
     let clocks = DisplayClock::rounded(&state.queue);
     let view = |mail: DeletedMail| DeletedMail { last: clocks.to_wall_clock(mail.last), ..mail }.into();
     let mut found = state.mail.deleted_mail(account.id).await?;

@@ -11,7 +11,7 @@ use crate::http::extract::{ApiJson, ApiPath};
 use crate::http::state::Context;
 
 pub(in crate::http) async fn show(state: Context, address: ApiPath<Address>) -> ApiResult<Json<HoldView>> {
-    let account = load_or_404(&state, &address.0).await?;
+    let account = load_or_404(&state, &address).await?;
     Ok(Json(state.mail.hold(account.id).await?.into()))
 }
 
@@ -20,7 +20,7 @@ pub(in crate::http) async fn begin(
     address: ApiPath<Address>,
     given: ApiJson<NewHoldView>,
 ) -> ApiResult<Json<HoldView>> {
-    let account = load_or_404(&state, &address.0).await?;
+    let account = load_or_404(&state, &address).await?;
     let hold = state.mail.begin_hold(account.id, &given.0.reason).await?;
     // Marks the account as held in the directory. This conflicts with a concurrent deletion of the account:
     // if the deletion commits first, this call fails; otherwise the deletion fails.
@@ -34,7 +34,7 @@ pub(in crate::http) async fn end(
     caller: Caller,
     address: ApiPath<Address>,
 ) -> ApiResult<Json<HoldView>> {
-    let account = load_or_404(&state, &address.0).await?;
+    let account = load_or_404(&state, &address).await?;
     if caller.actor().is_account(&account) {
         return Err(ApiError::forbidden("you cannot release the hold on your own account"));
     }

@@ -31,7 +31,7 @@ pub(in crate::http) async fn step(
     address: ApiPath<Address>,
     body: Body,
 ) -> ApiResult<Json<ImportAnswerView>> {
-    let account = load_or_404(&state, &address.0).await?;
+    let account = load_or_404(&state, &address).await?;
     let (octets, mut held) = receive(&state, body).await?;
     let (step, texts) = split(octets, &mut held).await?;
     let answer = run(&state.importing(), &account, step, texts).await?;

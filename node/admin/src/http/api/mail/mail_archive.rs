@@ -67,10 +67,10 @@ pub(in crate::http) async fn export(
     address: ApiPath<Address>,
     query: ApiQuery<ArchiveQuery>,
 ) -> ApiResult<Messages> {
-    let account = load_or_404(&state, &address.0).await?;
+    let account = load_or_404(&state, &address).await?;
     let mut mailboxes: VecDeque<_> =
         state.mail.mailboxes(account.id).await?.into_iter().map(MailboxView::from).collect();
-    if let Some(folder) = &query.0.folder {
+    if let Some(folder) = &query.folder {
         mailboxes.retain(|mailbox| {
             let rest = mailbox.name.as_str().strip_prefix(folder.as_str());
             rest.is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
@@ -99,7 +99,7 @@ pub(in crate::http) async fn export(
         mailboxes,
         name: String::new(),
         messages: ExportReader::new(&state.mail, &state.budget, account.id, stream::empty().boxed()),
-        has_settings: query.0.folder.is_none(),
+        has_settings: query.folder.is_none(),
         unreadable: String::new(),
         held: state.budget.empty_reservation(),
         base_octets,

@@ -46,7 +46,7 @@ pub(in crate::http) async fn target(
     state: Context,
     address: ApiPath<Address>,
 ) -> ApiResult<Json<ImportTargetView>> {
-    let account = load_or_404(&state, &address.0).await?;
+    let account = load_or_404(&state, &address).await?;
     let free_octets = free_octets(&state.importing(), &account).await?;
     Ok(Json(ImportTargetView { message_octets: state.message_octets(), free_octets, compares_texts: true }))
 }
@@ -58,7 +58,7 @@ pub(in crate::http) async fn lookup(
     address: ApiPath<Address>,
     given: ApiJson<ImportLookup>,
 ) -> ApiResult<Json<ImportedView>> {
-    let account = load_or_404(&state, &address.0).await?;
+    let account = load_or_404(&state, &address).await?;
     let ImportLookup { ids, mailbox, texts } = given.0;
     let ids: Vec<_> = ids.into_iter().map(|id| id.0).collect();
     let contents = state.mail.imported(account.id, &ids).await?;
@@ -72,7 +72,7 @@ pub(in crate::http) async fn lookup(
 
 /// Deletes the record of which messages have been imported into the account.
 pub(in crate::http) async fn forget(state: Context, address: ApiPath<Address>) -> ApiResult<Json<Empty>> {
-    let account = load_or_404(&state, &address.0).await?;
+    let account = load_or_404(&state, &address).await?;
     state.mail.forget_imports(account.id).await?;
     tracing::info!(account = %account.address, "import records deleted");
     Ok(Json(Empty {}))

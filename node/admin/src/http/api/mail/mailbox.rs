@@ -14,7 +14,7 @@ pub(in crate::http) async fn list(
     state: Context,
     address: ApiPath<Address>,
 ) -> ApiResult<Json<Page<MailboxView>>> {
-    let account = load_or_404(&state, &address.0).await?;
+    let account = load_or_404(&state, &address).await?;
     let items = state.mail.mailboxes(account.id).await?.into_iter().map(Into::into).collect();
     Ok(Json(Page { items, next: None }))
 }
@@ -26,7 +26,7 @@ pub(in crate::http) async fn create(
     address: ApiPath<Address>,
     given: ApiJson<NewMailboxView>,
 ) -> ApiResult<Json<Empty>> {
-    let account = load_or_404(&state, &address.0).await?;
+    let account = load_or_404(&state, &address).await?;
     create_mailbox(&state.importing(), &account, given.0).await?;
     Ok(Json(Empty {}))
 }

@@ -25,7 +25,7 @@ pub(in crate::http) async fn list(
     state: Context,
     address: ApiPath<Address>,
 ) -> ApiResult<Json<Page<MailboxIndexView>>> {
-    let account = load_or_404(&state, &address.0).await?.id;
+    let account = load_or_404(&state, &address).await?.id;
     let mut items = Vec::new();
     for mailbox in state.mail.mailboxes(account).await? {
         let mut parts = state.mail.index_parts(MailboxKey { account, mailbox: mailbox.id }).await?;
@@ -49,7 +49,7 @@ pub(in crate::http) async fn rebuild(
     caller: Caller,
     address: ApiPath<Address>,
 ) -> ApiResult<Json<Empty>> {
-    let account = load_or_404(&state, &address.0).await?;
+    let account = load_or_404(&state, &address).await?;
     if caller.is_server_admin() {
         state.mail.rebuild_index(Some(account.id)).await?;
     } else if !state.mail.rebuild_index_once(account.id).await? {

@@ -66,7 +66,7 @@ pub(in crate::http) async fn show_account(
     state: Context,
     address: ApiPath<Address>,
 ) -> ApiResult<Json<SpamStatusView>> {
-    let account = learner(&state, &address.0).await?.account;
+    let account = learner(&state, &address).await?.account;
     account_status(&state, account).await.map(Json)
 }
 
@@ -74,7 +74,7 @@ pub(in crate::http) async fn show_domain(
     state: Context,
     name: ApiPath<DomainName>,
 ) -> ApiResult<Json<SpamStatusView>> {
-    let domain = domain::load_or_404(&state, &name.0).await?.id;
+    let domain = domain::load_or_404(&state, &name).await?.id;
     domain_status(&state, domain).await.map(Json)
 }
 
@@ -82,7 +82,7 @@ pub(in crate::http) async fn learn_account(
     state: Context,
     address: ApiPath<Address>,
 ) -> ApiResult<Lines<SpamStatusView>> {
-    let learner = learner(&state, &address.0).await?;
+    let learner = learner(&state, &address).await?;
     let trainer = trainer(&state)?;
     Ok(progress_response(async move |progress| {
         let messages = Box::pin(trainer.learn_mailboxes(learner, sample_size(1))).await?;
@@ -127,7 +127,7 @@ pub(in crate::http) async fn forget_account(
     state: Context,
     address: ApiPath<Address>,
 ) -> ApiResult<Json<Empty>> {
-    let account = learner(&state, &address.0).await?.account;
+    let account = learner(&state, &address).await?.account;
     state.spam.forget(Owner::Account(account)).await?;
     Ok(Json(Empty {}))
 }
@@ -136,7 +136,7 @@ pub(in crate::http) async fn forget_domain(
     state: Context,
     name: ApiPath<DomainName>,
 ) -> ApiResult<Json<Empty>> {
-    let domain = domain::load_or_404(&state, &name.0).await?.id;
+    let domain = domain::load_or_404(&state, &name).await?.id;
     state.spam.forget(Owner::Domain(domain)).await?;
     Ok(Json(Empty {}))
 }
@@ -147,7 +147,7 @@ pub(in crate::http) async fn explain_given(
     address: ApiPath<Address>,
     given: ApiJson<ExplainRequest>,
 ) -> ApiResult<Json<SpamExplanationView>> {
-    let learner = learner(&state, &address.0).await?;
+    let learner = learner(&state, &address).await?;
     let message = STANDARD.decode(&given.0.message_base64);
     let message =
         message.map_err(|_| ApiError::invalid("the message is not base64").in_field("message_base64"))?;
@@ -235,7 +235,7 @@ pub(in crate::http) async fn senders(
     state: Context,
     address: ApiPath<Address>,
 ) -> ApiResult<Json<SenderListsView>> {
-    let account = learner(&state, &address.0).await?.account;
+    let account = learner(&state, &address).await?.account;
     Ok(Json(state.spam.sender_lists(account).await?.into()))
 }
 
@@ -244,7 +244,7 @@ pub(in crate::http) async fn change_senders(
     address: ApiPath<Address>,
     given: ApiJson<SenderListsChange>,
 ) -> ApiResult<Json<SenderListsView>> {
-    let learner = learner(&state, &address.0).await?;
+    let learner = learner(&state, &address).await?;
     let SenderListsChange { allow, block, remove } = given.0;
     // Earlier releases have listed texts that are no longer valid, such as `mailto:ann@example.org`.
     let listed = state.spam.sender_lists(learner.account).await?.senders;

@@ -31,8 +31,8 @@ pub(in crate::http) async fn list(
     let search = SearchText::new(search.as_deref());
     let is_found =
         |alias: &Alias| search.is_in(&alias.address) || alias.targets.iter().any(|to| search.is_in(to));
-    let page = selected(&state, &name.0, after, limit, is_found).await?;
-    let domain = crate::http::api::domain::load_or_404(&state, &name.0).await?;
+    let page = selected(&state, &name, after, limit, is_found).await?;
+    let domain = crate::http::api::domain::load_or_404(&state, &name).await?;
     let personal = state.directory.as_personal(domain.id, &page.items).await?;
     let mut items: Vec<AliasDetails> = page.items.into_iter().zip(personal).map(Into::into).collect();
     if check {
@@ -122,7 +122,7 @@ pub(in crate::http) async fn delete(
     address: ApiPath<Address>,
     if_match: IfMatch,
 ) -> ApiResult<Json<WithPropagation<Empty>>> {
-    state.administration.delete_alias(caller.actor(), &address.0, if_match.0).await?;
+    state.administration.delete_alias(caller.actor(), &address, if_match.0).await?;
     Ok(state.changed(Empty {}).await)
 }
 
@@ -133,7 +133,7 @@ pub(in crate::http) async fn of_account(
     address: ApiPath<Address>,
     query: ApiQuery<PageQuery>,
 ) -> ApiResult<Json<Page<AliasView>>> {
-    let account = load_or_404(&state, &address.0).await?;
+    let account = load_or_404(&state, &address).await?;
     let leads_here = |alias: &Alias| alias.targets.contains(&account.address);
     let page = selected(&state, account.address.domain(), query.0.after, query.0.limit, leads_here).await?;
     Ok(Json(Page { items: page.items.into_iter().map(Into::into).collect(), next: page.next }))
@@ -145,10 +145,10 @@ pub(in crate::http) async fn resolve(
     caller: Caller,
     address: ApiPath<Address>,
 ) -> ApiResult<Json<ResolutionView>> {
-    let (resolution, other_domains) = resolve_within(&state, caller.domains(), &address.0).await?;
+    let (resolution, other_domains) = resolve_within(&state, caller.domains(), &address).await?;
     let catch_all = (other_domains || matches!(resolution, Resolution::Deliver { .. }))
-        && !state.directory.is_assigned(&address.0).await?
-        && !state.directory.is_implied(&address.0).await?;
+        && !state.directory.is_assigned(&address).await?
+        && !state.directory.is_implied(&address).await?;
     let (local, accounts, forwards) = match resolution {
         Resolution::NotLocal { .. } => (false, Vec::new(), Vec::new()),
         Resolution::Unknown => (true, Vec::new(), Vec::new()),

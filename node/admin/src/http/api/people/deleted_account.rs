@@ -20,8 +20,8 @@ pub(in crate::http) async fn list(
     name: ApiPath<DomainName>,
     query: ApiQuery<PageQuery>,
 ) -> ApiResult<Json<Page<DeletedAccountView>>> {
-    let limit = query.0.limit.unwrap_or(ADMIN_PAGE_ITEMS);
-    let page = state.directory.restorable_accounts(&name.0, query.0.after.as_deref(), limit).await?;
+    let limit = query.limit.unwrap_or(ADMIN_PAGE_ITEMS);
+    let page = state.directory.restorable_accounts(&name, query.after.as_deref(), limit).await?;
     Ok(Json(Page { items: page.items.into_iter().map(Into::into).collect(), next: page.next }))
 }
 
@@ -31,14 +31,13 @@ pub(in crate::http) async fn restore(
     address: ApiPath<Address>,
     query: ApiQuery<AccountRestoreQuery>,
 ) -> ApiResult<Json<WithPropagation<AccountView>>> {
-    let id = query.0.id.map(AccountId);
-    if let Some(colleague) = &query.0.colleague {
-        let closed = state.directory.restorable_account(&address.0, id).await?;
+    let id = query.id.map(AccountId);
+    if let Some(colleague) = &query.colleague {
+        let closed = state.directory.restorable_account(&address, id).await?;
         let owner = Account::new(closed.id, closed.domain, closed.address, Timestamp::from_secs(0));
         share::check_grantee(&state, &owner, colleague).await.in_field("colleague")?;
     }
-    let account =
-        state.administration.restore_account(caller.actor(), &address.0, id, query.0.suspended).await?;
+    let account = state.administration.restore_account(caller.actor(), &address, id, query.suspended).await?;
     Ok(state.changed(account::view(&state, &account).await?).await)
 }
 
@@ -48,6 +47,6 @@ pub(in crate::http) async fn purge(
     address: ApiPath<Address>,
     query: ApiQuery<DeletedAccountQuery>,
 ) -> ApiResult<Json<Empty>> {
-    state.administration.purge_account(caller.actor(), &address.0, query.0.id.map(AccountId)).await?;
+    state.administration.purge_account(caller.actor(), &address, query.id.map(AccountId)).await?;
     Ok(Json(Empty {}))
 }

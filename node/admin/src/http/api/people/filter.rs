@@ -88,7 +88,7 @@ pub(in crate::http) async fn show(
     state: Context,
     address: ApiPath<Address>,
 ) -> ApiResult<Tagged<Json<FilterView>>> {
-    let account = load_or_404(&state, &address.0).await?;
+    let account = load_or_404(&state, &address).await?;
     let set = state.directory.script_set(account.id).await?;
     Ok(Tagged::new(&set, Json(view(&state, &account, &set).await?)))
 }
@@ -126,7 +126,7 @@ pub(in crate::http) async fn update(
     }
     let password = change.password.take();
     let code = change.code.take();
-    let account = load_or_404(&state, &address.0).await?;
+    let account = load_or_404(&state, &address).await?;
     let before = state.directory.script_set(account.id).await?;
     // `replace_scripts` fails if the scripts change after this check.
     if_match.0.check("the set of scripts", &before)?;

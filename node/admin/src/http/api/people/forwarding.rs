@@ -16,8 +16,8 @@ pub(in crate::http) async fn list(
     query: ApiQuery<PageQuery>,
 ) -> ApiResult<Json<Page<ForwardingView>>> {
     // Each account's scripts are parsed, so no page is larger than the default.
-    let limit = query.0.limit.unwrap_or(ADMIN_PAGE_ITEMS).min(ADMIN_PAGE_ITEMS);
-    let page = state.directory.accounts(&name.0, query.0.after.as_deref(), limit).await?;
+    let limit = query.limit.unwrap_or(ADMIN_PAGE_ITEMS).min(ADMIN_PAGE_ITEMS);
+    let page = state.directory.accounts(&name, query.after.as_deref(), limit).await?;
     let mut items = Vec::new();
     for account in &page.items {
         let view = forwardings::of(&state.directory, account).await?;

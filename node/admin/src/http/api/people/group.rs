@@ -44,8 +44,8 @@ pub(in crate::http) async fn of_account(
     address: ApiPath<Address>,
     query: ApiQuery<PageQuery>,
 ) -> ApiResult<Json<Page<AddressGroupView>>> {
-    let account = load_or_404(&state, &address.0).await?;
-    let after = query.0.after.as_deref();
+    let account = load_or_404(&state, &address).await?;
+    let after = query.after.as_deref();
     let page = state.directory.groups(account.address.domain(), after, DIRECTORY_PAGE_ITEMS).await?;
     let own = page.items.into_iter().filter(|group| group.is_owner(&account.address));
     Ok(Json(Page { items: own.map(Into::into).collect(), next: page.next }))
@@ -64,7 +64,7 @@ pub(in crate::http) async fn show(
     state: Context,
     address: ApiPath<Address>,
 ) -> ApiResult<Tagged<Json<AddressGroupView>>> {
-    let group = state.administration.group(&address.0).await?;
+    let group = state.administration.group(&address).await?;
     Ok(Tagged::new(&group, Json(group.clone().into())))
 }
 
@@ -75,7 +75,7 @@ pub(in crate::http) async fn update(
     if_match: IfMatch,
     change: ApiJson<GroupChange>,
 ) -> ApiResult<Tagged<Json<AddressGroupView>>> {
-    let group = state.administration.change_group(caller.actor(), &address.0, change.0, if_match.0).await?;
+    let group = state.administration.change_group(caller.actor(), &address, change.0, if_match.0).await?;
     Ok(Tagged::new(&group, Json(group.clone().into())))
 }
 
@@ -85,7 +85,7 @@ pub(in crate::http) async fn delete(
     address: ApiPath<Address>,
     if_match: IfMatch,
 ) -> ApiResult<Json<WithPropagation<Empty>>> {
-    state.administration.delete_group(caller.actor(), &address.0, if_match.0).await?;
+    state.administration.delete_group(caller.actor(), &address, if_match.0).await?;
     Ok(state.changed(Empty {}).await)
 }
 
@@ -95,11 +95,11 @@ pub(in crate::http) async fn members(
     address: ApiPath<Address>,
     query: ApiQuery<MemberQuery>,
 ) -> ApiResult<Json<Page<GroupMemberView>>> {
-    let group = state.administration.group(&address.0).await?;
-    let limit = query.0.limit.unwrap_or(ADMIN_PAGE_ITEMS);
-    let page = state.directory.group_members(&group, query.0.after.as_deref(), limit).await?;
+    let group = state.administration.group(&address).await?;
+    let limit = query.limit.unwrap_or(ADMIN_PAGE_ITEMS);
+    let page = state.directory.group_members(&group, query.after.as_deref(), limit).await?;
     let mut items: Vec<GroupMemberView> = page.items.into_iter().map(Into::into).collect();
-    if query.0.check {
+    if query.check {
         // An owner administers no domain.
         let domains: Option<BTreeSet<_>> =
             caller.domains().map(|own| own.iter().copied().chain([group.domain]).collect());
@@ -116,5 +116,5 @@ pub(in crate::http) async fn change_members(
     address: ApiPath<Address>,
     change: ApiJson<MembersChange>,
 ) -> ApiResult<Json<MembersChanged>> {
-    Ok(Json(state.administration.change_members(caller.actor(), &address.0, change.0).await?))
+    Ok(Json(state.administration.change_members(caller.actor(), &address, change.0).await?))
 }

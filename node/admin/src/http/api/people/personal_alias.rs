@@ -32,7 +32,7 @@ pub(in crate::http) async fn list(
     state: Context,
     address: ApiPath<Address>,
 ) -> ApiResult<Json<PersonalAliasesView>> {
-    let account = load_or_404(&state, &address.0).await?;
+    let account = load_or_404(&state, &address).await?;
     let allowed =
         state.directory.domain_by_id(account.domain).await?.map_or(0, |domain| domain.personal_aliases);
     let items = state.directory.personal_aliases(account.id).await?.into_iter().map(Into::into).collect();
@@ -44,7 +44,7 @@ pub(in crate::http) async fn create(
     address: ApiPath<Address>,
     given: ApiJson<NewPersonalAliasView>,
 ) -> ApiResult<Created<WithPropagation<PersonalAliasView>>> {
-    let account = load_or_404(&state, &address.0).await?;
+    let account = load_or_404(&state, &address).await?;
     let NewPersonalAliasView { name, days } = given.0;
     let most = PERSONAL_ALIAS_DAYS;
     if days.is_some_and(|days| !(1..=most).contains(&days)) {

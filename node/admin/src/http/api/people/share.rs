@@ -22,7 +22,7 @@ pub(in crate::http) async fn list(
     state: Context,
     address: ApiPath<Address>,
 ) -> ApiResult<Json<Page<ShareView>>> {
-    let account = load_or_404(&state, &address.0).await?;
+    let account = load_or_404(&state, &address).await?;
     shares_of(&state, &account).await
 }
 
@@ -65,7 +65,7 @@ pub(in crate::http) async fn update(
     address: ApiPath<Address>,
     change: ApiJson<ShareChange>,
 ) -> ApiResult<Json<Page<ShareView>>> {
-    let account = load_or_404(&state, &address.0).await?;
+    let account = load_or_404(&state, &address).await?;
     let changes = rights_changes(&account, &change.0)?;
     let ShareChange { mailbox, with, negative, rights, .. } = change.0;
     let grantees = match with.eq_ignore_ascii_case(ANYONE) {
@@ -174,7 +174,7 @@ pub(in crate::http) async fn repair(
     state: Context,
     address: ApiPath<Address>,
 ) -> ApiResult<Json<SharesRepaired>> {
-    let account = load_or_404(&state, &address.0).await?;
+    let account = load_or_404(&state, &address).await?;
     let lists = state.mail.acls(account.id).await?;
     let grantees: HashSet<Grantee> =
         lists.iter().flat_map(|list| list.acl.entries()).map(|entry| entry.grantee).collect();

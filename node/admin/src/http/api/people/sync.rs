@@ -19,11 +19,11 @@ pub(in crate::http) async fn list(state: Context) -> ApiResult<Json<Page<SyncSou
 }
 
 pub(in crate::http) async fn show(state: Context, name: ApiPath<String>) -> ApiResult<Json<SyncSourceView>> {
-    Ok(Json(state.sync.source(&name.0).await?))
+    Ok(Json(state.sync.source(&name).await?))
 }
 
 pub(in crate::http) async fn run(state: Context, name: ApiPath<String>) -> ApiResult<Json<SyncSourceView>> {
-    Ok(Json(state.sync.request_run(&name.0).await?))
+    Ok(Json(state.sync.request_run(&name).await?))
 }
 
 pub(in crate::http) async fn preview(
@@ -31,8 +31,8 @@ pub(in crate::http) async fn preview(
     name: ApiPath<String>,
 ) -> ApiResult<Lines<SyncPreviewView>> {
     let sync = state.sync.clone();
-    sync.source(&name.0).await?;
-    Ok(progress_response(async move |_| Ok(Box::pin(sync.preview(&name.0)).await?)))
+    sync.source(&name).await?;
+    Ok(progress_response(async move |_| Ok(Box::pin(sync.preview(&name)).await?)))
 }
 
 pub(in crate::http) async fn approve(
@@ -55,12 +55,12 @@ pub(in crate::http) async fn approve(
 }
 
 pub(in crate::http) async fn forget(state: Context, name: ApiPath<String>) -> ApiResult<Json<Empty>> {
-    state.sync.forget(&name.0).await?;
+    state.sync.forget(&name).await?;
     Ok(Json(Empty {}))
 }
 
 pub(in crate::http) async fn release(state: Context, address: ApiPath<Address>) -> ApiResult<Json<Empty>> {
-    let account = load_or_404(&state, &address.0).await?;
+    let account = load_or_404(&state, &address).await?;
     state.directory.release(Linked::Account(account.id)).await?;
     Ok(Json(Empty {}))
 }

@@ -37,14 +37,14 @@ pub(in crate::http) async fn import(
     query: ApiQuery<MailImportQuery>,
     body: Body,
 ) -> ApiResult<Lines<MailImportView>> {
-    let account = load_or_404(&state, &address.0).await?;
+    let account = load_or_404(&state, &address).await?;
     let (octets, mut held) = receive(&state, body).await?;
     let length = octets.len();
     let needed = length * UPLOAD_EXPANSION + length.min(UPLOAD_ITEMS) * ITEM_OCTETS;
     let needed = needed.min(held.max_octets() / 8 * 7);
     held.grow_to(needed, IMPORT_MEMORY_TIMEOUT).await.map_err(exhausted)?;
     let (upload, octets) = split(octets)?;
-    let is_preview = query.0.dry_run;
+    let is_preview = query.dry_run;
     let job = Job::admit(state.importing(), account.clone(), author.caller.payer(), held, is_preview)?;
     if !is_preview {
         record(&state, &author, &account).await?;

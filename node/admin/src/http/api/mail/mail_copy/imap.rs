@@ -23,10 +23,10 @@ pub(in crate::http) async fn import(
     query: ApiQuery<MailImportQuery>,
     given: ApiJson<ImapImportView>,
 ) -> ApiResult<Lines<MailImportView>> {
-    let account = load_or_404(&state, &address.0).await?;
+    let account = load_or_404(&state, &address).await?;
     let domain = account.domain;
     let held = state.budget.empty_reservation();
-    let job = Job::admit(state.importing(), account, caller.payer(), held, query.0.dry_run)?;
+    let job = Job::admit(state.importing(), account, caller.payer(), held, query.dry_run)?;
     logins::count_request(&state.imports, domain).await?;
     Ok(job.start(move |job| async move {
         let state = &job.target.state;
