@@ -3,7 +3,7 @@
 use axum::extract::FromRequestParts;
 use axum::http::request::Parts;
 use sterna_gateway_net::http_client::Client;
-use sterna_node_operations::audit_log::{AUDIT_VALUES, RecordedChange, TOKEN_ACTOR, store};
+use sterna_node_operations::audit_log::{AUDIT_VALUES, RecordedChange, store};
 
 use super::audit::client_name;
 use super::caller::Caller;
@@ -22,8 +22,7 @@ pub(super) struct Author {
 impl Author {
     /// Returns what the audit log calls the author.
     pub(super) fn name(&self) -> String {
-        let address = self.caller.signed_in().map(|signed_in| signed_in.account.address.to_string());
-        address.unwrap_or_else(|| TOKEN_ACTOR.to_owned())
+        self.caller.name()
     }
 
     /// Returns an entry that has only its actor and client.

@@ -8,6 +8,7 @@ use axum::extract::FromRequestParts;
 use axum::http::request::Parts;
 use sterna_gateway_net::budget::Payer;
 use sterna_node_driver::browser::{SessionScope, SessionSecret};
+use sterna_node_operations::audit_log::TOKEN_ACTOR;
 use sterna_node_operations::log_views::scope::CallerScope;
 use sterna_node_provision::administration::{ActingAccount, Actor};
 use sterna_storage_directory::{Account, AdminRole, Directory, LimitedGrant, LimitedRole, WebSession};
@@ -125,7 +126,7 @@ impl Caller {
 
     /// Returns the party that the caller's requests are charged to.
     pub(in crate::http) fn payer(&self) -> Payer {
-        self.signed_in().map_or(Payer::Node, |signed_in| Payer::Account(signed_in.account.id))
+        self.account().map_or(Payer::Node, |account| Payer::Account(account.id))
     }
 
     /// Returns the domains that the caller administers, or `None` if it administers the whole server.
@@ -135,8 +136,7 @@ impl Caller {
 
     /// Returns the caller's scope in the logs, or `None` if the caller may see everything.
     pub(in crate::http) fn scope<'a>(&'a self, directory: &'a Directory) -> Option<CallerScope<'a>> {
-        let account = self.signed_in().map(|signed_in| &*signed_in.account);
-        self.domains().map(|domains| CallerScope::new(directory, domains, account))
+        self.domains().map(|domains| CallerScope::new(directory, domains, self.account()))
     }
 
     /// Returns whether the caller has every right of `role`.
@@ -145,6 +145,16 @@ impl Caller {
     }
 
     /// Returns the caller's account, or `None` if the caller uses the admin token.
+    pub(in crate::http) fn account(&self) -> Option<&Account> {
+        Some(&self.signed_in()?.account)
+    }
+
+    /// Returns what the audit log calls the caller.
+    pub(in crate::http) fn name(&self) -> String {
+        self.account().map_or_else(|| TOKEN_ACTOR.to_owned(), |account| account.address.to_string())
+    }
+
+    /// Returns the caller's login, or `None` if the caller uses the admin token.
     pub(in crate::http) fn signed_in(&self) -> Option<&Arc<SignedIn>> {
         match self {
             Self::Token => None,

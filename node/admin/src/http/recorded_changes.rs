@@ -10,7 +10,7 @@ use axum::middleware::Next;
 use axum::response::Response;
 use serde_json::{Map, Value};
 use sterna_gateway_net::http_client::Client;
-use sterna_node_operations::audit_log::{AUDIT_VALUES, RecordedChange, TOKEN_ACTOR, store};
+use sterna_node_operations::audit_log::{AUDIT_VALUES, RecordedChange, store};
 use sterna_storage_types::Address;
 
 use super::access::OwnObject;
@@ -115,8 +115,7 @@ pub(super) async fn record(
     let others =
         of_handler.into_iter().flat_map(|objects| objects.0).filter(|one| Some(one) != named.as_ref());
     let objects: Vec<String> = named.iter().cloned().chain(others).collect();
-    let actor = caller.signed_in().map(|signed_in| signed_in.account.address.to_string());
-    let actor = actor.unwrap_or_else(|| TOKEN_ACTOR.to_owned());
+    let actor = caller.name();
     let mut values = changed_values(&before, &after, &body.0);
     if route.rules.is_private {
         let sent: &Value = if is_own { &Value::Null } else { &body.0 };

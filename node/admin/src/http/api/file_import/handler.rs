@@ -28,7 +28,7 @@ pub(in crate::http) async fn run(
     query: ApiQuery<FileImportQuery>,
     body: Body,
 ) -> ApiResult<Lines<FileImportView>> {
-    let customer = author.caller.signed_in().map(|signed_in| signed_in.account.domain);
+    let customer = author.caller.account().map(|account| account.domain);
     let upload = upload::receive(&state, customer, &query, body, |file, encoding, limits| {
         upload::read_entries(file, &query, encoding, limits)
     });
@@ -58,7 +58,7 @@ pub(in crate::http) async fn read_passwords(
     query: ApiQuery<PasswordFileQuery>,
     body: Body,
 ) -> ApiResult<Json<PasswordFileView>> {
-    let customer = caller.signed_in().map(|signed_in| signed_in.account.domain);
+    let customer = caller.account().map(|account| account.domain);
     let query = FileImportQuery {
         domain: Some(name.0.clone()),
         encoding: query.0.encoding,

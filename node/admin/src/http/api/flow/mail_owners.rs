@@ -63,7 +63,7 @@ impl MailOwners {
                 found.extend(state.directory.account_by_address(&address).await?);
             }
         }
-        let own = caller.signed_in().map(|signed_in| signed_in.account.id);
+        let own = caller.account().map(|account| account.id);
         found.retain(|account| caller.administers(account.domain) && Some(account.id) != own);
         let addresses: BTreeSet<String> = found.iter().map(|account| account.address.to_string()).collect();
         Ok(addresses.into_iter().collect())

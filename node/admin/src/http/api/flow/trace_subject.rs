@@ -21,7 +21,7 @@ pub(in crate::http::api) struct Hidden {
 impl Hidden {
     /// Reads all steps of a message.
     pub(in crate::http::api) fn of(caller: &Caller, steps: &[Step]) -> Self {
-        let domain = caller.signed_in().map(|signed_in| signed_in.account.address.domain().as_str());
+        let domain = caller.account().map(|account| account.address.domain().as_str());
         let last = |name: &str| {
             // The caller's copy may be among those that a release has left.
             steps.iter().rposition(|step| {
@@ -30,7 +30,7 @@ impl Hidden {
                     && detail(step, COPIES_LEFT).is_none()
             })
         };
-        let account = caller.signed_in().map(|signed_in| signed_in.account.id.0.to_string());
+        let account = caller.account().map(|account| account.id.0.to_string());
         let releases_own = |step: &Step| {
             step.name == "released" && account.is_some() && detail(step, ACCOUNT_ID) == account.as_deref()
         };

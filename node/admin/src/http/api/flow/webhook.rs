@@ -211,7 +211,7 @@ async fn view(state: &ApiState, webhook: Webhook) -> ApiResult<WebhookView> {
 }
 
 fn owner(caller: &Caller) -> Option<AccountId> {
-    caller.signed_in().map(|signed_in| signed_in.account.id)
+    caller.account().map(|account| account.id)
 }
 
 /// Returns the rights with which the caller takes a webhook or a move of `domain`; `None` for the admin token.
