@@ -241,24 +241,6 @@ impl<T: JsonSchema> Answer for Created<T> {
     }
 }
 
-impl<T: Answer> Answer for (HeaderMap, T) {
-    const IS_JOB: bool = T::IS_JOB;
-    type Response = T::Response;
-
-    fn describe(generator: &mut SchemaGenerator) -> (u16, Value) {
-        T::describe(generator)
-    }
-}
-
-impl<T: Answer> Answer for ([(HeaderName, HeaderValue); 1], T) {
-    const IS_JOB: bool = T::IS_JOB;
-    type Response = T::Response;
-
-    fn describe(generator: &mut SchemaGenerator) -> (u16, Value) {
-        T::describe(generator)
-    }
-}
-
 impl<T: JsonSchema> Answer for Lines<T> {
     const IS_JOB: bool = true;
     type Response = ProgressLine<T>;
@@ -286,23 +268,34 @@ impl<T: Answer> Answer for Tagged<T> {
     }
 }
 
-impl<T: Answer> Answer for Naming<T> {
-    const IS_TAGGED: bool = T::IS_TAGGED;
-    const IS_JOB: bool = T::IS_JOB;
-    type Response = T::Response;
-
-    fn describe(generator: &mut SchemaGenerator) -> (u16, Value) {
-        T::describe(generator)
-    }
+/// A result of a handler that adds nothing to the description of the result inside it.
+pub(super) trait UndescribedWrapper {
+    type Inner: Answer;
 }
 
-impl<T: Answer> Answer for ApiResult<T> {
-    const IS_TAGGED: bool = T::IS_TAGGED;
-    const IS_JOB: bool = T::IS_JOB;
-    type Response = T::Response;
+impl<T: Answer> UndescribedWrapper for ApiResult<T> {
+    type Inner = T;
+}
+
+impl<T: Answer> UndescribedWrapper for Naming<T> {
+    type Inner = T;
+}
+
+impl<T: Answer> UndescribedWrapper for (HeaderMap, T) {
+    type Inner = T;
+}
+
+impl<T: Answer> UndescribedWrapper for ([(HeaderName, HeaderValue); 1], T) {
+    type Inner = T;
+}
+
+impl<W: UndescribedWrapper> Answer for W {
+    const IS_TAGGED: bool = W::Inner::IS_TAGGED;
+    const IS_JOB: bool = W::Inner::IS_JOB;
+    type Response = <W::Inner as Answer>::Response;
 
     fn describe(generator: &mut SchemaGenerator) -> (u16, Value) {
-        T::describe(generator)
+        W::Inner::describe(generator)
     }
 }
 
