@@ -2,7 +2,8 @@
 
 use std::marker::PhantomData;
 
-use axum::http::StatusCode;
+use axum::body::Body;
+use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::{Extension, Json};
 use serde::Serialize;
@@ -65,6 +66,18 @@ impl<T> IntoResponse for Lines<T> {
 
 /// A response with messages, each preceded by a line of JSON.
 pub(super) struct Messages(pub(super) Response);
+
+impl Messages {
+    /// Returns a response that a browser saves as a file. The name must need no escaping.
+    pub(super) fn download(file_name: &str, body: Body) -> Self {
+        let headers = [
+            (header::CONTENT_TYPE, "application/octet-stream"),
+            (header::CONTENT_DISPOSITION, &format!("attachment; filename=\"{file_name}\"")),
+            (header::CACHE_CONTROL, "no-store"),
+        ];
+        Self((headers, body).into_response())
+    }
+}
 
 impl IntoResponse for Messages {
     fn into_response(self) -> Response {

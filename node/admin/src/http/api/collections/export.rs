@@ -4,8 +4,6 @@ use std::io;
 use std::sync::Arc;
 
 use axum::body::Body;
-use axum::http::header;
-use axum::response::IntoResponse as _;
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 use sterna_gateway_calendar::content::{self, Property};
 use sterna_gateway_calendar::file::Joiner;
@@ -61,12 +59,7 @@ pub(in crate::http) async fn export(
     let pieces = stream::try_unfold(Some(export), |export| budget::long_work(next_piece(export)));
     let pieces = stream::iter(head).chain(pieces.map_err(|error| io::Error::other(error.to_string())));
     let name = collection.title.replace(|one: char| !one.is_ascii_alphanumeric(), "_");
-    let headers = [
-        (header::CONTENT_TYPE, "application/octet-stream".to_owned()),
-        (header::CONTENT_DISPOSITION, format!("attachment; filename=\"{name:.100}.{ending}\"")),
-        (header::CACHE_CONTROL, "no-store".to_owned()),
-    ];
-    Ok(Messages((headers, Body::from_stream(pieces)).into_response()))
+    Ok(Messages::download(&format!("{name:.100}.{ending}"), Body::from_stream(pieces)))
 }
 
 /// Returns the first lines of a calendar, with its settings as other programs read them.

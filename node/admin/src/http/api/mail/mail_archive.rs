@@ -6,8 +6,6 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use axum::body::Body;
-use axum::http::header;
-use axum::response::IntoResponse as _;
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 use sterna_gateway_net::budget::{self, Reservation};
 use sterna_node_api::{AccountSettingsView, ArchiveQuery, MailboxView, flag_names};
@@ -112,12 +110,7 @@ pub(in crate::http) async fn export(
     let pieces = pieces.inspect_err(|error| tracing::warn!(%error, "export of mail failed"));
     let is_plain = |one: char| one.is_ascii_alphanumeric() || "@.-".contains(one);
     let name = account.address.to_string().replace(|one: char| !is_plain(one), "_");
-    let headers = [
-        (header::CONTENT_TYPE, "application/octet-stream".to_owned()),
-        (header::CONTENT_DISPOSITION, format!("attachment; filename=\"{name}.zip\"")),
-        (header::CACHE_CONTROL, "no-store".to_owned()),
-    ];
-    Ok(Messages((headers, Body::from_stream(pieces)).into_response()))
+    Ok(Messages::download(&format!("{name}.zip"), Body::from_stream(pieces)))
 }
 
 /// Returns the next octets of the archive, and what is left to do.
