@@ -31,7 +31,7 @@ pub(super) const ADMIN_PAGE_ITEMS: usize = 100;
 /// Number of accounts whose storage usage and second factor are read concurrently.
 pub(super) const ADMIN_USAGE_PARALLEL: usize = 32;
 
-pub(in crate::http) async fn list(
+pub(crate) async fn list(
     state: Context,
     name: ApiPath<DomainName>,
     query: ApiQuery<PageQuery>,
@@ -49,7 +49,7 @@ async fn views(
     stream::iter(accounts).map(read).buffered(ADMIN_USAGE_PARALLEL).try_collect().await
 }
 
-pub(in crate::http) async fn create(
+pub(crate) async fn create(
     state: Context,
     author: Author,
     given: ApiJson<NewAccountView>,
@@ -61,7 +61,7 @@ pub(in crate::http) async fn create(
     Ok(Naming::one(&account.address, Created(state.changed(created).await)))
 }
 
-pub(in crate::http) async fn show(
+pub(crate) async fn show(
     state: Context,
     caller: Caller,
     address: ApiPath<Address>,
@@ -100,11 +100,11 @@ pub(super) async fn details(state: &ApiState, account: &Arc<Account>) -> ApiResu
     })
 }
 
-pub(in crate::http) async fn load_or_404(state: &ApiState, address: &Address) -> ApiResult<Arc<Account>> {
+pub(crate) async fn load_or_404(state: &ApiState, address: &Address) -> ApiResult<Arc<Account>> {
     Ok(state.administration.account(address).await?)
 }
 
-pub(in crate::http) async fn update(
+pub(crate) async fn update(
     state: Context,
     author: Author,
     address: ApiPath<Address>,
@@ -121,7 +121,7 @@ pub(in crate::http) async fn update(
     Ok(Tagged::new(&*account, state.changed(view(&state, &account).await?).await))
 }
 
-pub(in crate::http) async fn rename(
+pub(crate) async fn rename(
     state: Context,
     caller: Caller,
     address: ApiPath<Address>,
@@ -134,7 +134,7 @@ pub(in crate::http) async fn rename(
     Ok(Naming::one(&account.address, Tagged::new(&*account, state.changed(renamed).await)))
 }
 
-pub(in crate::http) async fn delete(
+pub(crate) async fn delete(
     state: Context,
     caller: Caller,
     address: ApiPath<Address>,

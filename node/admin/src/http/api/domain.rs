@@ -21,7 +21,7 @@ use crate::http::progress::{Progress, progress_response};
 use crate::http::reply::{Created, Lines, Naming};
 use crate::http::state::{ApiState, Context};
 
-pub(in crate::http) async fn list(
+pub(crate) async fn list(
     state: Context,
     caller: Caller,
     query: ApiQuery<SearchQuery>,
@@ -81,7 +81,7 @@ pub(super) fn parse_after(text: Option<&str>) -> ApiResult<Option<DomainName>> {
         .map_err(|_| ApiError::invalid("after: not a valid domain name").in_field("after"))
 }
 
-pub(in crate::http) async fn create(
+pub(crate) async fn create(
     state: Context,
     given: ApiJson<NewDomainView>,
 ) -> ApiResult<Naming<Created<WithPropagation<DomainView>>>> {
@@ -89,19 +89,16 @@ pub(in crate::http) async fn create(
     Ok(Naming::one(&domain.name, Created(state.changed(DomainView::from(&domain)).await)))
 }
 
-pub(in crate::http) async fn show(
-    state: Context,
-    name: ApiPath<DomainName>,
-) -> ApiResult<Tagged<Json<DomainView>>> {
+pub(crate) async fn show(state: Context, name: ApiPath<DomainName>) -> ApiResult<Tagged<Json<DomainView>>> {
     let domain = load_or_404(&state, &name).await?;
     Ok(Tagged::new(&*domain, Json(DomainView::from(&domain))))
 }
 
-pub(in crate::http) async fn load_or_404(state: &ApiState, name: &DomainName) -> ApiResult<Arc<Domain>> {
+pub(crate) async fn load_or_404(state: &ApiState, name: &DomainName) -> ApiResult<Arc<Domain>> {
     Ok(state.administration.domain(name).await?)
 }
 
-pub(in crate::http) async fn update(
+pub(crate) async fn update(
     state: Context,
     caller: Caller,
     name: ApiPath<DomainName>,
@@ -124,7 +121,7 @@ fn rules(state: &ApiState) -> DomainRules<'_> {
 }
 
 /// Deletes a domain. Reports progress, because the domain may have many accounts.
-pub(in crate::http) async fn delete(
+pub(crate) async fn delete(
     state: Context,
     caller: Caller,
     name: ApiPath<DomainName>,

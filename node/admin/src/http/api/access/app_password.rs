@@ -22,7 +22,7 @@ use crate::http::extract::{ApiJson, ApiPath};
 use crate::http::reply::Created;
 use crate::http::state::Context;
 
-pub(in crate::http) async fn list(
+pub(crate) async fn list(
     state: Context,
     address: ApiPath<Address>,
 ) -> ApiResult<Json<Page<AppPasswordView>>> {
@@ -32,7 +32,7 @@ pub(in crate::http) async fn list(
 }
 
 /// Creates a random password. This response is the only place where the password is ever shown.
-pub(in crate::http) async fn create(
+pub(crate) async fn create(
     state: Context,
     caller: Caller,
     Extension(client): Extension<Client>,
@@ -72,7 +72,7 @@ fn restrictions(new: &NewAppPasswordView, created: Timestamp) -> ApiResult<Restr
     })
 }
 
-pub(in crate::http) async fn delete(
+pub(crate) async fn delete(
     state: Context,
     path: ApiPath<(Address, String)>,
 ) -> ApiResult<Json<WithPropagation<Empty>>> {

@@ -16,7 +16,7 @@ use crate::http::extract::ApiPath;
 use crate::http::qr_code;
 use crate::http::state::{Context, ListenerKind};
 
-pub(in crate::http) async fn show(
+pub(crate) async fn show(
     state: Context,
     Extension(listener): Extension<ListenerKind>,
     headers: HeaderMap,

@@ -12,7 +12,7 @@ use crate::http::state::Context;
 
 /// Deletes the app passwords, API tokens and temporary password. Ends the webhooks, the scheduled messages, and all
 /// sessions except the caller's.
-pub(in crate::http) async fn revoke_all(
+pub(crate) async fn revoke_all(
     state: Context,
     caller: Caller,
     address: ApiPath<Address>,
@@ -23,7 +23,7 @@ pub(in crate::http) async fn revoke_all(
     Ok(state.changed(Empty {}).await)
 }
 
-pub(in crate::http) async fn show_identity(
+pub(crate) async fn show_identity(
     state: Context,
     address: ApiPath<Address>,
 ) -> ApiResult<Json<IdentityView>> {
@@ -35,7 +35,7 @@ pub(in crate::http) async fn show_identity(
     Ok(Json(IdentityView { issuer, subject, role }))
 }
 
-pub(in crate::http) async fn reset_identity(
+pub(crate) async fn reset_identity(
     state: Context,
     caller: Caller,
     address: ApiPath<Address>,

@@ -24,7 +24,7 @@ use crate::http::state::Context;
 const UNLOCK_PAUSE: Duration = Duration::from_secs(60 * 60);
 
 /// Lists the valid browser sessions, newest first.
-pub(in crate::http) async fn sessions(
+pub(crate) async fn sessions(
     state: Context,
     caller: Caller,
     address: ApiPath<Address>,
@@ -53,10 +53,7 @@ pub(in crate::http) async fn sessions(
 }
 
 /// Ends one browser session.
-pub(in crate::http) async fn end_one(
-    state: Context,
-    path: ApiPath<(Address, String)>,
-) -> ApiResult<Json<Empty>> {
+pub(crate) async fn end_one(state: Context, path: ApiPath<(Address, String)>) -> ApiResult<Json<Empty>> {
     let (address, id) = path.0;
     let account = load_or_404(&state, &address).await?;
     let missing = || ApiError::not_found("this session");
@@ -68,7 +65,7 @@ pub(in crate::http) async fn end_one(
 }
 
 /// Ends all browser sessions except the caller's, and disconnects all mail programs.
-pub(in crate::http) async fn end_all(
+pub(crate) async fn end_all(
     state: Context,
     caller: Caller,
     address: ApiPath<Address>,
@@ -80,7 +77,7 @@ pub(in crate::http) async fn end_all(
 }
 
 /// Ends the account's locks after wrong passwords, on every node.
-pub(in crate::http) async fn unlock(
+pub(crate) async fn unlock(
     state: Context,
     caller: Caller,
     address: ApiPath<Address>,
@@ -93,7 +90,7 @@ pub(in crate::http) async fn unlock(
 }
 
 /// Lists the recent logins of mail programs, newest first.
-pub(in crate::http) async fn logins(
+pub(crate) async fn logins(
     state: Context,
     address: ApiPath<Address>,
 ) -> ApiResult<Json<Page<RecentLoginView>>> {

@@ -1,17 +1,17 @@
 //! Credentials, sessions and roles.
 
-pub(in crate::http) mod app_password;
+pub(crate) mod app_password;
 mod browser;
-pub(in crate::http) mod client_setup;
-pub(in crate::http) mod credentials;
-pub(in crate::http) mod devices;
-pub(in crate::http) mod login_link;
-pub(in crate::http) mod password;
-pub(in crate::http) mod password_link;
-pub(in crate::http) mod password_reset;
-pub(in crate::http) mod recovery_address;
-pub(in crate::http) mod role;
-pub(in crate::http) mod second_factor;
-pub(in crate::http) mod session;
-pub(in crate::http) mod single_sign_on;
-pub(in crate::http) mod tokens;
+pub(crate) mod client_setup;
+pub(crate) mod credentials;
+pub(crate) mod devices;
+pub(crate) mod login_link;
+pub(crate) mod password;
+pub(crate) mod password_link;
+pub(crate) mod password_reset;
+pub(crate) mod recovery_address;
+pub(crate) mod role;
+pub(crate) mod second_factor;
+pub(crate) mod session;
+pub(crate) mod single_sign_on;
+pub(crate) mod tokens;

@@ -22,7 +22,7 @@ const EXTERNAL_PASSWORD: &str = "this server does not store the password of this
 /// Refuses an account that has its password in LDAP or SQL. For such an account, a local password would
 /// override the external password, and would keep working after the user is disabled in the external
 /// directory.
-pub(in crate::http) async fn change(
+pub(crate) async fn change(
     state: Context,
     caller: Caller,
     Extension(client): Extension<Client>,

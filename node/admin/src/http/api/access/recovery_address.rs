@@ -16,10 +16,7 @@ use crate::http::error::{ApiError, ApiResult};
 use crate::http::extract::{ApiJson, ApiPath};
 use crate::http::state::Context;
 
-pub(in crate::http) async fn show(
-    state: Context,
-    address: ApiPath<Address>,
-) -> ApiResult<Json<RecoveryAddressView>> {
+pub(crate) async fn show(state: Context, address: ApiPath<Address>) -> ApiResult<Json<RecoveryAddressView>> {
     let account = load_or_404(&state, &address).await?;
     let allowed = is_allowed(&state, &account).await?;
     let known = state.directory.recovery_address(account.id).await?;
@@ -28,7 +25,7 @@ pub(in crate::http) async fn show(
 }
 
 /// Stores an address, and sends it a code. The admin token may do that before the account may use the address.
-pub(in crate::http) async fn create(
+pub(crate) async fn create(
     state: Context,
     caller: Caller,
     Extension(client): Extension<Client>,
@@ -66,7 +63,7 @@ pub(in crate::http) async fn create(
     Ok(Json(Empty {}))
 }
 
-pub(in crate::http) async fn confirm(
+pub(crate) async fn confirm(
     state: Context,
     address: ApiPath<Address>,
     given: ApiJson<RecoveryConfirmation>,
@@ -81,7 +78,7 @@ pub(in crate::http) async fn confirm(
     Ok(Json(Empty {}))
 }
 
-pub(in crate::http) async fn remove(state: Context, address: ApiPath<Address>) -> ApiResult<Json<Empty>> {
+pub(crate) async fn remove(state: Context, address: ApiPath<Address>) -> ApiResult<Json<Empty>> {
     let account = load_or_404(&state, &address).await?;
     state.directory.remove_recovery_address(account.id).await?;
     tracing::info!(account = %account.address, "recovery address removed");

@@ -25,10 +25,7 @@ use crate::http::reply::Created;
 use crate::http::state::{ApiState, Context};
 use crate::http::{qr_code, second_factor};
 
-pub(in crate::http) async fn show(
-    state: Context,
-    address: ApiPath<Address>,
-) -> ApiResult<Json<SecondFactorView>> {
+pub(crate) async fn show(state: Context, address: ApiPath<Address>) -> ApiResult<Json<SecondFactorView>> {
     let account = load_or_404(&state, &address).await?;
     let factor = state.directory.second_factor(account.id).await?.filter(|factor| factor.is_confirmed);
     let required = is_required(&state, &account).await?;
@@ -49,7 +46,7 @@ async fn is_required(state: &ApiState, account: &Account) -> ApiResult<bool> {
 
 /// Creates a secret for an authenticator app. The secret has no effect until the user confirms it with a
 /// code.
-pub(in crate::http) async fn create(
+pub(crate) async fn create(
     state: Context,
     caller: Caller,
     Extension(client): Extension<Client>,
@@ -73,7 +70,7 @@ pub(in crate::http) async fn create(
 
 /// Turns the second factor on, if the request contains a correct code from the app. If only a role has made the
 /// user set it up, it changes nothing for mail programs.
-pub(in crate::http) async fn confirm(
+pub(crate) async fn confirm(
     state: Context,
     caller: Caller,
     Extension(client): Extension<Client>,
@@ -111,7 +108,7 @@ async fn tell_administrators(state: &ApiState, holder: &Arc<Account>, peer: IpAd
 /// Removes the second factor. Users must give a code to remove their own factor, so that another person
 /// cannot remove it at an unattended browser. An administrator needs no code for another account, and can
 /// therefore help a user with a lost phone.
-pub(in crate::http) async fn remove(
+pub(crate) async fn remove(
     state: Context,
     caller: Caller,
     address: ApiPath<Address>,

@@ -27,7 +27,7 @@ use crate::http::session::{self, Entry};
 use crate::http::state::{ApiState, Context, ListenerKind};
 
 /// A new session, with the header fields that set its cookies.
-pub(in crate::http) type Opened = (HeaderMap, Created<SessionView>);
+pub(crate) type Opened = (HeaderMap, Created<SessionView>);
 
 /// Opens a session, and returns the response to its login.
 pub(super) async fn open(
@@ -47,7 +47,7 @@ pub(super) async fn open(
 }
 
 /// Checks the password, and sets the session cookie. Failed logins are throttled as in all other protocols.
-pub(in crate::http) async fn login(
+pub(crate) async fn login(
     state: Context,
     Extension(listener): Extension<ListenerKind>,
     Extension(client): Extension<Client>,
@@ -112,7 +112,7 @@ fn refusal(error: LoginError) -> ApiError {
 }
 
 /// Fails unless the client may send a password on this connection.
-pub(in crate::http) fn check_encryption(
+pub(crate) fn check_encryption(
     state: &ApiState,
     listener: ListenerKind,
     peer: IpAddr,
@@ -133,7 +133,7 @@ fn may_log_in_without_tls(state: &ApiState, peer: IpAddr) -> bool {
 }
 
 /// Returns the account that is logged in.
-pub(in crate::http) async fn show(
+pub(crate) async fn show(
     state: Context,
     Extension(listener): Extension<ListenerKind>,
     headers: HeaderMap,
@@ -200,7 +200,7 @@ fn server_defaults(state: &ApiState) -> ServerDefaultsView {
 }
 
 /// Checks the password and the code again, and notes that in the session.
-pub(in crate::http) async fn confirm(
+pub(crate) async fn confirm(
     state: Context,
     caller: Caller,
     Extension(client): Extension<Client>,
@@ -218,7 +218,7 @@ pub(in crate::http) async fn confirm(
 }
 
 /// Ends the sessions of the console and of the webmail in this browser.
-pub(in crate::http) async fn logout(
+pub(crate) async fn logout(
     state: Context,
     Extension(listener): Extension<ListenerKind>,
     headers: HeaderMap,

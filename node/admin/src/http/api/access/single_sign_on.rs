@@ -36,7 +36,7 @@ fn cookie_name(is_secure: bool) -> &'static str {
     if is_secure { "__Host-sterna_login" } else { "sterna_login" }
 }
 
-pub(in crate::http) async fn options(
+pub(crate) async fn options(
     state: Context,
     Extension(listener): Extension<ListenerKind>,
     headers: HeaderMap,
@@ -69,7 +69,7 @@ pub(in crate::http) async fn options(
     }))
 }
 
-pub(in crate::http) async fn start(
+pub(crate) async fn start(
     state: Context,
     Extension(listener): Extension<ListenerKind>,
     Extension(client): Extension<Client>,
@@ -86,7 +86,7 @@ pub(in crate::http) async fn start(
     Ok(([(header::SET_COOKIE, cookie)], Json(SignOnStarted { url })))
 }
 
-pub(in crate::http) async fn finish(
+pub(crate) async fn finish(
     state: Context,
     Extension(listener): Extension<ListenerKind>,
     Extension(client): Extension<Client>,

@@ -40,7 +40,7 @@ struct Collector<'a> {
     held: Reservation,
 }
 
-pub(in crate::http) async fn export(
+pub(crate) async fn export(
     state: Context,
     address: ApiPath<Address>,
 ) -> ApiResult<Json<AccountSettingsView>> {
@@ -50,7 +50,7 @@ pub(in crate::http) async fn export(
 
 /// Returns all settings of an account.
 #[boxed]
-pub(in crate::http) async fn collect(state: &ApiState, account: &Account) -> ApiResult<AccountSettingsView> {
+pub(crate) async fn collect(state: &ApiState, account: &Account) -> ApiResult<AccountSettingsView> {
     let settings = AccountSettingsView {
         address: Some(account.address.clone()),
         subscriptions: state.mail.subscriptions(account.id).await?,

@@ -46,7 +46,7 @@ struct Import<'a> {
     left_out: Vec<String>,
 }
 
-pub(in crate::http) async fn import(
+pub(crate) async fn import(
     state: Context,
     caller: Caller,
     address: ApiPath<Address>,

@@ -1,4 +1,4 @@
 //! Exports what a user has set in an account, and adds such settings to another account.
 
-pub(in crate::http) mod export;
-pub(in crate::http) mod import;
+pub(crate) mod export;
+pub(crate) mod import;

@@ -11,7 +11,7 @@ use crate::http::extract::{ApiJson, ApiPath};
 use crate::http::state::Context;
 use crate::mail_imports::collections::find_or_create_for;
 
-pub(in crate::http) async fn find_or_create(
+pub(crate) async fn find_or_create(
     state: Context,
     address: ApiPath<Address>,
     given: ApiJson<NewCollectionView>,

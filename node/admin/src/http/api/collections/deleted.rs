@@ -21,7 +21,7 @@ use crate::mail_imports::collections::{self, kind_view};
 const DELETED_PAGE_OBJECTS: usize = 100;
 
 /// Lists versions, newest first. A page may be short even if more follow.
-pub(in crate::http) async fn list(
+pub(crate) async fn list(
     state: Context,
     address: ApiPath<Address>,
     query: ApiQuery<PageQuery>,
@@ -73,7 +73,7 @@ async fn title(state: &ApiState, owner: AccountId, version: &Version) -> ApiResu
     Ok(shorten(&budget::compute(read).await.unwrap_or_default()))
 }
 
-pub(in crate::http) async fn restore_object(
+pub(crate) async fn restore_object(
     state: Context,
     path: ApiPath<(Address, u64)>,
 ) -> ApiResult<Json<RestoredObjectView>> {
@@ -84,7 +84,7 @@ pub(in crate::http) async fn restore_object(
     Ok(Json(RestoredObjectView { collection: collections::title(&collection).to_owned() }))
 }
 
-pub(in crate::http) async fn restore_collection(
+pub(crate) async fn restore_collection(
     state: Context,
     path: ApiPath<(Address, String)>,
 ) -> ApiResult<Json<CollectionView>> {

@@ -36,7 +36,7 @@ struct Export {
 }
 
 /// Streams the file. After an error the response is cut off.
-pub(in crate::http) async fn export(
+pub(crate) async fn export(
     state: Context,
     caller: Caller,
     path: ApiPath<(Address, String)>,

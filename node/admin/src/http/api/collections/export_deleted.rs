@@ -33,7 +33,7 @@ struct Export {
 
 /// Streams the objects as they are stored, one after another, since several can have one UID. The admin token also
 /// gets what is recalled. After an error the response is cut off.
-pub(in crate::http) async fn export(
+pub(crate) async fn export(
     state: Context,
     caller: Caller,
     address: ApiPath<Address>,

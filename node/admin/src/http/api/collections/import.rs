@@ -33,7 +33,7 @@ const OBJECT_IMPORT_SPLIT_OCTETS: usize = 32 << 20;
 /// Past the limit: further objects that such an import leaves out are only counted.
 const OBJECT_IMPORT_FAILURES: usize = 100;
 
-pub(in crate::http) async fn import(
+pub(crate) async fn import(
     state: Context,
     path: ApiPath<(Address, String)>,
     query: ApiQuery<ObjectImportQuery>,

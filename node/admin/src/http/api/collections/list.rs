@@ -18,7 +18,7 @@ use crate::http::state::Context;
 const COLLECTIONS_PAGE_ITEMS: usize = 50;
 
 /// Lists calendars and then address books, each by name. Deleted ones come in the order of their ids.
-pub(in crate::http) async fn list(
+pub(crate) async fn list(
     state: Context,
     caller: Caller,
     address: ApiPath<Address>,
@@ -53,7 +53,7 @@ pub(in crate::http) async fn list(
     Ok(Json(Page { items, next }))
 }
 
-pub(in crate::http) async fn share(
+pub(crate) async fn share(
     state: Context,
     caller: Caller,
     path: ApiPath<(Address, String)>,

@@ -85,7 +85,7 @@ pub(super) fn without_shares(collection: &Collection) -> CollectionView {
     }
 }
 
-pub(in crate::http) async fn with_shares(
+pub(crate) async fn with_shares(
     state: &ApiState,
     owner: AccountId,
     collection: &Collection,

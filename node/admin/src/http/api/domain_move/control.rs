@@ -17,17 +17,14 @@ use crate::http::error::{ApiError, ApiResult};
 use crate::http::extract::{ApiJson, ApiPath};
 use crate::http::state::Context;
 
-pub(in crate::http) async fn pause(
-    state: Context,
-    name: ApiPath<DomainName>,
-) -> ApiResult<Json<DomainMoveView>> {
+pub(crate) async fn pause(state: Context, name: ApiPath<DomainName>) -> ApiResult<Json<DomainMoveView>> {
     let (domain, _) = status::load_unfinished(&state, &name).await?;
     state.domain_moves.update(domain.id, |job, _| job.is_paused = true).await?;
     status::view(&state, &name).await
 }
 
 /// Makes the caller the owner, and tries all accounts at once.
-pub(in crate::http) async fn resume(
+pub(crate) async fn resume(
     state: Context,
     author: Author,
     name: ApiPath<DomainName>,
@@ -86,7 +83,7 @@ pub(in crate::http) async fn resume(
     status::view(&state, &name).await
 }
 
-pub(in crate::http) async fn request_passes(
+pub(crate) async fn request_passes(
     state: Context,
     name: ApiPath<DomainName>,
 ) -> ApiResult<Json<DomainMoveView>> {
@@ -96,7 +93,7 @@ pub(in crate::http) async fn request_passes(
     status::view(&state, &name).await
 }
 
-pub(in crate::http) async fn end(
+pub(crate) async fn end(
     state: Context,
     name: ApiPath<DomainName>,
     given: ApiJson<MoveEndRequest>,

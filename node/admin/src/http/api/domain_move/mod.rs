@@ -1,8 +1,8 @@
 //! Handlers that start, show and control the move of a domain.
 
-pub(in crate::http) mod control;
+pub(crate) mod control;
 mod ownership;
 mod passwords;
-pub(in crate::http) mod start;
-pub(in crate::http) mod status;
-pub(in crate::http) mod switch;
+pub(crate) mod start;
+pub(crate) mod status;
+pub(crate) mod switch;

@@ -49,7 +49,7 @@ const MOVE_SETTINGS_OCTETS: usize = 16 << 10;
 const ERROR_OCTETS: usize = 500;
 const NEEDS_PATTERN: &str = "the URL of each user needs %u or %n in its path, and %% for a percent sign";
 
-pub(in crate::http) async fn start(
+pub(crate) async fn start(
     state: Context,
     author: Author,
     name: ApiPath<DomainName>,
@@ -102,7 +102,7 @@ pub(in crate::http) async fn start(
     Ok(Created(Json(DomainMoveView { tested, warnings, ..status::view(&state, &name).await?.0 })))
 }
 
-pub(in crate::http) async fn replace_credentials(
+pub(crate) async fn replace_credentials(
     state: Context,
     author: Author,
     name: ApiPath<DomainName>,

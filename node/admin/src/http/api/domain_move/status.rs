@@ -45,10 +45,7 @@ pub(super) async fn load_unfinished(
     }
 }
 
-pub(in crate::http) async fn show(
-    state: Context,
-    name: ApiPath<DomainName>,
-) -> ApiResult<Json<DomainMoveView>> {
+pub(crate) async fn show(state: Context, name: ApiPath<DomainName>) -> ApiResult<Json<DomainMoveView>> {
     view(&state, &name).await
 }
 
@@ -95,7 +92,7 @@ pub(super) async fn view(state: &ApiState, name: &DomainName) -> ApiResult<Json<
     }))
 }
 
-pub(in crate::http) async fn accounts(
+pub(crate) async fn accounts(
     state: Context,
     caller: Caller,
     name: ApiPath<DomainName>,
@@ -136,7 +133,7 @@ pub(in crate::http) async fn accounts(
     Ok(Json(Page { items: items.iter().map(view).collect(), next }))
 }
 
-pub(in crate::http) async fn report(
+pub(crate) async fn report(
     state: Context,
     caller: Caller,
     name: ApiPath<DomainName>,

@@ -18,7 +18,7 @@ use crate::http::extract::{ApiJson, ApiPath};
 use crate::http::reply::{AuditObjects, Naming};
 use crate::http::state::{ApiState, Context};
 
-pub(in crate::http) async fn switch(
+pub(crate) async fn switch(
     state: Context,
     caller: Caller,
     name: ApiPath<DomainName>,
@@ -27,7 +27,7 @@ pub(in crate::http) async fn switch(
     change(&state, &caller, &name, given.0, Stage::Switching).await
 }
 
-pub(in crate::http) async fn back(
+pub(crate) async fn back(
     state: Context,
     caller: Caller,
     name: ApiPath<DomainName>,

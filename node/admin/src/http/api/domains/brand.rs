@@ -13,7 +13,7 @@ use crate::http::extract::{ApiJson, ApiPath};
 use crate::http::state::{ApiState, Context};
 
 /// Returns the logo of a domain as a `data:` URL, if it has one.
-pub(in crate::http) async fn logo_url(state: &ApiState, domain: &Domain) -> ApiResult<Option<String>> {
+pub(crate) async fn logo_url(state: &ApiState, domain: &Domain) -> ApiResult<Option<String>> {
     if domain.logo_digest.is_none() {
         return Ok(None);
     }
@@ -21,15 +21,12 @@ pub(in crate::http) async fn logo_url(state: &ApiState, domain: &Domain) -> ApiR
     Ok(logo.map(|logo| format!("data:{};base64,{}", logo.media_type(), STANDARD.encode(logo.octets()))))
 }
 
-pub(in crate::http) async fn show_logo(
-    state: Context,
-    name: ApiPath<DomainName>,
-) -> ApiResult<Json<LogoView>> {
+pub(crate) async fn show_logo(state: Context, name: ApiPath<DomainName>) -> ApiResult<Json<LogoView>> {
     let domain = load_or_404(&state, &name).await?;
     Ok(Json(LogoView { logo: logo_url(&state, &domain).await? }))
 }
 
-pub(in crate::http) async fn set_logo(
+pub(crate) async fn set_logo(
     state: Context,
     name: ApiPath<DomainName>,
     new: ApiJson<NewLogoView>,
@@ -42,7 +39,7 @@ pub(in crate::http) async fn set_logo(
     Ok(state.changed(Empty {}).await)
 }
 
-pub(in crate::http) async fn delete_logo(
+pub(crate) async fn delete_logo(
     state: Context,
     name: ApiPath<DomainName>,
 ) -> ApiResult<Json<WithPropagation<Empty>>> {
@@ -50,7 +47,7 @@ pub(in crate::http) async fn delete_logo(
     Ok(state.changed(Empty {}).await)
 }
 
-pub(in crate::http) async fn show(state: Context, address: ApiPath<Address>) -> ApiResult<Json<BrandView>> {
+pub(crate) async fn show(state: Context, address: ApiPath<Address>) -> ApiResult<Json<BrandView>> {
     let account = state.administration.account(&address).await?;
     let domain = load_or_404(&state, account.address.domain()).await?;
     Ok(Json(BrandView {

@@ -26,10 +26,7 @@ async fn load_work(state: &ApiState, name: &DomainName) -> ApiResult<DkimWork> {
     work.ok_or_else(|| ApiError::not_found(format!("domain {name}")))
 }
 
-pub(in crate::http) async fn list(
-    state: Context,
-    name: ApiPath<DomainName>,
-) -> ApiResult<Json<DkimKeysView>> {
+pub(crate) async fn list(state: Context, name: ApiPath<DomainName>) -> ApiResult<Json<DkimKeysView>> {
     let DkimWork { domain, task, now } = load_work(&state, &name).await?;
     let wall_now = Timestamp::now();
     let view = |(key, stored): (&DkimKey, Option<&InactiveState>)| {
@@ -62,10 +59,7 @@ pub(in crate::http) async fn list(
 }
 
 /// Does now what the domain's task would do later.
-pub(in crate::http) async fn check(
-    state: Context,
-    name: ApiPath<DomainName>,
-) -> ApiResult<Json<DkimKeysView>> {
+pub(crate) async fn check(state: Context, name: ApiPath<DomainName>) -> ApiResult<Json<DkimKeysView>> {
     let id = load_or_404(&state, &name).await?.id;
     state.dkim.advance(id).await?;
     state.in_force().await;
@@ -101,7 +95,7 @@ async fn change(
     Ok(Tagged::new(&*domain, state.changed(DomainView::from(&domain)).await))
 }
 
-pub(in crate::http) async fn create(
+pub(crate) async fn create(
     state: Context,
     caller: Caller,
     name: ApiPath<DomainName>,
@@ -134,7 +128,7 @@ pub(in crate::http) async fn create(
     Ok(changed)
 }
 
-pub(in crate::http) async fn rotate(
+pub(crate) async fn rotate(
     state: Context,
     name: ApiPath<DomainName>,
     if_match: IfMatch,
@@ -148,7 +142,7 @@ pub(in crate::http) async fn rotate(
     Ok(Tagged::new(&*domain, state.changed(DomainView::from(&domain)).await))
 }
 
-pub(in crate::http) async fn activate(
+pub(crate) async fn activate(
     state: Context,
     path: ApiPath<(DomainName, String)>,
     if_match: IfMatch,
@@ -159,7 +153,7 @@ pub(in crate::http) async fn activate(
     change(&state, &name, if_match, |domain| domain.activate_key(&selector, now, until)).await
 }
 
-pub(in crate::http) async fn retire(
+pub(crate) async fn retire(
     state: Context,
     path: ApiPath<(DomainName, String)>,
     if_match: IfMatch,
@@ -180,7 +174,7 @@ pub(in crate::http) async fn retire(
 
 /// Deletes a key. If the server publishes its record, the key first becomes an expired retired key, so that the
 /// task deletes the record even after a failure. Such a key is deleted unconditionally.
-pub(in crate::http) async fn delete(
+pub(crate) async fn delete(
     state: Context,
     path: ApiPath<(DomainName, String)>,
     if_match: IfMatch,

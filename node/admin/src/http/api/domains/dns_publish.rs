@@ -67,7 +67,7 @@ async fn read(state: &Context, caller: &Caller, name: &DomainName) -> ApiResult<
     Ok((editor, diff))
 }
 
-pub(in crate::http) async fn preview(
+pub(crate) async fn preview(
     state: Context,
     caller: Caller,
     name: ApiPath<DomainName>,
@@ -76,7 +76,7 @@ pub(in crate::http) async fn preview(
     Ok(Json(ZoneChangesView { id: diff.id(), records: diff.lines }))
 }
 
-pub(in crate::http) async fn publish(
+pub(crate) async fn publish(
     state: Context,
     caller: Caller,
     name: ApiPath<DomainName>,

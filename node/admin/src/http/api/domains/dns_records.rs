@@ -26,7 +26,7 @@ use crate::http::state::{ApiState, Context};
 const SENDERS_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Returns the DNS records that the zone of a domain or domain alias needs.
-pub(in crate::http) async fn list(
+pub(crate) async fn list(
     state: Context,
     name: ApiPath<DomainName>,
     query: ApiQuery<DnsQuery>,

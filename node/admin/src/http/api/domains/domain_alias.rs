@@ -14,7 +14,7 @@ use crate::http::extract::{ApiJson, ApiPath, ApiQuery};
 use crate::http::reply::{Created, Naming};
 use crate::http::state::Context;
 
-pub(in crate::http) async fn list(
+pub(crate) async fn list(
     state: Context,
     caller: Caller,
     query: ApiQuery<AliasDomainQuery>,
@@ -54,7 +54,7 @@ pub(in crate::http) async fn list(
     Ok(Json(Page { items, next: page.next }))
 }
 
-pub(in crate::http) async fn create(
+pub(crate) async fn create(
     state: Context,
     given: ApiJson<AliasDomainView>,
 ) -> ApiResult<Naming<Created<WithPropagation<AliasDomainView>>>> {
@@ -68,7 +68,7 @@ pub(in crate::http) async fn create(
     Ok(Naming::one(&given.0.name.clone(), Created(state.changed(given.0).await)))
 }
 
-pub(in crate::http) async fn delete(
+pub(crate) async fn delete(
     state: Context,
     name: ApiPath<DomainName>,
 ) -> ApiResult<Json<WithPropagation<Empty>>> {

@@ -22,7 +22,7 @@ const SUMMARY_PAGE_DOMAINS: usize = 200;
 /// Number of domains whose figures are read at the same time.
 const PARALLEL_DOMAINS: usize = 25;
 
-pub(in crate::http) async fn list(
+pub(crate) async fn list(
     state: Context,
     caller: Caller,
     query: ApiQuery<SearchQuery>,

@@ -12,7 +12,7 @@ use crate::http::error::{ApiError, ApiResult};
 use crate::http::extract::{ApiJson, ApiPath, ApiQuery};
 use crate::http::state::Context;
 
-pub(in crate::http) async fn list(
+pub(crate) async fn list(
     state: Context,
     name: ApiPath<DomainName>,
     query: ApiQuery<PageQuery>,
@@ -22,7 +22,7 @@ pub(in crate::http) async fn list(
     Ok(Json(Page { items: page.items.iter().map(Address::to_string).collect(), next: page.next }))
 }
 
-pub(in crate::http) async fn change(
+pub(crate) async fn change(
     state: Context,
     name: ApiPath<DomainName>,
     change: ApiJson<RecipientsChange>,

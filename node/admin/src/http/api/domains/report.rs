@@ -15,7 +15,7 @@ use crate::http::state::{ApiState, Context};
 
 const DEFAULT_DAYS: u32 = 7;
 
-pub(in crate::http) async fn dmarc(
+pub(crate) async fn dmarc(
     state: Context,
     caller: Caller,
     query: ApiQuery<ReportQuery>,
@@ -27,7 +27,7 @@ pub(in crate::http) async fn dmarc(
     Ok(Json(Page { items: sources.into_iter().map(source_view).collect(), next: None }))
 }
 
-pub(in crate::http) async fn tls(
+pub(crate) async fn tls(
     state: Context,
     caller: Caller,
     query: ApiQuery<ReportQuery>,

@@ -39,35 +39,32 @@ async fn show_of(
     Ok(Tagged::new(&script, Json(ScriptView { text })))
 }
 
-pub(in crate::http) async fn list(
-    state: Context,
-    address: ApiPath<Address>,
-) -> ApiResult<Json<Vec<ScriptEntryView>>> {
+pub(crate) async fn list(state: Context, address: ApiPath<Address>) -> ApiResult<Json<Vec<ScriptEntryView>>> {
     list_of(&state, account(&state, &address).await?).await
 }
 
-pub(in crate::http) async fn list_of_domain(
+pub(crate) async fn list_of_domain(
     state: Context,
     name: ApiPath<DomainName>,
 ) -> ApiResult<Json<Vec<ScriptEntryView>>> {
     list_of(&state, domain(&state, &name).await?).await
 }
 
-pub(in crate::http) async fn show(
+pub(crate) async fn show(
     state: Context,
     path: ApiPath<(Address, String)>,
 ) -> ApiResult<Tagged<Json<ScriptView>>> {
     show_of(&state, account(&state, &path.0.0).await?, &path.0.1).await
 }
 
-pub(in crate::http) async fn show_of_domain(
+pub(crate) async fn show_of_domain(
     state: Context,
     path: ApiPath<(DomainName, String)>,
 ) -> ApiResult<Tagged<Json<ScriptView>>> {
     show_of(&state, domain(&state, &path.0.0).await?, &path.0.1).await
 }
 
-pub(in crate::http) async fn store(
+pub(crate) async fn store(
     state: Context,
     path: ApiPath<(Address, String)>,
     if_match: IfMatch,
@@ -86,7 +83,7 @@ pub(in crate::http) async fn store(
 
 /// Stores a script of a domain. Domain administrators may not read the mail of other accounts. So a script
 /// that they store must not send that mail to another address, where they could read it.
-pub(in crate::http) async fn store_of_domain(
+pub(crate) async fn store_of_domain(
     state: Context,
     caller: Caller,
     path: ApiPath<(DomainName, String)>,
@@ -105,7 +102,7 @@ pub(in crate::http) async fn store_of_domain(
     Ok(Tagged::new(&script, state.changed(Empty {}).await))
 }
 
-pub(in crate::http) async fn delete(
+pub(crate) async fn delete(
     state: Context,
     path: ApiPath<(Address, String)>,
     if_match: IfMatch,
@@ -117,7 +114,7 @@ pub(in crate::http) async fn delete(
     Ok(state.changed(Empty {}).await)
 }
 
-pub(in crate::http) async fn delete_of_domain(
+pub(crate) async fn delete_of_domain(
     state: Context,
     path: ApiPath<(DomainName, String)>,
     if_match: IfMatch,
@@ -129,7 +126,7 @@ pub(in crate::http) async fn delete_of_domain(
     Ok(state.changed(Empty {}).await)
 }
 
-pub(in crate::http) async fn activate(
+pub(crate) async fn activate(
     state: Context,
     address: ApiPath<Address>,
     change: ApiJson<ActiveScriptChange>,
@@ -140,7 +137,7 @@ pub(in crate::http) async fn activate(
     Ok(state.changed(Empty {}).await)
 }
 
-pub(in crate::http) async fn activate_of_domain(
+pub(crate) async fn activate_of_domain(
     state: Context,
     name: ApiPath<DomainName>,
     change: ApiJson<DomainScriptsChange>,

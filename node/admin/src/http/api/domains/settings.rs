@@ -10,7 +10,7 @@ use crate::http::error::{ApiResult, InField as _};
 use crate::http::extract::ApiJson;
 use crate::http::state::{ApiState, Context};
 
-pub(in crate::http) async fn show(state: Context) -> ApiResult<Tagged<Json<SettingsView>>> {
+pub(crate) async fn show(state: Context) -> ApiResult<Tagged<Json<SettingsView>>> {
     let settings = state.directory.settings().await?;
     Ok(Tagged::new(&*settings, Json(view(&state, &settings).await?)))
 }
@@ -23,7 +23,7 @@ async fn view(state: &ApiState, settings: &Settings) -> ApiResult<SettingsView> 
     Ok(SettingsView::new(settings, domain.map(|domain| domain.name.clone())))
 }
 
-pub(in crate::http) async fn update(
+pub(crate) async fn update(
     state: Context,
     if_match: IfMatch,
     change: ApiJson<SettingsChange>,

@@ -22,7 +22,7 @@ use crate::http::reply::Lines;
 use crate::http::state::Context;
 
 /// Reads the whole file first, so that a file that cannot be read changes nothing.
-pub(in crate::http) async fn run(
+pub(crate) async fn run(
     state: Context,
     author: Author,
     query: ApiQuery<FileImportQuery>,
@@ -51,7 +51,7 @@ pub(in crate::http) async fn run(
 }
 
 /// Reads the passwords for a move as the command does, and returns them to the caller that has sent them.
-pub(in crate::http) async fn read_passwords(
+pub(crate) async fn read_passwords(
     state: Context,
     caller: Caller,
     name: ApiPath<DomainName>,

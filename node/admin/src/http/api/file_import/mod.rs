@@ -9,4 +9,4 @@ mod job;
 mod target;
 mod upload;
 
-pub(in crate::http) use handler::{read_passwords, run};
+pub(crate) use handler::{read_passwords, run};

@@ -16,7 +16,7 @@ use crate::http::state::Context;
 /// Lists changes, the newest first. Administrators of domains see the changes that affect their domains.
 /// Other accounts see the changes that affect themselves. Pages may be short or empty; the last one has no
 /// `next`.
-pub(in crate::http) async fn search(
+pub(crate) async fn search(
     state: Context,
     caller: Caller,
     query: ApiQuery<AuditQuery>,

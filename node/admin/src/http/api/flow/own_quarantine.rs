@@ -85,7 +85,7 @@ async fn shared_mailboxes(state: &ApiState, user: &Account) -> Result<Vec<String
     Ok(found)
 }
 
-pub(in crate::http) async fn list(
+pub(crate) async fn list(
     state: Context,
     address: ApiPath<Address>,
     query: ApiQuery<OwnQuarantineQuery>,
@@ -135,7 +135,7 @@ fn item(state: &ApiState, message: OwnMessage) -> OwnQuarantinedView {
     }
 }
 
-pub(in crate::http) async fn release(
+pub(crate) async fn release(
     state: Context,
     path: ApiPath<(Address, String)>,
     given: ApiJson<OwnCopyRequest>,
@@ -161,7 +161,7 @@ pub(in crate::http) async fn release(
     Ok(Naming(owner.audit_objects(), Json(done)))
 }
 
-pub(in crate::http) async fn request(
+pub(crate) async fn request(
     state: Context,
     path: ApiPath<(Address, String)>,
     given: ApiJson<OwnCopyRequest>,

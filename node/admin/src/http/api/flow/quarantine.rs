@@ -24,7 +24,7 @@ use crate::http::state::{ApiState, Context};
 /// Maximum accounts that a request names to release their copies.
 pub(in crate::http::api) const RELEASED_RECIPIENTS: usize = 100;
 
-pub(in crate::http) async fn list(
+pub(crate) async fn list(
     state: Context,
     caller: Caller,
     name: ApiPath<DomainName>,
@@ -44,7 +44,7 @@ pub(in crate::http::api) fn hide_reason(caller: &Caller, reason: &mut String) {
     }
 }
 
-pub(in crate::http) async fn show(
+pub(crate) async fn show(
     state: Context,
     caller: Caller,
     id: ApiPath<String>,
@@ -61,7 +61,7 @@ pub(in crate::http) async fn show(
     Err(missing(message.id))
 }
 
-pub(in crate::http) async fn release(
+pub(crate) async fn release(
     state: Context,
     caller: Caller,
     id: ApiPath<String>,
@@ -86,7 +86,7 @@ pub(in crate::http) async fn release(
     Ok(Naming(objects, lines))
 }
 
-pub(in crate::http) async fn decline(
+pub(crate) async fn decline(
     state: Context,
     caller: Caller,
     id: ApiPath<String>,
@@ -140,7 +140,7 @@ async fn named_accounts(
     Ok(accounts)
 }
 
-pub(in crate::http) async fn delete(
+pub(crate) async fn delete(
     state: Context,
     caller: Caller,
     path: ApiPath<(DomainName, String)>,

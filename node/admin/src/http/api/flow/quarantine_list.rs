@@ -16,7 +16,7 @@ use crate::http::error::ApiResult;
 use crate::http::extract::ApiQuery;
 use crate::http::state::{ApiState, Context};
 
-pub(in crate::http) async fn list(
+pub(crate) async fn list(
     state: Context,
     author: Author,
     query: ApiQuery<QuarantineQuery>,
@@ -48,7 +48,7 @@ pub(in crate::http) async fn list(
     Ok(Json(Page { items, next: listing.next.map(|next| next.to_string()) }))
 }
 
-pub(in crate::http) async fn counts(state: Context, caller: Caller) -> ApiResult<Json<QuarantineCounts>> {
+pub(crate) async fn counts(state: Context, caller: Caller) -> ApiResult<Json<QuarantineCounts>> {
     let reach = Reach::of(&state, caller, None).await?;
     let messages = withheld_list::count_quarantined(&state, &reach).await? as u64;
     let requests = withheld_list::count_requests(&state, &reach).await? as u64;

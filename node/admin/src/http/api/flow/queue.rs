@@ -34,11 +34,7 @@ pub(in crate::http::api) async fn page_of(
     Ok(Json(Page { items: listed.iter().map(|one| view(one, people)).collect(), next }))
 }
 
-pub(in crate::http) async fn show(
-    state: Context,
-    caller: Caller,
-    id: ApiPath<String>,
-) -> ApiResult<Json<QueueView>> {
+pub(crate) async fn show(state: Context, caller: Caller, id: ApiPath<String>) -> ApiResult<Json<QueueView>> {
     Ok(Json(view(&visible_entry(&state, &caller, id.0.parse()?).await?, DisplayClock::of(&state.queue))))
 }
 
@@ -88,7 +84,7 @@ pub(super) async fn audited_domain(state: &ApiState, listed: &ListedEntry) -> Re
     }
 }
 
-pub(in crate::http) async fn counts(state: Context) -> ApiResult<Json<CountsView>> {
+pub(crate) async fn counts(state: Context) -> ApiResult<Json<CountsView>> {
     Ok(Json(counts_of(&state.queue).await?))
 }
 
@@ -103,7 +99,7 @@ pub(in crate::http::api) async fn counts_of(queue: &Queue) -> ApiResult<CountsVi
     Ok(CountsView { entries, claimed, held, oldest })
 }
 
-pub(in crate::http) async fn hold(
+pub(crate) async fn hold(
     state: Context,
     caller: Caller,
     id: ApiPath<String>,
@@ -113,7 +109,7 @@ pub(in crate::http) async fn hold(
     Ok(Naming(objects, Json(Empty {})))
 }
 
-pub(in crate::http) async fn release(
+pub(crate) async fn release(
     state: Context,
     caller: Caller,
     id: ApiPath<String>,
@@ -123,7 +119,7 @@ pub(in crate::http) async fn release(
     Ok(Naming(objects, Json(Empty {})))
 }
 
-pub(in crate::http) async fn retry(
+pub(crate) async fn retry(
     state: Context,
     caller: Caller,
     id: ApiPath<String>,
@@ -133,7 +129,7 @@ pub(in crate::http) async fn retry(
     Ok(Naming(objects, Json(Empty {})))
 }
 
-pub(in crate::http) async fn cancel(
+pub(crate) async fn cancel(
     state: Context,
     caller: Caller,
     id: ApiPath<String>,
@@ -146,7 +142,7 @@ pub(in crate::http) async fn cancel(
 /// What an administrator can do with a queued message.
 #[derive(Debug, Clone, Copy, serde::Deserialize)]
 #[serde(rename_all = "lowercase")]
-pub(in crate::http) enum Action {
+pub(crate) enum Action {
     Hold,
     Release,
     Retry,

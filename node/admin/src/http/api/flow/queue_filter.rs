@@ -46,7 +46,7 @@ const PROGRESS_MESSAGES: u64 = 1000;
 
 /// Lists the selected messages. The search reads a limited number of queued messages for each page, so a page
 /// may be short or empty although more pages follow.
-pub(in crate::http) async fn list(
+pub(crate) async fn list(
     state: Context,
     caller: Caller,
     query: ApiQuery<QueueQuery>,
@@ -82,7 +82,7 @@ pub(in crate::http) async fn list(
 }
 
 /// Counts the selected messages among as many as one page examines.
-pub(in crate::http) async fn count(
+pub(crate) async fn count(
     state: Context,
     caller: Caller,
     query: ApiQuery<QueueQuery>,
@@ -106,7 +106,7 @@ pub(in crate::http) async fn count(
 }
 
 /// Acts on all selected messages, and reports progress.
-pub(in crate::http) async fn act(
+pub(crate) async fn act(
     state: Context,
     author: Author,
     action: ApiPath<Action>,
@@ -127,7 +127,7 @@ fn summary(action: Action) -> AuditSummary {
 }
 
 /// Sends the selected messages to another address or domain, and reports progress.
-pub(in crate::http) async fn redirect(
+pub(crate) async fn redirect(
     state: Context,
     author: Author,
     to: ApiPath<String>,

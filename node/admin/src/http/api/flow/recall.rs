@@ -55,7 +55,7 @@ struct Job {
     change: Change,
 }
 
-pub(in crate::http) async fn list(
+pub(crate) async fn list(
     state: Context,
     name: ApiPath<DomainName>,
     query: ApiQuery<PageQuery>,
@@ -63,7 +63,7 @@ pub(in crate::http) async fn list(
     Ok(Json(withheld::page(&state, &name, WithheldKind::Recalled, query.0).await?))
 }
 
-pub(in crate::http) async fn list_all(
+pub(crate) async fn list_all(
     state: Context,
     caller: Caller,
     query: ApiQuery<RecalledQuery>,
@@ -82,7 +82,7 @@ pub(in crate::http) async fn list_all(
     Ok(Json(Page { items, next: listing.next.map(|next| next.to_string()) }))
 }
 
-pub(in crate::http) async fn recall(
+pub(crate) async fn recall(
     state: Context,
     author: Author,
     given: ApiJson<RecallRequest>,
@@ -109,7 +109,7 @@ pub(in crate::http) async fn recall(
     Job { state, reach, wanted, change }.start(selection).await
 }
 
-pub(in crate::http) async fn restore(
+pub(crate) async fn restore(
     state: Context,
     caller: Caller,
     given: ApiJson<RecallRequest>,

@@ -21,7 +21,7 @@ use crate::http::state::{ApiState, Context};
 /// Maximum length of a search for a subject. The trace records no more of a subject.
 const SEARCHED_CHARACTERS: usize = 150;
 
-pub(in crate::http) async fn search(
+pub(crate) async fn search(
     state: Context,
     author: Author,
     query: ApiQuery<TraceQuery>,
@@ -163,7 +163,7 @@ fn address(text: &str) -> String {
     text.trim().trim_start_matches('@').to_owned()
 }
 
-pub(in crate::http) async fn show(
+pub(crate) async fn show(
     state: Context,
     author: Author,
     id: ApiPath<String>,

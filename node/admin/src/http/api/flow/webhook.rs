@@ -30,7 +30,7 @@ const STEPS: &str = "accepted refused judged suspected filtered filter_failed fi
     released discarded not_forwarded copy_kept queued journaled expanded delivered deferred failed expired \
     reported redirected held retried cancelled calendar_changed calendar_unchanged";
 
-pub(in crate::http) async fn list(
+pub(crate) async fn list(
     state: Context,
     caller: Caller,
     query: ApiQuery<PageQuery>,
@@ -64,7 +64,7 @@ pub(in crate::http) async fn list(
     Ok(Json(Page { items, next }))
 }
 
-pub(in crate::http) async fn create(
+pub(crate) async fn create(
     state: Context,
     caller: Caller,
     Extension(client): Extension<Client>,
@@ -98,7 +98,7 @@ pub(in crate::http) async fn create(
     Ok(Naming(objects(&webhook), Created(Json(NewWebhookReply { secret, webhook }))))
 }
 
-pub(in crate::http) async fn show(
+pub(crate) async fn show(
     state: Context,
     caller: Caller,
     id: ApiPath<String>,
@@ -107,7 +107,7 @@ pub(in crate::http) async fn show(
     Ok(Tagged::new(&webhook, Json(view(&state, webhook.clone()).await?)))
 }
 
-pub(in crate::http) async fn update(
+pub(crate) async fn update(
     state: Context,
     caller: Caller,
     id: ApiPath<String>,
@@ -143,7 +143,7 @@ pub(in crate::http) async fn update(
     Ok(Naming(objects(&webhook), Tagged::new(&stored, Json(webhook))))
 }
 
-pub(in crate::http) async fn delete(
+pub(crate) async fn delete(
     state: Context,
     caller: Caller,
     id: ApiPath<String>,
@@ -158,7 +158,7 @@ pub(in crate::http) async fn delete(
 }
 
 /// Sends a test event. If the receiver accepts it, the backoff ends.
-pub(in crate::http) async fn test(
+pub(crate) async fn test(
     state: Context,
     caller: Caller,
     id: ApiPath<String>,
@@ -215,7 +215,7 @@ fn owner(caller: &Caller) -> Option<AccountId> {
 }
 
 /// Returns the rights with which the caller takes a webhook or a move of `domain`; `None` for the admin token.
-pub(in crate::http) async fn ownership(
+pub(crate) async fn ownership(
     state: &ApiState,
     caller: &Caller,
     domain: Option<DomainId>,

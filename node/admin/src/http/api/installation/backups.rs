@@ -32,7 +32,7 @@ fn service(state: &Maintenance) -> ApiResult<BackupService> {
 }
 
 /// Lists all backups.
-pub(in crate::http) async fn list(state: State<Maintenance>) -> ApiResult<Json<BackupsView>> {
+pub(crate) async fn list(state: State<Maintenance>) -> ApiResult<Json<BackupsView>> {
     let backups = service(&state)?;
     let failure = backups.state().await?.failure;
     let failure =
@@ -56,7 +56,7 @@ pub(in crate::http) async fn list(state: State<Maintenance>) -> ApiResult<Json<B
 }
 
 /// Makes a backup.
-pub(in crate::http) async fn run(
+pub(crate) async fn run(
     state: State<Maintenance>,
     query: ApiQuery<BackupQuery>,
 ) -> ApiResult<Lines<StoredBackupView>> {
@@ -83,7 +83,7 @@ pub(in crate::http) async fn run(
 }
 
 /// Verifies all backups.
-pub(in crate::http) async fn verify(
+pub(crate) async fn verify(
     state: State<Maintenance>,
     query: ApiQuery<VerifyBackupsQuery>,
 ) -> ApiResult<Lines<BackupVerificationView>> {
@@ -100,7 +100,7 @@ pub(in crate::http) async fn verify(
 }
 
 /// Restores an account, a mailbox or a message.
-pub(in crate::http) async fn restore(
+pub(crate) async fn restore(
     state: State<Maintenance>,
     query: ApiQuery<RestoreQuery>,
 ) -> ApiResult<Naming<Lines<RestoredView>>> {

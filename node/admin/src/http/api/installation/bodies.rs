@@ -19,7 +19,7 @@ const NAMED_MESSAGES: usize = 10;
 
 /// Returns where bodies are stored, how many bodies are waiting to be packed, and statistics of this node's
 /// requests to the object store.
-pub(in crate::http) async fn status(state: Context) -> ApiResult<Json<BodiesView>> {
+pub(crate) async fn status(state: Context) -> ApiResult<Json<BodiesView>> {
     let waiting = state.bodies.pack_backlog().await?;
     let meter = state.bodies.bucket().meter();
     let requests = RequestKind::ALL.into_iter().map(|kind| {
@@ -44,7 +44,7 @@ pub(in crate::http) async fn status(state: Context) -> ApiResult<Json<BodiesView
 
 /// Checks that each reference has a stored body, and that each stored body has a reference. Reports the
 /// number of bodies checked so far.
-pub(in crate::http) async fn verify(
+pub(crate) async fn verify(
     state: Context,
     caller: Caller,
     query: ApiQuery<VerifyBodiesQuery>,

@@ -24,7 +24,7 @@ use crate::http::state::Context;
 /// Past the limit: the request is refused: `400`.
 pub(crate) const DOCTOR_TEXT_OCTETS: usize = 400;
 
-pub(in crate::http) async fn last(state: Context) -> ApiResult<Json<LastRunView>> {
+pub(crate) async fn last(state: Context) -> ApiResult<Json<LastRunView>> {
     Ok(Json(last_run(&state.doctor).await?))
 }
 
@@ -37,7 +37,7 @@ async fn last_run(doctor: &Doctor) -> ApiResult<LastRunView> {
 }
 
 /// Runs all checks and stores the result. Reports the number of domains checked so far.
-pub(in crate::http) async fn run(state: Context) -> ApiResult<Lines<LastRunView>> {
+pub(crate) async fn run(state: Context) -> ApiResult<Lines<LastRunView>> {
     let previous = state.doctor.store().last_run().await?;
     let state = state.0;
     Ok(progress_response(async move |progress| {
@@ -59,7 +59,7 @@ pub(in crate::http) async fn run(state: Context) -> ApiResult<Lines<LastRunView>
 
 /// Lists the stored findings by subject. If the filter `attention` is set, a page may be empty although more
 /// pages follow.
-pub(in crate::http) async fn findings(
+pub(crate) async fn findings(
     state: Context,
     query: ApiQuery<FindingsQuery>,
 ) -> ApiResult<Json<Page<SubjectView>>> {
@@ -88,7 +88,7 @@ pub(in crate::http) async fn findings(
     Ok(Json(Page { items: stored.into_iter().filter_map(view).collect(), next }))
 }
 
-pub(in crate::http) async fn accepted(
+pub(crate) async fn accepted(
     state: Context,
     query: ApiQuery<PageQuery>,
 ) -> ApiResult<Json<Page<AcceptanceView>>> {
@@ -103,7 +103,7 @@ pub(in crate::http) async fn accepted(
 
 /// Accepts a finding. The finding does not have to be a stored one, because it may come from a check that
 /// the command line ran itself.
-pub(in crate::http) async fn accept(
+pub(crate) async fn accept(
     state: Context,
     given: ApiJson<AcceptanceView>,
 ) -> ApiResult<Json<AcceptanceView>> {
@@ -120,7 +120,7 @@ pub(in crate::http) async fn accept(
     Ok(Json(given.0))
 }
 
-pub(in crate::http) async fn reopen(state: Context, id: ApiPath<String>) -> ApiResult<Json<Empty>> {
+pub(crate) async fn reopen(state: Context, id: ApiPath<String>) -> ApiResult<Json<Empty>> {
     check_id(&id)?;
     state.doctor.store().reopen(&id).await?;
     Ok(Json(Empty {}))

@@ -26,10 +26,7 @@ use crate::http::extract::{ApiPath, ApiQuery};
 use crate::http::state::{ApiState, Context};
 
 /// Checks the state of the server, and checks its mail hosts from the point of view of other mail servers.
-pub(in crate::http) async fn server(
-    state: Context,
-    query: ApiQuery<ChecksQuery>,
-) -> ApiResult<Json<Vec<Finding>>> {
+pub(crate) async fn server(state: Context, query: ApiQuery<ChecksQuery>) -> ApiResult<Json<Vec<Finding>>> {
     let checker = state.doctor.checker()?;
     let findings = server_findings(&state, &checker, query.hosts.unwrap_or(true)).await?;
     marked(&state, findings).await
@@ -37,7 +34,7 @@ pub(in crate::http) async fn server(
 
 /// Compares the DNS records of a domain with the required records. If the domain relays its mail, also checks
 /// the target server.
-pub(in crate::http) async fn domain(
+pub(crate) async fn domain(
     state: Context,
     name: ApiPath<DomainName>,
     query: ApiQuery<DomainChecksQuery>,

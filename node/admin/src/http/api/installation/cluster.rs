@@ -37,7 +37,7 @@ fn raft_groups(membership: &ClusterNode) -> ApiResult<Vec<Arc<Group>>> {
     groups.ok_or_else(|| ApiError::invalid("a cluster on FoundationDB has no voters, learners or leaders"))
 }
 
-pub(in crate::http) async fn create_token(
+pub(crate) async fn create_token(
     state: Context,
     caller: Caller,
     given: ApiJson<NewTokenView>,
@@ -63,14 +63,14 @@ pub(in crate::http) async fn create_token(
 }
 
 /// Revokes all valid join tokens.
-pub(in crate::http) async fn revoke_tokens(state: Context) -> ApiResult<Json<RevokedTokensView>> {
+pub(crate) async fn revoke_tokens(state: Context) -> ApiResult<Json<RevokedTokensView>> {
     let roster = membership(&state)?.registrar().roster();
     let tokens = roster.revoke_tokens(Timestamp::now()).await?;
     tracing::info!(tokens, "join tokens revoked");
     Ok(Json(RevokedTokensView { tokens }))
 }
 
-pub(in crate::http) async fn status(state: Context) -> ApiResult<Json<ClusterView>> {
+pub(crate) async fn status(state: Context) -> ApiResult<Json<ClusterView>> {
     let membership = membership(&state)?;
     let identity = membership.identity();
     let authority = &membership.credentials().current().authority;
@@ -170,7 +170,7 @@ fn group(group: &Arc<Group>) -> GroupView {
 
 /// Makes the node a voter of both Raft groups, `config` and `mail`. Returns `503` while the node is still
 /// copying the groups' data; the caller retries.
-pub(in crate::http) async fn add_voter(state: Context, id: ApiPath<u64>) -> ApiResult<Json<Empty>> {
+pub(crate) async fn add_voter(state: Context, id: ApiPath<u64>) -> ApiResult<Json<Empty>> {
     let membership = membership(&state)?;
     let node = NodeId(id.0);
     storing_member(membership, node).await?;
@@ -192,7 +192,7 @@ pub(in crate::http) async fn add_voter(state: Context, id: ApiPath<u64>) -> ApiR
 
 /// Makes the node a learner of the Raft group `config`: the node keeps a current replica of the directory,
 /// but has no vote. Does nothing if the node already has a replica in that group.
-pub(in crate::http) async fn add_learner(state: Context, id: ApiPath<u64>) -> ApiResult<Json<Empty>> {
+pub(crate) async fn add_learner(state: Context, id: ApiPath<u64>) -> ApiResult<Json<Empty>> {
     let membership = membership(&state)?;
     let node = NodeId(id.0);
     storing_member(membership, node).await?;
@@ -202,7 +202,7 @@ pub(in crate::http) async fn add_learner(state: Context, id: ApiPath<u64>) -> Ap
 }
 
 /// Removes the node from both groups, then from the cluster.
-pub(in crate::http) async fn remove(state: Context, id: ApiPath<u64>) -> ApiResult<Json<Empty>> {
+pub(crate) async fn remove(state: Context, id: ApiPath<u64>) -> ApiResult<Json<Empty>> {
     let membership = membership(&state)?;
     let node = NodeId(id.0);
     let roster = membership.registrar().roster();
@@ -234,7 +234,7 @@ fn is_last(group: &Group, node: NodeId) -> bool {
 }
 
 /// Transfers the leadership of both groups to the node.
-pub(in crate::http) async fn transfer_leadership(state: Context, id: ApiPath<u64>) -> ApiResult<Json<Empty>> {
+pub(crate) async fn transfer_leadership(state: Context, id: ApiPath<u64>) -> ApiResult<Json<Empty>> {
     let membership = membership(&state)?;
     let node = NodeId(id.0);
     member(membership, node).await?;

@@ -10,7 +10,7 @@ use crate::http::reply::Lines;
 use crate::http::subjects::Maintenance;
 
 /// Replaces the cluster key. The response does not contain the key.
-pub(in crate::http) async fn rotate(state: State<Maintenance>) -> ApiResult<Lines<KeyRotationView>> {
+pub(crate) async fn rotate(state: State<Maintenance>) -> ApiResult<Lines<KeyRotationView>> {
     let rotation = state.key_rotation.clone();
     let rotation =
         rotation.ok_or_else(|| ApiError::invalid("rotate the key on a node of the primary region"))?;

@@ -31,7 +31,7 @@ async fn findings_by_id(state: &ApiState) -> ApiResult<BTreeMap<String, Finding>
     Ok(findings.into_iter().map(|finding| (finding.id(), finding)).collect())
 }
 
-pub(in crate::http) async fn list(
+pub(crate) async fn list(
     state: Context,
     caller: Caller,
     query: ApiQuery<PageQuery>,
@@ -62,7 +62,7 @@ pub(in crate::http) async fn list(
 }
 
 /// Changes nothing if one of the ids is unknown.
-pub(in crate::http) async fn accept(
+pub(crate) async fn accept(
     state: Context,
     given: ApiJson<DamageAcceptance>,
 ) -> ApiResult<Naming<Json<Empty>>> {
@@ -77,7 +77,7 @@ pub(in crate::http) async fn accept(
     Ok(Naming(AuditObjects(names.collect()), Json(Empty {})))
 }
 
-pub(in crate::http) async fn scrubs(state: Context) -> ApiResult<Json<ScrubsView>> {
+pub(crate) async fn scrubs(state: Context) -> ApiResult<Json<ScrubsView>> {
     let record = state.bodies.damage_record();
     let mut kinds = vec![ScrubKind::Bodies, ScrubKind::Backups];
     let nodes = record.scrubbed_nodes().await?;
@@ -95,12 +95,12 @@ pub(in crate::http) async fn scrubs(state: Context) -> ApiResult<Json<ScrubsView
     Ok(Json(ScrubsView { bodies_running: state.bodies.is_scrubbing().await?, completed }))
 }
 
-pub(in crate::http) async fn start_scrub(state: Context) -> ApiResult<Json<Empty>> {
+pub(crate) async fn start_scrub(state: Context) -> ApiResult<Json<Empty>> {
     state.bodies.start_scrub().await?;
     Ok(Json(Empty {}))
 }
 
-pub(in crate::http) async fn start_metadata_scrub(state: Context) -> ApiResult<Json<Empty>> {
+pub(crate) async fn start_metadata_scrub(state: Context) -> ApiResult<Json<Empty>> {
     match &state.cluster {
         Some(cluster) => cluster.request_scrub().await,
         None => state.mail.database().files().iter().for_each(|store| store.health().request_scrub()),
@@ -108,7 +108,7 @@ pub(in crate::http) async fn start_metadata_scrub(state: Context) -> ApiResult<J
     Ok(Json(Empty {}))
 }
 
-pub(in crate::http) async fn stop_scrub(state: Context) -> ApiResult<Json<Empty>> {
+pub(crate) async fn stop_scrub(state: Context) -> ApiResult<Json<Empty>> {
     state.bodies.stop_scrub().await?;
     Ok(Json(Empty {}))
 }

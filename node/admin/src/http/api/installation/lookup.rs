@@ -26,7 +26,7 @@ const LOOKUP_DOMAINS: usize = 100;
 /// A name of a domain or a domain alias, with the id of the domain.
 type Name = (DomainName, DomainId);
 
-pub(in crate::http) async fn find(
+pub(crate) async fn find(
     state: Context,
     caller: Caller,
     query: ApiQuery<LookupQuery>,

@@ -1,18 +1,18 @@
 //! The whole installation: cluster, regions, backups, checks and statistics.
 
-pub(in crate::http) mod applied;
-pub(in crate::http) mod backups;
-pub(in crate::http) mod bodies;
+pub(crate) mod applied;
+pub(crate) mod backups;
+pub(crate) mod bodies;
 pub(crate) mod check_results;
-pub(in crate::http) mod checks;
+pub(crate) mod checks;
 pub(crate) mod cluster;
 pub(crate) mod cluster_key;
-pub(in crate::http) mod configuration;
-pub(in crate::http) mod damage;
-pub(in crate::http) mod lookup;
-pub(in crate::http) mod moving;
-pub(in crate::http) mod propagation;
-pub(in crate::http) mod region;
-pub(in crate::http) mod region_merge;
-pub(in crate::http) mod repack;
-pub(in crate::http) mod statistics;
+pub(crate) mod configuration;
+pub(crate) mod damage;
+pub(crate) mod lookup;
+pub(crate) mod moving;
+pub(crate) mod propagation;
+pub(crate) mod region;
+pub(crate) mod region_merge;
+pub(crate) mod repack;
+pub(crate) mod statistics;

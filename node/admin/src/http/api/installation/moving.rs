@@ -20,22 +20,19 @@ async fn listed_nodes(state: &Maintenance) -> ApiResult<Vec<u64>> {
     Ok(nodes.iter().filter(|node| node.removed.is_none()).map(|node| node.id.0).collect())
 }
 
-pub(in crate::http) async fn status(state: State<Maintenance>) -> ApiResult<Json<MoveView>> {
+pub(crate) async fn status(state: State<Maintenance>) -> ApiResult<Json<MoveView>> {
     let moving = prepared(&state)?;
     let MoveStatus { stage, pairs, problem } = moving.status(&listed_nodes(&state).await?).await?;
     let stage = format!("{stage:?}").to_lowercase();
     Ok(Json(MoveView { to: moving.destination.clone(), stage, keys: pairs, problem }))
 }
 
-pub(in crate::http) async fn start(
-    state: State<Maintenance>,
-    given: ApiJson<MoveRequest>,
-) -> ApiResult<Json<Empty>> {
+pub(crate) async fn start(state: State<Maintenance>, given: ApiJson<MoveRequest>) -> ApiResult<Json<Empty>> {
     prepared(&state)?.start(&listed_nodes(&state).await?, given.0.hold).await?;
     Ok(Json(Empty {}))
 }
 
-pub(in crate::http) async fn cancel(state: State<Maintenance>) -> ApiResult<Json<Empty>> {
+pub(crate) async fn cancel(state: State<Maintenance>) -> ApiResult<Json<Empty>> {
     prepared(&state)?.cancel().await?;
     Ok(Json(Empty {}))
 }

@@ -25,7 +25,7 @@ fn backup(state: &RegionState) -> ApiResult<BackupMx> {
     mx.ok_or_else(|| ApiError::invalid("this node is not in a backup region"))
 }
 
-pub(in crate::http) async fn status(State(state): State<RegionState>) -> ApiResult<Json<RegionView>> {
+pub(crate) async fn status(State(state): State<RegionState>) -> ApiResult<Json<RegionView>> {
     let cluster = state.cluster.as_ref();
     let region = cluster.and_then(|cluster| cluster.site().region.as_ref());
     let members = cluster.map(|cluster| cluster.peers().current());
@@ -85,7 +85,7 @@ fn cluster(state: &RegionState) -> ApiResult<&ClusterNode> {
 }
 
 /// Begins to switch the primary region, and names the new one.
-pub(in crate::http) async fn switch(
+pub(crate) async fn switch(
     State(state): State<RegionState>,
     given: ApiJson<SwitchRequest>,
 ) -> ApiResult<Json<SwitchRequest>> {
@@ -95,13 +95,13 @@ pub(in crate::http) async fn switch(
 }
 
 /// Begins to promote this node's region.
-pub(in crate::http) async fn promote(State(state): State<RegionState>) -> ApiResult<Json<Empty>> {
+pub(crate) async fn promote(State(state): State<RegionState>) -> ApiResult<Json<Empty>> {
     Box::pin(cluster(&state)?.begin_promotion()).await?;
     Ok(Json(Empty {}))
 }
 
 /// Performs a dry run of promoting this region to the primary region. Changes nothing.
-pub(in crate::http) async fn drill(State(state): State<RegionState>) -> ApiResult<Json<DrillView>> {
+pub(crate) async fn drill(State(state): State<RegionState>) -> ApiResult<Json<DrillView>> {
     let cluster = state.cluster.as_ref();
     let standby = cluster.and_then(|cluster| Some((cluster, cluster.standby()?)));
     let (cluster, standby) =
@@ -137,7 +137,7 @@ fn body_copy(status: BodyCopyStatus) -> BodyCopyView {
 }
 
 /// Lists the held messages, oldest first.
-pub(in crate::http) async fn held(
+pub(crate) async fn held(
     State(state): State<RegionState>,
     query: ApiQuery<PageQuery>,
 ) -> ApiResult<Json<Page<QueueView>>> {
@@ -145,10 +145,7 @@ pub(in crate::http) async fn held(
 }
 
 /// Retries the hand-over of a message that the primary region has refused.
-pub(in crate::http) async fn retry(
-    State(state): State<RegionState>,
-    id: ApiPath<String>,
-) -> ApiResult<Json<Empty>> {
+pub(crate) async fn retry(State(state): State<RegionState>, id: ApiPath<String>) -> ApiResult<Json<Empty>> {
     let id: QueueId = id.0.parse()?;
     backup(&state)?.retry(id).await?;
     tracing::info!(%id, "retrying hand-over of held message");
@@ -156,10 +153,7 @@ pub(in crate::http) async fn retry(
 }
 
 /// Deletes a held message. The message is not delivered, and its sender gets no DSN.
-pub(in crate::http) async fn cancel(
-    State(state): State<RegionState>,
-    id: ApiPath<String>,
-) -> ApiResult<Json<Empty>> {
+pub(crate) async fn cancel(State(state): State<RegionState>, id: ApiPath<String>) -> ApiResult<Json<Empty>> {
     let id: QueueId = id.0.parse()?;
     backup(&state)?.store().cancel(id).await?;
     tracing::info!(%id, "held message deleted");

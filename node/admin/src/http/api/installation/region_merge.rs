@@ -20,7 +20,7 @@ use crate::http::subjects::Maintenance;
 const MERGED_ITEMS_LISTED: usize = 10_000;
 
 /// Adds the mail that only the former primary region has accepted.
-pub(in crate::http) async fn run(
+pub(crate) async fn run(
     state: State<Maintenance>,
     query: ApiQuery<MergeQuery>,
 ) -> ApiResult<Lines<MergeView>> {
@@ -47,7 +47,7 @@ async fn unfinished(state: &Maintenance) -> ApiResult<(MergeReports, Vec<Unfinis
 }
 
 /// Lists the merges of returned nodes that have not deleted their former state yet.
-pub(in crate::http) async fn list(state: State<Maintenance>) -> ApiResult<Json<UnfinishedMergesView>> {
+pub(crate) async fn list(state: State<Maintenance>) -> ApiResult<Json<UnfinishedMergesView>> {
     let (reports, merges) = unfinished(&state).await?;
     let mut items = Vec::new();
     for UnfinishedMerge { node, former_node, report, loses_mail, problem } in merges {
@@ -62,7 +62,7 @@ pub(in crate::http) async fn list(state: State<Maintenance>) -> ApiResult<Json<U
 }
 
 /// Lets the nodes with this report delete their former state.
-pub(in crate::http) async fn confirm(
+pub(crate) async fn confirm(
     state: State<Maintenance>,
     id: ApiPath<String>,
     query: ApiQuery<ConfirmMergeQuery>,

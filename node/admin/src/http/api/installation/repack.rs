@@ -12,7 +12,7 @@ use crate::http::state::Context;
 
 const DEFAULT_AGE_DAYS: u16 = 7;
 
-pub(in crate::http) async fn status(state: Context) -> ApiResult<Json<RepackView>> {
+pub(crate) async fn status(state: Context) -> ApiResult<Json<RepackView>> {
     let status = state.mail.repack_status().await?;
     let name = match status {
         _ if !status.is_requested => "none",
@@ -31,10 +31,7 @@ pub(in crate::http) async fn status(state: Context) -> ApiResult<Json<RepackView
     }))
 }
 
-pub(in crate::http) async fn start(
-    state: Context,
-    query: ApiQuery<RepackQuery>,
-) -> ApiResult<Json<RepackView>> {
+pub(crate) async fn start(state: Context, query: ApiQuery<RepackQuery>) -> ApiResult<Json<RepackView>> {
     let RepackQuery { older_than_days, account: address } = query.0;
     let mut account = None;
     if let Some(address) = address {
@@ -49,7 +46,7 @@ pub(in crate::http) async fn start(
     status(state).await
 }
 
-pub(in crate::http) async fn stop(state: Context) -> ApiResult<Json<RepackView>> {
+pub(crate) async fn stop(state: Context) -> ApiResult<Json<RepackView>> {
     state.mail.stop_repack().await?;
     status(state).await
 }

@@ -16,7 +16,7 @@ use crate::http::error::ApiResult;
 use crate::http::extract::ApiQuery;
 use crate::http::state::{ApiState, Context};
 
-pub(in crate::http) async fn show(
+pub(crate) async fn show(
     state: Context,
     caller: Caller,
     query: ApiQuery<StatisticsQuery>,

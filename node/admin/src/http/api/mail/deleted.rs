@@ -26,7 +26,7 @@ const DELETED_PAGE_MESSAGES: usize = 100;
 /// client sends another request for the remaining messages.
 const UNDELETED_MESSAGES: usize = 5_000;
 
-pub(in crate::http) async fn mailboxes(
+pub(crate) async fn mailboxes(
     state: Context,
     caller: Caller,
     address: ApiPath<Address>,
@@ -44,7 +44,7 @@ pub(in crate::http) async fn mailboxes(
 }
 
 /// Lists messages, highest UID first.
-pub(in crate::http) async fn list(
+pub(crate) async fn list(
     state: Context,
     path: ApiPath<(Address, u64)>,
     query: ApiQuery<PageQuery>,
@@ -84,7 +84,7 @@ async fn view(state: &ApiState, message: DeletedMessage) -> sterna_storage_types
 }
 
 /// Streams the messages like [`mail_export::messages`]. The admin token also gets withheld messages.
-pub(in crate::http) async fn export(
+pub(crate) async fn export(
     state: Context,
     caller: Caller,
     path: ApiPath<(Address, u64)>,
@@ -102,7 +102,7 @@ pub(in crate::http) async fn export(
 
 /// Restores up to `UNDELETED_MESSAGES` messages. The request can be repeated, because no message is
 /// restored twice.
-pub(in crate::http) async fn restore(
+pub(crate) async fn restore(
     state: Context,
     path: ApiPath<(Address, u64)>,
     given: ApiJson<UndeleteRequest>,

@@ -10,12 +10,12 @@ use crate::http::error::{ApiError, ApiResult};
 use crate::http::extract::{ApiJson, ApiPath};
 use crate::http::state::Context;
 
-pub(in crate::http) async fn show(state: Context, address: ApiPath<Address>) -> ApiResult<Json<HoldView>> {
+pub(crate) async fn show(state: Context, address: ApiPath<Address>) -> ApiResult<Json<HoldView>> {
     let account = load_or_404(&state, &address).await?;
     Ok(Json(state.mail.hold(account.id).await?.into()))
 }
 
-pub(in crate::http) async fn begin(
+pub(crate) async fn begin(
     state: Context,
     address: ApiPath<Address>,
     given: ApiJson<NewHoldView>,
@@ -29,7 +29,7 @@ pub(in crate::http) async fn begin(
     Ok(Json(Some(hold).into()))
 }
 
-pub(in crate::http) async fn end(
+pub(crate) async fn end(
     state: Context,
     caller: Caller,
     address: ApiPath<Address>,

@@ -14,7 +14,7 @@ use crate::http::state::Context;
 
 /// Creates the accounts that do not exist yet. An invalid account does not affect the other accounts, and the
 /// same request can be repeated.
-pub(in crate::http) async fn accounts(
+pub(crate) async fn accounts(
     state: Context,
     author: Author,
     given: ApiJson<Vec<ImportedAccountView>>,

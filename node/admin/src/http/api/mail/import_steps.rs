@@ -26,7 +26,7 @@ const STEP_EXPANSION: usize = 96;
 const ANSWER_OCTETS: usize = 4 << 20;
 
 /// Runs one step of `sterna import`.
-pub(in crate::http) async fn step(
+pub(crate) async fn step(
     state: Context,
     address: ApiPath<Address>,
     body: Body,

@@ -59,7 +59,7 @@ struct Export {
 }
 
 /// Streams the archive. After an error the response is cut off, before the archive's directory.
-pub(in crate::http) async fn export(
+pub(crate) async fn export(
     state: Context,
     author: Author,
     address: ApiPath<Address>,

@@ -23,7 +23,7 @@ use crate::http::state::{ApiState, Context};
 use crate::mail_imports::storing::IMPORT_MEMORY_TIMEOUT;
 
 /// Streams the messages, lowest UID first. Each message is a line of JSON, followed by the message's text.
-pub(in crate::http) async fn messages(
+pub(crate) async fn messages(
     state: Context,
     path: ApiPath<(Address, u64)>,
     query: ApiQuery<ExportQuery>,

@@ -42,10 +42,7 @@ struct ReceivedMessage {
 }
 
 /// Returns the limits on what can be imported into the account.
-pub(in crate::http) async fn target(
-    state: Context,
-    address: ApiPath<Address>,
-) -> ApiResult<Json<ImportTargetView>> {
+pub(crate) async fn target(state: Context, address: ApiPath<Address>) -> ApiResult<Json<ImportTargetView>> {
     let account = load_or_404(&state, &address).await?;
     let free_octets = free_octets(&state.importing(), &account).await?;
     Ok(Json(ImportTargetView { message_octets: state.message_octets(), free_octets, compares_texts: true }))
@@ -53,7 +50,7 @@ pub(in crate::http) async fn target(
 
 /// Returns which of the given messages have already been imported into the account, and which texts a
 /// mailbox has.
-pub(in crate::http) async fn lookup(
+pub(crate) async fn lookup(
     state: Context,
     address: ApiPath<Address>,
     given: ApiJson<ImportLookup>,
@@ -71,7 +68,7 @@ pub(in crate::http) async fn lookup(
 }
 
 /// Deletes the record of which messages have been imported into the account.
-pub(in crate::http) async fn forget(state: Context, address: ApiPath<Address>) -> ApiResult<Json<Empty>> {
+pub(crate) async fn forget(state: Context, address: ApiPath<Address>) -> ApiResult<Json<Empty>> {
     let account = load_or_404(&state, &address).await?;
     state.mail.forget_imports(account.id).await?;
     tracing::info!(account = %account.address, "import records deleted");
@@ -79,7 +76,7 @@ pub(in crate::http) async fn forget(state: Context, address: ApiPath<Address>) -
 }
 
 /// Stores the messages of the request. Skips messages that were imported into the account before.
-pub(in crate::http) async fn messages(
+pub(crate) async fn messages(
     state: Context,
     path: ApiPath<(Address, u64)>,
     body: Body,

@@ -10,10 +10,7 @@ use crate::http::extract::{ApiJson, ApiPath};
 use crate::http::state::Context;
 use crate::mail_imports::storing::create_mailbox;
 
-pub(in crate::http) async fn list(
-    state: Context,
-    address: ApiPath<Address>,
-) -> ApiResult<Json<Page<MailboxView>>> {
+pub(crate) async fn list(state: Context, address: ApiPath<Address>) -> ApiResult<Json<Page<MailboxView>>> {
     let account = load_or_404(&state, &address).await?;
     let items = state.mail.mailboxes(account.id).await?.into_iter().map(Into::into).collect();
     Ok(Json(Page { items, next: None }))
@@ -21,7 +18,7 @@ pub(in crate::http) async fn list(
 
 /// Creates a mailbox, subscribes to it, or does both, as the request specifies. The request can safely be
 /// repeated.
-pub(in crate::http) async fn create(
+pub(crate) async fn create(
     state: Context,
     address: ApiPath<Address>,
     given: ApiJson<NewMailboxView>,

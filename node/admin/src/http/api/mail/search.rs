@@ -15,13 +15,13 @@ use crate::http::state::Context;
 const COUNTED: usize = 10_000;
 
 /// Returns how many mailboxes are waiting to be indexed.
-pub(in crate::http) async fn status(state: Context) -> ApiResult<Json<IndexingView>> {
+pub(crate) async fn status(state: Context) -> ApiResult<Json<IndexingView>> {
     let due = state.mail.due_for_indexing(COUNTED, false).await?;
     Ok(Json(IndexingView { due_mailboxes: due.len() as u64 }))
 }
 
 /// Returns the state of the index of each mailbox of an account.
-pub(in crate::http) async fn list(
+pub(crate) async fn list(
     state: Context,
     address: ApiPath<Address>,
 ) -> ApiResult<Json<Page<MailboxIndexView>>> {
@@ -44,7 +44,7 @@ pub(in crate::http) async fn list(
 
 /// Starts a rebuild of the index of an account. The replaced index takes space outside the quota, so only an
 /// administrator of the whole server may repeat that without a limit.
-pub(in crate::http) async fn rebuild(
+pub(crate) async fn rebuild(
     state: Context,
     caller: Caller,
     address: ApiPath<Address>,
@@ -61,7 +61,7 @@ pub(in crate::http) async fn rebuild(
 }
 
 /// Starts a rebuild of the indexes of all accounts.
-pub(in crate::http) async fn rebuild_all(state: Context) -> ApiResult<Json<Empty>> {
+pub(crate) async fn rebuild_all(state: Context) -> ApiResult<Json<Empty>> {
     state.mail.rebuild_index(None).await?;
     Ok(Json(Empty {}))
 }

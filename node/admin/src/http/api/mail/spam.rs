@@ -62,7 +62,7 @@ async fn domain_status(state: &ApiState, domain: DomainId) -> ApiResult<SpamStat
     Ok(SpamStatusView { classifying: state.learns() && models > 1, good, junk, sent, accounts })
 }
 
-pub(in crate::http) async fn show_account(
+pub(crate) async fn show_account(
     state: Context,
     address: ApiPath<Address>,
 ) -> ApiResult<Json<SpamStatusView>> {
@@ -70,7 +70,7 @@ pub(in crate::http) async fn show_account(
     account_status(&state, account).await.map(Json)
 }
 
-pub(in crate::http) async fn show_domain(
+pub(crate) async fn show_domain(
     state: Context,
     name: ApiPath<DomainName>,
 ) -> ApiResult<Json<SpamStatusView>> {
@@ -78,7 +78,7 @@ pub(in crate::http) async fn show_domain(
     domain_status(&state, domain).await.map(Json)
 }
 
-pub(in crate::http) async fn learn_account(
+pub(crate) async fn learn_account(
     state: Context,
     address: ApiPath<Address>,
 ) -> ApiResult<Lines<SpamStatusView>> {
@@ -93,7 +93,7 @@ pub(in crate::http) async fn learn_account(
 }
 
 /// Learns from all accounts of a domain. Their own models follow in the background.
-pub(in crate::http) async fn learn_domain(
+pub(crate) async fn learn_domain(
     state: Context,
     name: ApiPath<DomainName>,
 ) -> ApiResult<Lines<SpamStatusView>> {
@@ -123,25 +123,19 @@ pub(in crate::http) async fn learn_domain(
     }))
 }
 
-pub(in crate::http) async fn forget_account(
-    state: Context,
-    address: ApiPath<Address>,
-) -> ApiResult<Json<Empty>> {
+pub(crate) async fn forget_account(state: Context, address: ApiPath<Address>) -> ApiResult<Json<Empty>> {
     let account = learner(&state, &address).await?.account;
     state.spam.forget(Owner::Account(account)).await?;
     Ok(Json(Empty {}))
 }
 
-pub(in crate::http) async fn forget_domain(
-    state: Context,
-    name: ApiPath<DomainName>,
-) -> ApiResult<Json<Empty>> {
+pub(crate) async fn forget_domain(state: Context, name: ApiPath<DomainName>) -> ApiResult<Json<Empty>> {
     let domain = domain::load_or_404(&state, &name).await?.id;
     state.spam.forget(Owner::Domain(domain)).await?;
     Ok(Json(Empty {}))
 }
 
-pub(in crate::http) async fn explain_given(
+pub(crate) async fn explain_given(
     state: Context,
     caller: Caller,
     address: ApiPath<Address>,
@@ -154,7 +148,7 @@ pub(in crate::http) async fn explain_given(
     explain(&state, &caller, learner, async { Ok((message.into(), 0)) }).await
 }
 
-pub(in crate::http) async fn explain_stored(
+pub(crate) async fn explain_stored(
     state: Context,
     caller: Caller,
     path: ApiPath<(Address, u64, u32)>,
@@ -231,15 +225,12 @@ fn basis_code(basis: Basis) -> &'static str {
     }
 }
 
-pub(in crate::http) async fn senders(
-    state: Context,
-    address: ApiPath<Address>,
-) -> ApiResult<Json<SenderListsView>> {
+pub(crate) async fn senders(state: Context, address: ApiPath<Address>) -> ApiResult<Json<SenderListsView>> {
     let account = learner(&state, &address).await?.account;
     Ok(Json(state.spam.sender_lists(account).await?.into()))
 }
 
-pub(in crate::http) async fn change_senders(
+pub(crate) async fn change_senders(
     state: Context,
     address: ApiPath<Address>,
     given: ApiJson<SenderListsChange>,

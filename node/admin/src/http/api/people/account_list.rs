@@ -23,7 +23,7 @@ const NOT_INDEXED: &str = "accounts cannot be sorted yet: their index is being b
 /// Lists accounts with their storage use. A request with an order or a state is served by the index of accounts.
 /// Without them, the accounts are sorted by name if the request names a domain and has no search text, and otherwise
 /// by age. Such a search returns a short page if it has read many accounts that do not match.
-pub(in crate::http) async fn search(
+pub(crate) async fn search(
     state: Context,
     caller: Caller,
     query: ApiQuery<AccountQuery>,

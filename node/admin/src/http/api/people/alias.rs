@@ -21,7 +21,7 @@ use crate::http::extract::{ApiJson, ApiPath, ApiQuery};
 use crate::http::reply::{Created, Naming};
 use crate::http::state::{ApiState, Context};
 
-pub(in crate::http) async fn list(
+pub(crate) async fn list(
     state: Context,
     caller: Caller,
     name: ApiPath<DomainName>,
@@ -85,7 +85,7 @@ async fn selected(
         .await?)
 }
 
-pub(in crate::http) async fn create(
+pub(crate) async fn create(
     state: Context,
     caller: Caller,
     given: ApiJson<AliasView>,
@@ -95,16 +95,13 @@ pub(in crate::http) async fn create(
     Ok(Naming::one(&alias.address.clone(), Created(state.changed(AliasView::from(alias)).await)))
 }
 
-pub(in crate::http) async fn show(
-    state: Context,
-    address: ApiPath<Address>,
-) -> ApiResult<Tagged<Json<AliasView>>> {
+pub(crate) async fn show(state: Context, address: ApiPath<Address>) -> ApiResult<Tagged<Json<AliasView>>> {
     let alias = state.directory.alias(&address.0).await?;
     let alias = alias.ok_or_else(|| ApiError::not_found(format!("alias {}", address.0)))?;
     Ok(Tagged::new(&alias, Json(alias.clone().into())))
 }
 
-pub(in crate::http) async fn update(
+pub(crate) async fn update(
     state: Context,
     caller: Caller,
     address: ApiPath<Address>,
@@ -116,7 +113,7 @@ pub(in crate::http) async fn update(
     Ok(Tagged::new(&alias, state.changed(AliasView::from(alias.clone())).await))
 }
 
-pub(in crate::http) async fn delete(
+pub(crate) async fn delete(
     state: Context,
     caller: Caller,
     address: ApiPath<Address>,
@@ -128,7 +125,7 @@ pub(in crate::http) async fn delete(
 
 /// Lists the aliases of the account's domain that deliver to the account. Pages may be short or empty; the
 /// last one has no `next`.
-pub(in crate::http) async fn of_account(
+pub(crate) async fn of_account(
     state: Context,
     address: ApiPath<Address>,
     query: ApiQuery<PageQuery>,
@@ -140,7 +137,7 @@ pub(in crate::http) async fn of_account(
 }
 
 /// Shows where mail goes. An administrator of domains does not see what other local domains do with it.
-pub(in crate::http) async fn resolve(
+pub(crate) async fn resolve(
     state: Context,
     caller: Caller,
     address: ApiPath<Address>,

@@ -15,7 +15,7 @@ use crate::http::error::{ApiResult, InField as _};
 use crate::http::extract::{ApiPath, ApiQuery};
 use crate::http::state::Context;
 
-pub(in crate::http) async fn list(
+pub(crate) async fn list(
     state: Context,
     name: ApiPath<DomainName>,
     query: ApiQuery<PageQuery>,
@@ -25,7 +25,7 @@ pub(in crate::http) async fn list(
     Ok(Json(Page { items: page.items.into_iter().map(Into::into).collect(), next: page.next }))
 }
 
-pub(in crate::http) async fn restore(
+pub(crate) async fn restore(
     state: Context,
     caller: Caller,
     address: ApiPath<Address>,
@@ -41,7 +41,7 @@ pub(in crate::http) async fn restore(
     Ok(state.changed(account::view(&state, &account).await?).await)
 }
 
-pub(in crate::http) async fn purge(
+pub(crate) async fn purge(
     state: Context,
     caller: Caller,
     address: ApiPath<Address>,

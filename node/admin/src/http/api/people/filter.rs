@@ -29,7 +29,7 @@ const LAST_SECOND: i64 = 253_402_300_799;
 
 /// The out-of-office reply, the forwarding and the rules of an account.
 #[derive(Serialize, JsonSchema)]
-pub(in crate::http) struct FilterView {
+pub(crate) struct FilterView {
     /// Whether these settings filter the account's mail. A program that activates another script ends that.
     active: bool,
     /// The out-of-office reply.
@@ -53,7 +53,7 @@ pub(in crate::http) struct FilterView {
 /// An out-of-office reply.
 #[derive(Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(in crate::http) struct NoteView {
+pub(crate) struct NoteView {
     /// Whether the note is sent.
     active: bool,
     /// Subject of the reply; may be empty.
@@ -69,7 +69,7 @@ pub(in crate::http) struct NoteView {
 /// Changes to the filter of an account. An absent field keeps its value.
 #[derive(Default, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
-pub(in crate::http) struct FilterChange {
+pub(crate) struct FilterChange {
     /// The out-of-office reply.
     note: Option<NoteView>,
     /// The forwarding.
@@ -84,10 +84,7 @@ pub(in crate::http) struct FilterChange {
     code: Option<String>,
 }
 
-pub(in crate::http) async fn show(
-    state: Context,
-    address: ApiPath<Address>,
-) -> ApiResult<Tagged<Json<FilterView>>> {
+pub(crate) async fn show(state: Context, address: ApiPath<Address>) -> ApiResult<Tagged<Json<FilterView>>> {
     let account = load_or_404(&state, &address).await?;
     let set = state.directory.script_set(account.id).await?;
     Ok(Tagged::new(&set, Json(view(&state, &account, &set).await?)))
@@ -111,7 +108,7 @@ async fn view(state: &ApiState, account: &Account, set: &ScriptSet) -> ApiResult
     })
 }
 
-pub(in crate::http) async fn update(
+pub(crate) async fn update(
     state: Context,
     caller: Caller,
     address: ApiPath<Address>,

@@ -10,7 +10,7 @@ use crate::http::error::ApiResult;
 use crate::http::extract::{ApiPath, ApiQuery};
 use crate::http::state::Context;
 
-pub(in crate::http) async fn list(
+pub(crate) async fn list(
     state: Context,
     name: ApiPath<DomainName>,
     query: ApiQuery<PageQuery>,

@@ -20,7 +20,7 @@ use crate::http::extract::{ApiJson, ApiPath, ApiQuery};
 use crate::http::reply::{Created, Naming};
 use crate::http::state::Context;
 
-pub(in crate::http) async fn list(
+pub(crate) async fn list(
     state: Context,
     name: ApiPath<DomainName>,
     query: ApiQuery<SearchQuery>,
@@ -39,7 +39,7 @@ pub(in crate::http) async fn list(
 
 /// Lists the groups that the account owns. Only groups in the account's own domain are listed. Pages may be
 /// short or empty; the last one has no `next`.
-pub(in crate::http) async fn of_account(
+pub(crate) async fn of_account(
     state: Context,
     address: ApiPath<Address>,
     query: ApiQuery<PageQuery>,
@@ -51,7 +51,7 @@ pub(in crate::http) async fn of_account(
     Ok(Json(Page { items: own.map(Into::into).collect(), next: page.next }))
 }
 
-pub(in crate::http) async fn create(
+pub(crate) async fn create(
     state: Context,
     caller: Caller,
     given: ApiJson<NewGroupView>,
@@ -60,7 +60,7 @@ pub(in crate::http) async fn create(
     Ok(Naming::one(&group.address.clone(), Created(state.changed(AddressGroupView::from(group)).await)))
 }
 
-pub(in crate::http) async fn show(
+pub(crate) async fn show(
     state: Context,
     address: ApiPath<Address>,
 ) -> ApiResult<Tagged<Json<AddressGroupView>>> {
@@ -68,7 +68,7 @@ pub(in crate::http) async fn show(
     Ok(Tagged::new(&group, Json(group.clone().into())))
 }
 
-pub(in crate::http) async fn update(
+pub(crate) async fn update(
     state: Context,
     caller: Caller,
     address: ApiPath<Address>,
@@ -79,7 +79,7 @@ pub(in crate::http) async fn update(
     Ok(Tagged::new(&group, Json(group.clone().into())))
 }
 
-pub(in crate::http) async fn delete(
+pub(crate) async fn delete(
     state: Context,
     caller: Caller,
     address: ApiPath<Address>,
@@ -89,7 +89,7 @@ pub(in crate::http) async fn delete(
     Ok(state.changed(Empty {}).await)
 }
 
-pub(in crate::http) async fn members(
+pub(crate) async fn members(
     state: Context,
     caller: Caller,
     address: ApiPath<Address>,
@@ -110,7 +110,7 @@ pub(in crate::http) async fn members(
     Ok(Json(Page { items, next: page.next }))
 }
 
-pub(in crate::http) async fn change_members(
+pub(crate) async fn change_members(
     state: Context,
     caller: Caller,
     address: ApiPath<Address>,

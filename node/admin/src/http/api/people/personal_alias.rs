@@ -28,10 +28,7 @@ const SYMBOLS: &[u8] = b"abcdefghjkmnpqrstuvwxyz23456789";
 /// Length of the random part of an address: about 40 bits.
 const RANDOM_SYMBOLS: usize = 8;
 
-pub(in crate::http) async fn list(
-    state: Context,
-    address: ApiPath<Address>,
-) -> ApiResult<Json<PersonalAliasesView>> {
+pub(crate) async fn list(state: Context, address: ApiPath<Address>) -> ApiResult<Json<PersonalAliasesView>> {
     let account = load_or_404(&state, &address).await?;
     let allowed =
         state.directory.domain_by_id(account.domain).await?.map_or(0, |domain| domain.personal_aliases);
@@ -39,7 +36,7 @@ pub(in crate::http) async fn list(
     Ok(Json(PersonalAliasesView { items, allowed }))
 }
 
-pub(in crate::http) async fn create(
+pub(crate) async fn create(
     state: Context,
     address: ApiPath<Address>,
     given: ApiJson<NewPersonalAliasView>,
@@ -72,7 +69,7 @@ fn local_part(name: &str) -> ApiResult<String> {
     Ok(if name.is_empty() { random } else { format!("{}.{random}", name.to_ascii_lowercase()) })
 }
 
-pub(in crate::http) async fn delete(
+pub(crate) async fn delete(
     state: Context,
     path: ApiPath<(Address, Address)>,
 ) -> ApiResult<Json<WithPropagation<Empty>>> {

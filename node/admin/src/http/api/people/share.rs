@@ -18,10 +18,7 @@ use crate::http::state::{ApiState, Context};
 
 const ANYONE: &str = "anyone";
 
-pub(in crate::http) async fn list(
-    state: Context,
-    address: ApiPath<Address>,
-) -> ApiResult<Json<Page<ShareView>>> {
+pub(crate) async fn list(state: Context, address: ApiPath<Address>) -> ApiResult<Json<Page<ShareView>>> {
     let account = load_or_404(&state, &address).await?;
     shares_of(&state, &account).await
 }
@@ -59,7 +56,7 @@ async fn shares_of(state: &ApiState, account: &Account) -> ApiResult<Json<Page<S
     Ok(Json(Page { items, next: None }))
 }
 
-pub(in crate::http) async fn update(
+pub(crate) async fn update(
     state: Context,
     caller: Caller,
     address: ApiPath<Address>,
@@ -170,10 +167,7 @@ async fn grantee_account(
 
 /// Removes deleted accounts and groups from the access control lists. Also rebuilds the index of what is
 /// shared with each user.
-pub(in crate::http) async fn repair(
-    state: Context,
-    address: ApiPath<Address>,
-) -> ApiResult<Json<SharesRepaired>> {
+pub(crate) async fn repair(state: Context, address: ApiPath<Address>) -> ApiResult<Json<SharesRepaired>> {
     let account = load_or_404(&state, &address).await?;
     let lists = state.mail.acls(account.id).await?;
     let grantees: HashSet<Grantee> =

@@ -14,28 +14,25 @@ use crate::http::reply::Lines;
 use crate::http::scim;
 use crate::http::state::Context;
 
-pub(in crate::http) async fn list(state: Context) -> ApiResult<Json<Page<SyncSourceView>>> {
+pub(crate) async fn list(state: Context) -> ApiResult<Json<Page<SyncSourceView>>> {
     Ok(Json(Page { items: state.sync.sources().await?, next: None }))
 }
 
-pub(in crate::http) async fn show(state: Context, name: ApiPath<String>) -> ApiResult<Json<SyncSourceView>> {
+pub(crate) async fn show(state: Context, name: ApiPath<String>) -> ApiResult<Json<SyncSourceView>> {
     Ok(Json(state.sync.source(&name).await?))
 }
 
-pub(in crate::http) async fn run(state: Context, name: ApiPath<String>) -> ApiResult<Json<SyncSourceView>> {
+pub(crate) async fn run(state: Context, name: ApiPath<String>) -> ApiResult<Json<SyncSourceView>> {
     Ok(Json(state.sync.request_run(&name).await?))
 }
 
-pub(in crate::http) async fn preview(
-    state: Context,
-    name: ApiPath<String>,
-) -> ApiResult<Lines<SyncPreviewView>> {
+pub(crate) async fn preview(state: Context, name: ApiPath<String>) -> ApiResult<Lines<SyncPreviewView>> {
     let sync = state.sync.clone();
     sync.source(&name).await?;
     Ok(progress_response(async move |_| Ok(Box::pin(sync.preview(&name)).await?)))
 }
 
-pub(in crate::http) async fn approve(
+pub(crate) async fn approve(
     state: Context,
     author: Author,
     name: ApiPath<String>,
@@ -54,12 +51,12 @@ pub(in crate::http) async fn approve(
     Ok(Json(state.sync.approve(&name.0, &given.0.plan).await.in_field("plan")?))
 }
 
-pub(in crate::http) async fn forget(state: Context, name: ApiPath<String>) -> ApiResult<Json<Empty>> {
+pub(crate) async fn forget(state: Context, name: ApiPath<String>) -> ApiResult<Json<Empty>> {
     state.sync.forget(&name).await?;
     Ok(Json(Empty {}))
 }
 
-pub(in crate::http) async fn release(state: Context, address: ApiPath<Address>) -> ApiResult<Json<Empty>> {
+pub(crate) async fn release(state: Context, address: ApiPath<Address>) -> ApiResult<Json<Empty>> {
     let account = load_or_404(&state, &address).await?;
     state.directory.release(Linked::Account(account.id)).await?;
     Ok(Json(Empty {}))

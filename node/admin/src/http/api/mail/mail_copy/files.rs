@@ -30,7 +30,7 @@ const UPLOAD_EXPANSION: usize = 4;
 const ITEM_OCTETS: usize = 512;
 
 /// Imports the messages that end in the uploaded parts of files.
-pub(in crate::http) async fn import(
+pub(crate) async fn import(
     state: Context,
     author: Author,
     address: ApiPath<Address>,

@@ -16,7 +16,7 @@ use crate::http::state::Context;
 use crate::mail_imports::{ImportError, logins};
 
 /// Copies the new messages of an account on another server.
-pub(in crate::http) async fn import(
+pub(crate) async fn import(
     state: Context,
     caller: Caller,
     address: ApiPath<Address>,

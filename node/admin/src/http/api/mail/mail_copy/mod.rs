@@ -3,7 +3,7 @@
 //!
 //! Reading order: `report`, `job` (runs an import), then the handlers `files` and `imap`.
 
-pub(in crate::http) mod files;
-pub(in crate::http) mod imap;
+pub(crate) mod files;
+pub(crate) mod imap;
 mod job;
 mod report;
