@@ -52,6 +52,7 @@ const UNFILLED: &[(Filled, &str, &[&str])] = &[
             "DOMAIN_MOVE_REPORTS",
         ],
     ),
+    (NEVER, "it takes LDAP or SQL", &["EXTERNAL_DOMAINS"]),
     (NEVER, "it takes a witness", &["NAMED_STANDBYS"]),
     (
         NEVER,

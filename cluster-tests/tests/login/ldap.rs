@@ -4,6 +4,7 @@ use std::process::Command;
 use std::time::Instant;
 
 use serde_json::{Value, json};
+use sterna_cluster_tests::admin_api::ApiCaller;
 use sterna_cluster_tests::host::wait_for;
 use sterna_cluster_tests::line_client::LineClient;
 use sterna_cluster_tests::openldap::{BASE, OpenLdap, READER, READER_PASSWORD};
@@ -123,6 +124,81 @@ fn ldap_directory_is_added_and_removed_without_restart() {
     for output in [set.stdout, set.stderr, unset.stdout, unset.stderr, server.log()] {
         assert!(!output.contains(READER_PASSWORD), "{output}");
     }
+}
+
+/// Creates an app password, and returns it.
+fn add_app_password(server: &TestServer, name: &str) -> String {
+    let path = format!("/accounts/{}/app-passwords", address(name));
+    let reply = ApiCaller::token(server).ok("POST", &path, &json!({ "name": "phone" }));
+    reply["password"].as_str().expect("a password").to_owned()
+}
+
+#[test]
+fn removed_directory_revives_no_credential() {
+    require!(needs::program("slapd"));
+    let ldap = OpenLdap::start(&address("ann"), "ldap word");
+    let server = TestServer::start(&[]);
+    let admin = ApiCaller::token(&server);
+    let [ann, leaver] = ["ann", "leaver"].map(|name| {
+        server.cli(&["account", "add", &address(name), "--no-password"]);
+        add_app_password(&server, name)
+    });
+    server.cli(&["account", "role", &address("leaver"), "--whole-server"]);
+    let token =
+        admin.ok("POST", &format!("/accounts/{}/tokens", address("leaver")), &json!({ "name": "script" }));
+    let token = format!("Authorization: Bearer {}\r\n", token["token"].as_str().expect("a token"));
+    let table = json!({
+        "servers": [ldap.url()], "tls": "off", "search_base": BASE, "search_filter": "(mail={address})",
+        "search_login": READER, "search_password": READER_PASSWORD,
+    });
+    admin.ok("PATCH", "/config", &json!({ "set": { "login.ldap": [table] } }));
+    let await_login = |name: &str, password: &str, expected: &str| {
+        wait_for(expected, || log_in(&server, name, password).contains(expected).then_some(()));
+    };
+    await_login("ann", "ldap word", "t OK");
+    let browser = ApiCaller::log_in_with(&server, &address("ann"), "ldap word");
+    let status = |caller: &ApiCaller| caller.call("GET", "/session", &Value::Null).0;
+
+    // The leaver has tried nothing while the directory was in use.
+    server.cli(&["config", "unset", "login.ldap"]);
+    await_login("ann", "ldap word", "AUTHENTICATIONFAILED");
+    assert!(log_in(&server, "leaver", &leaver).contains("UNAVAILABLE"));
+    assert_eq!([status(&ApiCaller::with_credentials(&server, token)), status(&browser)], [503, 401]);
+
+    server.cli(&["config", "rollback"]);
+    await_login("ann", &ann, "t OK");
+    assert_eq!(status(&browser), 200);
+    assert!(log_in(&server, "leaver", &leaver).starts_with("t NO"));
+
+    server.cli(&["config", "unset", "login.ldap"]);
+    await_login("ann", &ann, "UNAVAILABLE");
+    let later =
+        || log_in(&server, "ann", &add_app_password(&server, "ann")).starts_with("t OK").then_some(());
+    wait_for("a login with a new app password", later);
+    server.cli(&["account", "password", &address("ann"), "--generate"]);
+    assert!(log_in(&server, "ann", &ann).starts_with("t OK"));
+    assert!(log_in(&server, "leaver", &leaver).contains("UNAVAILABLE"));
+}
+
+#[test]
+fn leaver_regains_nothing_by_move_or_restart() {
+    require!(needs::program("slapd"));
+    let ldap = OpenLdap::start(&address("other"), "ldap word");
+    let mut server = start_searching(&ldap, "domains = [\"example.test\"]");
+    server.cli(&["domain", "add", "archive.test"]);
+    server.cli(&["account", "add", &address("moved"), "--no-password"]);
+    let [ann, _] = ["ann", "moved"].map(|name| add_app_password(&server, name));
+    server.cli(&["account", "rename", &address("moved"), "moved@archive.test"]);
+    assert_eq!(
+        ApiCaller::token(&server).get("/accounts/moved@archive.test/app-passwords")["items"],
+        json!([])
+    );
+
+    server.restart_with("domains = [\"example.test\"]", "domains = [\"archive.test\"]");
+    assert!(log_in(&server, "ann", &ann).contains("UNAVAILABLE"));
+    server.cli(&["domain", "add", "plain.test"]);
+    server.cli(&["account", "rename", &address("ann"), "ann@plain.test"]);
+    assert_eq!(ApiCaller::token(&server).get("/accounts/ann@plain.test/app-passwords")["items"], json!([]));
 }
 
 #[test]

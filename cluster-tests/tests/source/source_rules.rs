@@ -196,6 +196,7 @@ const WALL_CLOCK: &[(&str, &str)] = &[
     ),
     ("storage/directory/src/accounts/tenure.rs", "a date that is compared with those of earlier releases"),
     ("storage/directory/src/access/login_dates.rs", "validity of sessions and roles; can only shorten it"),
+    ("storage/directory/src/access/external_domains.rs", "a date that is compared with those of credentials"),
     ("storage/directory/src/model/role.rs", "validity of a role from an identity provider"),
     ("gateway/login/src/authenticator/console_login.rs", "validity of a role from an identity provider"),
     ("node/operations/src/webhooks/owner.rs", "validity of tokens"),

@@ -1,12 +1,13 @@
 //! Passwords that are kept outside of Sterna: in LDAP directories and SQL databases. Sterna never changes
 //! them.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
 use sterna_gateway_net::TlsError;
-use sterna_storage_directory::{Account, Directory};
+use sterna_storage_directory::{ALL_DOMAINS, Account, Directory};
 use sterna_storage_types::{Cache, DomainName, Secret};
 
 use super::ldap::{Attempt, LdapAnswer, LdapConfig, LdapDirectory};
@@ -75,6 +76,17 @@ impl ExternalDirectories {
         &self.0
     }
 
+    /// Returns the names of the domains that have a directory.
+    pub(super) fn domain_names(&self) -> BTreeSet<String> {
+        let all = self.0.iter().any(|source| source.domains().is_empty()).then(|| ALL_DOMAINS.to_owned());
+        self.0
+            .iter()
+            .flat_map(|source| source.domains())
+            .map(|name| name.as_str().to_owned())
+            .chain(all)
+            .collect()
+    }
+
     /// Returns the directory that checks passwords for this domain.
     pub(super) fn source_of(&self, domain: &DomainName) -> Option<&Arc<Source>> {
         self.0.iter().find(|source| source.serves(domain))
@@ -106,12 +118,15 @@ impl Source {
     }
 
     /// An empty list of domains includes all domains.
-    fn serves(&self, domain: &DomainName) -> bool {
-        let domains = match &self.backend {
+    fn domains(&self) -> &[DomainName] {
+        match &self.backend {
             Backend::Ldap(ldap) => &ldap.config().domains,
             Backend::Sql(sql) => &sql.config().domains,
-        };
-        domains.is_empty() || domains.contains(domain)
+        }
+    }
+
+    fn serves(&self, domain: &DomainName) -> bool {
+        self.domains().is_empty() || self.domains().contains(domain)
     }
 
     /// Makes the next [`Self::has_user`] ask the directory again.

@@ -40,6 +40,7 @@ pub(crate) fn authenticator(
     drain.spawn(authenticator.clone().follow_scram_keys(drain.clone()));
     if !is_backup {
         drain.spawn_until_shutdown(authenticator.clone().follow_external_users());
+        drain.spawn_until_shutdown(authenticator.clone().record_external_domains());
     }
     Ok(authenticator)
 }

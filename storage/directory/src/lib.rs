@@ -59,6 +59,7 @@ mod tests;
 
 pub use access::admin_role::AdminRoleReader;
 pub use access::app_password::{AppPassword, Restrictions};
+pub use access::external_domains::ALL_DOMAINS;
 pub use access::recovery::{RecoveryAddress, ResetLink};
 pub use access::restored::end_restored_sessions;
 pub use access::second_factor::{CodeMatch, CodeResult, SecondFactor};

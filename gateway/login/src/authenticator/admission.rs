@@ -68,16 +68,28 @@ impl Authenticator {
         source: IpAddr,
     ) -> Result<(Arc<Account>, Credential), LoginError> {
         app_password::check_restrictions(account, password, protocol)?;
-        self.check_external_user(account).await?;
+        self.check_external_user(account, password.created).await?;
         self.note_external_login(account);
         self.admit(account, Credential::AppPassword(password.id), password.restrictions.expires, source).await
     }
 
     /// Fails with [`LoginError::Disabled`] if the account has its password in LDAP or SQL, and the user was
-    /// removed or disabled there. Call this for a credential that works without that password.
-    pub async fn check_external_user(&self, account: &Account) -> Result<(), LoginError> {
+    /// removed or disabled there. Call this for a credential that works without that password, with the time of its
+    /// creation. A directory that was removed since then counts as one that does not answer.
+    pub async fn check_external_user(&self, account: &Account, created: Timestamp) -> Result<(), LoginError> {
+        if account.password_hash.is_some() {
+            return Ok(());
+        }
         let settings = self.shared.settings();
-        let Some(source) = settings.external.password_source(account) else { return Ok(()) };
+        let domain = account.address.domain();
+        let Some(source) = settings.external.source_of(domain) else {
+            if !self.shared.directory.was_external_since(domain, created).await.map_err(unavailable)? {
+                return Ok(());
+            }
+            // Meaning: see [removing a directory](docs/admin/external-logins.md#removing-a-directory).
+            tracing::info!(account = %account.address, "credential refused, its LDAP or SQL is no longer configured");
+            return Err(LoginError::Unavailable);
+        };
         match Box::pin(source.has_user(&self.shared.directory, account)).await {
             Some(true) => Ok(()),
             Some(false) => {

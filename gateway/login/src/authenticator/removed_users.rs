@@ -52,6 +52,23 @@ impl Authenticator {
         }
     }
 
+    /// Keeps the directory's record of the domains with LDAP or SQL in step with the settings, for ever. It repeats that
+    /// without a change too, because a node with other settings may have written the record and left.
+    pub async fn record_external_domains(self) {
+        let mut changes = self.shared.settings.subscribe();
+        loop {
+            let names = changes.borrow_and_update().external.domain_names();
+            let interval = match self.shared.directory.set_external_domains(&names).await {
+                Ok(()) => EXTERNAL_USER_CHECK_INTERVAL,
+                Err(error) => {
+                    tracing::debug!(%error, "cannot record the domains with LDAP or SQL");
+                    Duration::from_secs(5)
+                }
+            };
+            let _ = tokio::time::timeout(interval, changes.changed()).await;
+        }
+    }
+
     /// Runs one round of [`Self::follow_external_users`] now.
     pub async fn end_sessions_of_removed_users(&self) {
         let settings = self.shared.settings();
@@ -63,7 +80,8 @@ impl Authenticator {
     /// not watch yet. It looks up a refused one again after `EXTERNAL_USER_TTL`, for one request. Only the regular
     /// check ends sessions.
     pub async fn admit_stored_session(&self, account: &Account) -> bool {
-        let Some(source) = self.watched_source(account) else { return true };
+        // Without a stored password, the session is from a directory that has been removed.
+        let Some(source) = self.watched_source(account) else { return account.password_hash.is_some() };
         let was_refused = match self.shared.watched_users.lock().get_mut(&account.id) {
             None => false,
             Some(watched) if watched.domain != *account.address.domain() => {

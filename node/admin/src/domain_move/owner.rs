@@ -4,7 +4,7 @@
 use sterna_node_operations::webhooks::Owners;
 use sterna_storage_auxiliary::domain_moves::MoveOwner;
 use sterna_storage_directory::AdminRole;
-use sterna_storage_types::{DomainId, Result};
+use sterna_storage_types::{DomainId, Result, Timestamp};
 
 use crate::mail_imports::ImportState;
 
@@ -18,7 +18,9 @@ pub(crate) async fn role(
         return Ok(Some(AdminRole { server: true, mail_access: true, ..AdminRole::default() }));
     };
     let owners = Owners { directory: state.directory.clone(), authenticator: state.authenticator.clone() };
-    let Ok(present) = owners.role(owner.account, &owner.ownership, Some(domain)).await? else {
+    let Ok(present) =
+        owners.role(owner.account, &owner.ownership, Some(domain), Timestamp::from_millis(0)).await?
+    else {
         return Ok(None);
     };
     let domains = owner.domains.iter().copied().collect();

@@ -36,7 +36,7 @@ pub(super) async fn find(state: &ApiState, text: &str) -> ApiResult<Option<Signe
     if !token.is_valid(now) {
         return Err(ApiError::forbidden("the token has lost all its rights: create a new one"));
     }
-    match state.authenticator.check_external_user(&account).await {
+    match state.authenticator.check_external_user(&account, token.created).await {
         Ok(()) => {}
         Err(error @ LoginError::Unavailable) => return Err(ApiError::unavailable(error.to_string())),
         Err(_) => return Ok(None),

@@ -27,15 +27,17 @@ impl Owners {
         let of_earlier_release =
             Ownership { tenure: Tenure::at(webhook.created), grant: 0, provider: None, token: None };
         let ownership = webhook.ownership.as_ref().unwrap_or(&of_earlier_release);
-        Ok(self.role(owner, ownership, webhook.id.domain()).await?.err())
+        Ok(self.role(owner, ownership, webhook.id.domain(), webhook.created).await?.err())
     }
 
-    /// Returns the present role of an owner, or why its right to `scope` has paused or ended.
+    /// Returns the present role of an owner, or why its right to `scope` has paused or ended. `created` is when the
+    /// object was created, or any earlier time.
     pub async fn role(
         &self,
         owner: AccountId,
         ownership: &Ownership,
         scope: Option<DomainId>,
+        mut created: Timestamp,
     ) -> Result<Result<AdminRole, &'static str>> {
         let Ownership { tenure, grant, provider, token } = ownership;
         let Some((account, domain)) = self.directory.account_with_domain(owner).await?.found else {
@@ -46,14 +48,11 @@ impl Owners {
             Standing::Paused => return Ok(Err(PAUSED)),
             Standing::Ended => return Ok(Err(ENDED)),
         }
-        if let Some(id) = *token
-            && self
-                .directory
-                .api_token(owner, id)
-                .await?
-                .is_none_or(|token| token.expires <= Timestamp::now())
-        {
-            return Ok(Err(ENDED));
+        if let Some(id) = *token {
+            match self.directory.api_token(owner, id).await? {
+                Some(token) if token.expires > Timestamp::now() => created = token.created,
+                _ => return Ok(Err(ENDED)),
+            }
         }
         let parts = self.directory.admin_role_parts(owner).await?;
         if parts.grant(scope) != Some(*grant) {
@@ -63,7 +62,7 @@ impl Owners {
         if !role.administers(scope) {
             return Ok(Err(UNCONFIRMED));
         }
-        Ok(match self.authenticator.check_external_user(&account).await {
+        Ok(match self.authenticator.check_external_user(&account, created).await {
             Ok(()) => Ok(role),
             Err(LoginError::Unavailable) => Err(UNKNOWN),
             Err(_) => Err(PAUSED),

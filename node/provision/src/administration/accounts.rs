@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use sterna_gateway_login::LoginError;
 use sterna_node_api::NewAccountView;
 use sterna_storage_directory::{
     Account, AdminRole, NewAccount, PasswordOrigin, Placement, Precondition, Reference, ReferenceKind,
@@ -11,7 +12,7 @@ use sterna_storage_mail::mailstore::AccountAfterLoss;
 use sterna_storage_types::{AccountId, Address, DomainName, Error, Result, Secret, boxed};
 
 use super::actor::Actor;
-use super::error::{AdminError, AdminResult, InField as _};
+use super::error::{AdminError, AdminResult, Cause, InField as _};
 use super::passwords::check_hash;
 use super::services::Administration;
 use crate::account_mail::{exceeds_domain_quota, settle};
@@ -97,6 +98,7 @@ impl Administration {
         self.check_domain(actor, new.domain()).await.in_field("address")?;
         self.check_domain(actor, old.domain()).await?;
         let mut lost = Vec::new();
+        let mut must_revoke = false;
         // The directory reports an account that does not exist.
         if self.directory.account_by_address(old).await?.is_some() {
             let account = self.account_to_change(actor, old).await?;
@@ -106,11 +108,15 @@ impl Administration {
                 self.check_move_loss(actor, &account, new.domain()).await?;
                 self.check_domain_quota(account.id, new.domain()).await?;
                 lost = self.places_lost_by_move(&account, new.domain()).await?;
+                must_revoke = self.would_revive_credentials(&account, new.domain()).await?;
             }
         }
         let directory = self.directory.only_if(precondition);
         let account = directory.rename_account(old, new).await.in_field("address")?;
         tracing::info!(account = %account.address, %old, "account renamed");
+        if must_revoke {
+            self.directory.revoke_credentials(account.id, None).await?;
+        }
         let references = match self.directory.domain(old.domain()).await? {
             Some(left) if left.id != account.domain => {
                 settle(&self.directory, &self.mail, account.id, &account.address).await;
@@ -119,6 +125,26 @@ impl Administration {
             _ => Ok(Vec::new()),
         };
         Ok(ReferencedAccount { account, references })
+    }
+
+    /// Returns whether LDAP or SQL, or its removal, keeps credentials of the account from working, and would not in
+    /// the domain `to`. Fails if its directory does not answer.
+    async fn would_revive_credentials(&self, account: &Account, to: &DomainName) -> AdminResult<bool> {
+        if account.password_hash.is_some() || account.shared || self.authenticator.has_external_passwords(to)
+        {
+            return Ok(false);
+        }
+        if self.authenticator.has_external_password(account) {
+            return match self.authenticator.check_external_user(account, account.created).await {
+                Err(error @ LoginError::Unavailable) => Err(Cause::Unavailable(error.to_string()).into()),
+                checked => Ok(checked.is_err()),
+            };
+        }
+        let passwords = self.directory.app_passwords(account.id).await?;
+        let tokens = self.directory.api_tokens(account.id).await?;
+        let created = passwords.iter().map(|one| one.created).chain(tokens.iter().map(|one| one.created));
+        let Some(oldest) = created.min() else { return Ok(false) };
+        Ok(self.directory.was_external_since(account.address.domain(), oldest).await?)
     }
 
     /// Returns the places in groups that end if the account moves to this domain.

@@ -91,14 +91,16 @@ impl Administration {
     /// is gone from LDAP or SQL.
     async fn check_may_grant(&self, actor: Actor<'_>) -> AdminResult<()> {
         let Some(acting) = actor.acting() else { return Ok(()) };
-        if actor.is_api_token() {
+        let Some(session) = acting.session else {
             return Err(AdminError::forbidden(
                 "a token cannot grant a role: log in, or use the command line",
             ));
-        }
-        self.authenticator.check_external_user(acting.account).await.map_err(|error| match error {
-            LoginError::Unavailable => Cause::Unavailable(error.to_string()),
-            _ => Cause::Forbidden(error.to_string()),
+        };
+        self.authenticator.check_external_user(acting.account, session.created).await.map_err(|error| {
+            match error {
+                LoginError::Unavailable => Cause::Unavailable(error.to_string()),
+                _ => Cause::Forbidden(error.to_string()),
+            }
         })?;
         actor.check_confirmed()
     }

@@ -3,6 +3,7 @@
 pub(crate) mod admin_role;
 pub(crate) mod api_token;
 pub(crate) mod app_password;
+pub(crate) mod external_domains;
 mod login_dates;
 pub(crate) mod login_link;
 pub(crate) mod password_hint;

@@ -123,6 +123,16 @@ impl Record for ApiToken {
 }
 
 #[derive(Serialize, Deserialize)]
+pub(crate) struct ExternalDomainRecord {
+    /// When a node found that LDAP or SQL no longer serves the domain, by the wall clock.
+    pub(crate) ended: Option<Timestamp>,
+}
+
+impl Record for ExternalDomainRecord {
+    const VERSION: u8 = 1;
+}
+
+#[derive(Serialize, Deserialize)]
 pub(crate) struct PasswordLinkRecord {
     /// Hash of the secret, and of the state of the account on which the link depends.
     pub(crate) fingerprint: [u8; 32],

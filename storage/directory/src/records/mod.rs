@@ -19,8 +19,8 @@ pub use address::LeftAddress;
 pub(crate) use address::{AddressRecord, NameRecord, PersonalAliasRecord};
 pub use credential::{ApiToken, SingleSignOn};
 pub(crate) use credential::{
-    AppPasswordRecord, FACTOR_MARK, LinkCreator, PasswordLinkRecord, RecoveryRecord, SecondFactorRecord,
-    WebSessionRecord, factor_context,
+    AppPasswordRecord, ExternalDomainRecord, FACTOR_MARK, LinkCreator, PasswordLinkRecord, RecoveryRecord,
+    SecondFactorRecord, WebSessionRecord, factor_context,
 };
 pub use deleted::LastAccess;
 pub(crate) use deleted::{Digest, FactorState, Fate, FormerGroup, FormerPlace, LastPlace};

@@ -3,15 +3,15 @@
 use bytes::Bytes;
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::table::facts::existence;
-use sterna_storage_kv::table::{Fates, Sealed};
+use sterna_storage_kv::table::{Fates, Sealed, Text, presets};
 use sterna_storage_kv::{fates, tables};
 use sterna_storage_types::{AccountId, Result, boxed};
 
 use super::accounts::ACCOUNTS;
 use super::facts;
 use crate::records::{
-    AdminRoleRecord, ApiToken, AppPasswordRecord, PasswordLinkRecord, RecoveryRecord, SecondFactorRecord,
-    WebSessionRecord,
+    AdminRoleRecord, ApiToken, AppPasswordRecord, ExternalDomainRecord, PasswordLinkRecord, RecoveryRecord,
+    SecondFactorRecord, WebSessionRecord,
 };
 
 /// What the deletion of an account takes away for good (invariant I13).
@@ -78,6 +78,13 @@ tables! {
         backup: Copied, migration: Copied, restore: By("Directory::recreate_account"),
         merge: Applied(facts::second_factor), deletion: Cleared, undelete: Kept, rename: Kept,
         export: Dropped("it is a secret"), rotation: Resealed(reseal_second_factor),
+    }
+    /// The domains whose passwords LDAP or SQL checks, or has checked. They are named as in the settings, and need not exist.
+    pub(crate) EXTERNAL_DOMAINS: ExternalDomainRecord {
+        key: [b"d2", name: Text],
+        database: Config, stripe: Subspace, owner: Installation,
+        merge: Dropped("the nodes of each region record their own settings"),
+        ..presets::INTERNAL
     }
 }
 
