@@ -197,6 +197,7 @@ const WALL_CLOCK: &[(&str, &str)] = &[
     ("storage/directory/src/accounts/tenure.rs", "a date that is compared with those of earlier releases"),
     ("storage/directory/src/access/login_dates.rs", "validity of sessions and roles; can only shorten it"),
     ("storage/directory/src/access/external_domains.rs", "a date that is compared with those of credentials"),
+    ("storage/directory/src/access/password_link.rs", "validity of tokens"),
     ("storage/directory/src/model/role.rs", "validity of a role from an identity provider"),
     ("gateway/login/src/authenticator/console_login.rs", "validity of a role from an identity provider"),
     ("node/operations/src/webhooks/owner.rs", "validity of tokens"),
@@ -268,7 +269,7 @@ const WALL_CLOCK: &[(&str, &str)] = &[
     ("node/admin/src/http/api/access/app_password.rs", "when a password was created, for display"),
     ("node/provision/src/administration/account_change.rs", "temporary passwords"),
     ("node/provision/src/administration/actor.rs", "confirmations of sessions, which expire"),
-    ("node/admin/src/http/api/access/password_link.rs", "when a link expires, for display"),
+    ("node/admin/src/http/caller.rs", "when a link expires, for display; validity of join tokens"),
     ("gateway/net/src/dns/update.rs", "signatures of DNS updates, which contain the time"),
     ("node/operations/src/acme/", "certificates"),
     (

@@ -176,3 +176,21 @@ fn link_ends_with_right_of_its_creator() {
     let (status, page) = open(&link);
     assert!(status == 403 && page.contains("has lost that right"), "{page}");
 }
+
+#[test]
+fn link_ends_with_its_token() {
+    let (server, admin) = customers::start();
+    admin.ok("PUT", &format!("/accounts/{BOSS}/role"), &json!({ "domains": [DOMAIN], "mail_access": true }));
+    let new = json!({ "name": "script", "mail_access": true, "days": 1 });
+    let tokens = format!("/accounts/{BOSS}/tokens");
+    let token = admin.ok("POST", &tokens, &new);
+    let text = |value: &Value| value.as_str().expect("a text").to_owned();
+    let script =
+        ApiCaller::with_credentials(&server, format!("Authorization: Bearer {}\r\n", text(&token["token"])));
+    let link = script.ok("POST", &format!("/accounts/{ANN}/password-link"), NONE);
+    let path = text(&link["path"]);
+    assert_eq!(server.get(Service::Http, &path).expect("a page").0, 200);
+    admin.ok("DELETE", &format!("{tokens}/{}", text(&token["id"])), NONE);
+    assert_eq!(submit(&server, &path, FORM), 403);
+    assert_eq!(link["expires"], token["expires"]);
+}

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::sync::Arc;
+use std::time::Duration;
 
 use axum::extract::FromRequestParts;
 use axum::http::request::Parts;
@@ -168,6 +169,20 @@ impl Caller {
             Proof::Password { session, .. } => Some(&**session),
             Proof::Token { .. } => None,
         }
+    }
+
+    /// Returns the id and the expiry of the API token, if the request has one.
+    pub(in crate::http) fn api_token(&self) -> Option<([u8; 16], Timestamp)> {
+        match self.signed_in()?.proof {
+            Proof::Password { .. } => None,
+            Proof::Token { id, expires, .. } => Some((id, expires)),
+        }
+    }
+
+    /// Returns when something expires that the caller creates now. It does not outlast the caller's API token.
+    pub(in crate::http) fn expiry(&self, lifetime: Duration) -> Timestamp {
+        let wanted = Timestamp::now().plus(lifetime);
+        self.api_token().map_or(wanted, |(_, expires)| expires.min(wanted))
     }
 
     /// Fails unless the caller may administer the domain `name`.

@@ -144,7 +144,7 @@ async fn password_link_expires_by_store_clock() {
     let folder = tempfile::tempdir().expect("a folder");
     let stores = Stores::in_memory(folder.path()).await;
     let ann = create_ann(&stores).await;
-    let secret = stores.directory.create_password_link(&ann, None, HOUR).await.expect("made");
+    let secret = stores.directory.create_password_link(&ann, None, None, HOUR).await.expect("made");
     let check = || stores.directory.account_of_password_link(ann.id, secret.expose());
     check().await.expect("valid");
     stores.directory_db.advance_clock(2 * HOUR).await.expect("advanced");

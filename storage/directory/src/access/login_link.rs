@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use sterna_storage_types::{AccountId, Result, Secret, boxed};
 
-use super::password_link::check_link_at;
+use super::password_link::{LinkOrigin, check_link_at};
 use crate::model::Account;
 use crate::store::Directory;
 use crate::tables::LOGIN_LINKS;
@@ -14,7 +14,7 @@ use crate::tables::LOGIN_LINKS;
 impl Directory {
     /// Replaces the login link of an account, and returns the new link's secret.
     pub async fn create_login_link(&self, account: &Account, lifetime: Duration) -> Result<Secret<[u8; 32]>> {
-        self.create_link(LOGIN_LINKS.key(account.id), account, None, lifetime).await
+        self.create_link(LOGIN_LINKS.key(account.id), account, LinkOrigin::default(), lifetime).await
     }
 
     /// Deletes the login link of an account. Fails with `NotFound` unless the link is valid.

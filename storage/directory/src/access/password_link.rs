@@ -1,13 +1,14 @@
 //! Links with which users set their password. An account has at most one link. It ends when the password
 //! changes, so it works once, and with every other change that ends all sessions of the account. It works
-//! only while the account that has created it keeps its rights (invariant I13).
+//! only while the account that has created it keeps its rights, and the API token that it has used is valid
+//! (invariant I13).
 
 use std::time::Duration;
 
 use bytes::Bytes;
 use sterna_storage_kv::Transaction;
 use sterna_storage_kv::record::Record;
-use sterna_storage_types::{AccountId, Error, Result, Secret, boxed};
+use sterna_storage_types::{AccountId, Error, Result, Secret, Timestamp, boxed};
 
 use crate::accounts::given_password::end_with_password;
 use crate::accounts::revocation::change_and_end_sessions;
@@ -15,7 +16,14 @@ use crate::accounts::tenure::{Standing, Tenure};
 use crate::model::{Account, Domain, PasswordOrigin, RoleParts, ScramKeys};
 use crate::records::{LinkCreator, PasswordLinkRecord, decode_parts};
 use crate::store::Directory;
-use crate::tables::{ACCOUNTS, ADMIN_ROLES, DOMAINS, PASSWORD_LINKS, RECOVERY_ADDRESSES};
+use crate::tables::{ACCOUNTS, ADMIN_ROLES, API_TOKEN_HASHES, DOMAINS, PASSWORD_LINKS, RECOVERY_ADDRESSES};
+
+/// The rights on which a link depends. The default is the admin token's, which never end.
+#[derive(Default, Clone, Copy)]
+pub(crate) struct LinkOrigin {
+    creator: Option<LinkCreator>,
+    token: Option<[u8; 16]>,
+}
 
 /// Hashes the secret of a link together with the state of the account on which the link depends.
 pub(super) fn fingerprint(account: &Account, secret: &[u8; 32]) -> blake3::Hash {
@@ -28,10 +36,12 @@ pub(super) fn fingerprint(account: &Account, secret: &[u8; 32]) -> blake3::Hash 
 #[boxed]
 impl Directory {
     /// Replaces the link of an account, and returns the new link's secret. `creator` is `None` for the admin token.
+    /// `token` is the id of the creator's API token, if it uses one.
     pub async fn create_password_link(
         &self,
         account: &Account,
         creator: Option<&Account>,
+        token: Option<[u8; 16]>,
         lifetime: Duration,
     ) -> Result<Secret<[u8; 32]>> {
         let creator = match creator {
@@ -42,7 +52,8 @@ impl Directory {
             }),
             None => None,
         };
-        self.create_link(PASSWORD_LINKS.key(account.id), account, creator, lifetime).await
+        self.create_link(PASSWORD_LINKS.key(account.id), account, LinkOrigin { creator, token }, lifetime)
+            .await
     }
 
     /// Stores a link of the account under `key`, and returns its secret.
@@ -50,9 +61,10 @@ impl Directory {
         &self,
         key: Bytes,
         account: &Account,
-        creator: Option<LinkCreator>,
+        origin: LinkOrigin,
         lifetime: Duration,
     ) -> Result<Secret<[u8; 32]>> {
+        let LinkOrigin { creator, token } = origin;
         let secret = Secret::new(rand::random::<[u8; 32]>());
         let write = self.shared.database.run_idempotent(async |tx| {
             let current =
@@ -63,7 +75,8 @@ impl Directory {
                 return Err(Error::Invalid("a suspended account or a shared mailbox cannot log in".into()));
             }
             let fingerprint = *fingerprint(&current, secret.expose()).as_bytes();
-            let record = PasswordLinkRecord { fingerprint, due: tx.now().await?.plus(lifetime), creator };
+            let record =
+                PasswordLinkRecord { fingerprint, due: tx.now().await?.plus(lifetime), creator, token };
             tx.set(key.clone(), record.encode());
             Ok(())
         });
@@ -166,6 +179,12 @@ async fn creator_keeps_rights(
 ) -> Result<bool> {
     let Some(creator) = link.creator else { return Ok(true) };
     let Some(holder) = account_in(tx, AccountId(creator.account)).await? else { return Ok(false) };
+    if let Some(id) = link.token {
+        let token = API_TOKEN_HASHES.at(holder.id, id).get(tx).await?;
+        if !token.is_some_and(|token| token.is_valid(Timestamp::now())) {
+            return Ok(false);
+        }
+    }
     let domain = DOMAINS.at(holder.domain).get(tx).await?.map(Domain::from);
     let role = role_in(tx, holder.id).await?;
     // The term does not show a right that was lost while the request for the link was under way.

@@ -141,6 +141,9 @@ pub(crate) struct PasswordLinkRecord {
     /// The account that has created the link. The admin token and earlier releases store none.
     #[serde(default)]
     pub(crate) creator: Option<LinkCreator>,
+    /// Id of the creator's API token, if it has used one.
+    #[serde(default)]
+    pub(crate) token: Option<[u8; 16]>,
 }
 
 /// The account that has created a link, as it was then. This struct is stored inside a record, so it must not change.

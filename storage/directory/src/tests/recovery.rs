@@ -22,7 +22,7 @@ async fn reset_links_are_limited_and_expire() {
     assert_eq!(directory.confirm_recovery_address(ann.id, &CODE).await.expect("stored"), Some(home));
 
     let of_administrator =
-        directory.create_password_link(&ann, None, Duration::from_hours(99)).await.expect("stored");
+        directory.create_password_link(&ann, None, None, Duration::from_hours(99)).await.expect("stored");
     let first = create().await.expect("a link");
     create().await.expect("a link");
     let third = create().await.expect("a link");
@@ -73,7 +73,8 @@ async fn restore_ends_links_that_set_passwords() {
     directory.start_recovery_address(&ann, &address("ann@home.example"), &CODE).await.expect("stored");
     directory.confirm_recovery_address(ann.id, &CODE).await.expect("stored");
     let reset = directory.create_reset_link(ann.id).await.expect("reads").expect("a link").secret;
-    let given = directory.create_password_link(&ann, None, Duration::from_hours(1)).await.expect("stored");
+    let given =
+        directory.create_password_link(&ann, None, None, Duration::from_hours(1)).await.expect("stored");
     let are_valid = async || {
         [
             directory.account_of_reset_link(ann.id, reset.expose()).await.is_ok(),

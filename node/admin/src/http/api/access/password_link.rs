@@ -11,7 +11,7 @@ use sterna_node_api::{
 };
 use sterna_node_operations::audit_log::RecordedChange;
 use sterna_storage_directory::Account;
-use sterna_storage_types::{AccountId, Address, DomainName, Error, Timestamp};
+use sterna_storage_types::{AccountId, Address, DomainName, Error};
 
 use crate::http::api::account::load_or_404;
 use crate::http::author::Author;
@@ -139,11 +139,12 @@ pub(in crate::http) async fn domain_logins(
 
 async fn new_link(state: &ApiState, caller: &Caller, account: &Account) -> ApiResult<PasswordLinkView> {
     let creator = caller.signed_in().map(|signed_in| &*signed_in.account);
-    let secret = state.directory.create_password_link(account, creator, LINK_LIFETIME).await?;
+    let token = caller.api_token().map(|(id, _)| id);
+    let secret = state.directory.create_password_link(account, creator, token, LINK_LIFETIME).await?;
     tracing::info!(account = %account.address, "password link created");
     let path = path_of(account.id, secret.expose());
     let url = public_url(state, &path);
-    Ok(PasswordLinkView { url, path, expires: Timestamp::now().plus(LINK_LIFETIME) })
+    Ok(PasswordLinkView { url, path, expires: caller.expiry(LINK_LIFETIME) })
 }
 
 /// Returns the path of a link.

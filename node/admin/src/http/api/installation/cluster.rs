@@ -51,7 +51,7 @@ pub(crate) async fn create_token(
         return Err(ApiError::invalid(text));
     }
     caller.check_confirmed()?;
-    let expires = Timestamp::now().plus(std::time::Duration::from_secs(lifetime_seconds));
+    let expires = caller.expiry(Duration::from_secs(lifetime_seconds));
     let invitation = membership.registrar().invite(uses, expires).await?;
     tracing::info!(uses, lifetime_seconds, "join token created");
     Ok(Json(TokenView {
