@@ -16,6 +16,7 @@ use crate::support::incoming::json;
 use crate::support::jmap_objects::{all, client, create_id, update};
 use crate::support::keys::{deliver_long, key, rotate, wait_for_subjects};
 use crate::support::mail;
+use crate::support::second_factor::add_second_factor;
 
 const DELETED: &str = "former state is merged and deleted";
 /// A hash of `correct horse` that the first login replaces.
@@ -327,6 +328,39 @@ fn password_called_given_takes_its_access_along_in_merge() {
     cli(&north, "account app-password late@ --add tablet");
     merge(&north, &south);
     assert!(cli(&north, "account app-password late@").contains("tablet"), "the access has ended twice");
+}
+
+#[test]
+fn second_factor_guards_role_after_merge() {
+    let enrol = |node: &TestServer, name: &str| {
+        let session = ApiCaller::log_in_with(node, &address(name), PASSWORD);
+        add_second_factor(&session, name, &json!({ "password": PASSWORD }))
+    };
+    let log_in = |node: &TestServer, name: &str, code: &Value| {
+        let login = json!({ "login": address(name), "password": PASSWORD, "code": code });
+        ApiCaller::with_credentials(node, String::new()).call("POST", "/session", &login).0
+    };
+    let places = Places::new();
+    let (mut south, [mut north]) = places.start();
+    cli(&south, "account role ann@ --whole-server");
+    cli(&south, "account role bob@ --whole-server");
+    let of_ann = enrol(&south, "ann");
+    begin_gap(&mut north);
+    let of_bob = enrol(&south, "bob");
+    ApiCaller::log_in_with_code(&south, &address("ann"), &of_ann[0]);
+    take_over(&mut south, &mut north);
+    assert_eq!(log_in(&north, "ann", &Value::Null), 401);
+    let without_code = ApiCaller::log_in_with(&north, &address("bob"), PASSWORD);
+    assert_eq!(without_code.call("GET", "/domains", &Value::Null).0, 403);
+
+    merge(&north, &south);
+    assert_eq!(without_code.call("GET", "/domains", &Value::Null).0, 401);
+    assert_eq!(log_in(&north, "ann", &of_ann[0]), 401, "this code was used in the gap");
+    for (name, codes) in [("ann", of_ann), ("bob", of_bob)] {
+        assert_eq!(log_in(&north, name, &Value::Null), 401, "{name}");
+        ApiCaller::log_in_with_code(&north, &address(name), &codes[1]).get("/domains");
+        assert!(logs_in(&north, name, PASSWORD), "the mail programs of {name} keep the password");
+    }
 }
 
 #[test]
