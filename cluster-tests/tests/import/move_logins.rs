@@ -489,6 +489,60 @@ fn switch_back_follows_no_alias_of_subaddress() {
 }
 
 #[test]
+fn two_users_of_one_address_are_no_duplicates() {
+    let (old, new) = relaying();
+    let [ann, bob] = ["ann", "bob"].map(address);
+    new.cli(&["account", "set", &bob, "--no-on-old-server"]);
+    mail::submit_with(&new, "cai", "HOLDFOR=6", &[&ann, &bob], "Subject: m-early\r\n\r\nHello.\r\n");
+    let id = mail::queue(&new).remove(0);
+    new.cli(&["queue", "hold", &id]);
+    for server in [&old, &new] {
+        server.cli(&["account", "delete", &ann, "--yes"]);
+        rename(server, "bob", "ann");
+    }
+    new.cli(&["account", "set", &ann, "--on-old-server"]);
+    new.cli(&["domain", "delete-recipient", &ann]);
+    assert_eq!(release_and_count_waiting(&new, &id), 1, "the deleted user's copy waits");
+    mail::wait_for_messages(&old, "ann", 1);
+}
+
+#[test]
+fn redirect_reaches_new_user_of_served_address() {
+    let (mut old, new) = relaying();
+    let bob = address("bob");
+    new.cli(&["account", "set", &bob, "--no-on-old-server"]);
+    let id = queue_early_mail(&mut old, &new, ["ann", "bob"]);
+    rename(&new, "bob", "lee");
+    new.add_account("bob");
+    new.cli(&["account", "set", &bob, "--no-on-old-server"]);
+    new.cli(&["queue", "redirect", "--all", "--to", &bob]);
+    assert_eq!(release_and_count_waiting(&new, &id), 0);
+    assert_eq!([held(&new, "lee"), held(&new, "bob")], ["early", "early"]);
+}
+
+#[test]
+fn redirect_to_served_account_delivers_nothing_twice() {
+    let (mut old, new) = relaying();
+    let bob = address("bob");
+    new.cli(&["account", "set", &bob, "--no-on-old-server"]);
+    let id = queue_early_mail(&mut old, &new, ["ann", "bob"]);
+    new.cli(&["queue", "redirect", "--all", "--to", &bob]);
+    assert_eq!((release_and_count_waiting(&new, &id), held(&new, "bob").as_str()), (0, "early"));
+}
+
+#[test]
+fn redirected_mail_follows_no_alias_of_its_subaddress() {
+    let (mut old, new) = relaying();
+    let [shop, cai] = ["bob+shop", "cai"].map(address);
+    new.cli(&["account", "set", &cai, "--no-on-old-server"]);
+    let id = queue_early_mail(&mut old, &new, ["ann", "ann+x"]);
+    new.cli(&["queue", "redirect", "--all", "--to", &shop]);
+    new.cli(&["alias", "add", &shop, &cai]);
+    assert_eq!((release_and_count_waiting(&new, &id), held(&new, "cai").as_str()), (0, ""));
+    mail::wait_for_messages(&old, "bob", 1);
+}
+
+#[test]
 fn scheduled_mail_to_alias_keeps_relayed_user() {
     let (old, new) = relaying();
     let sales = address("sales");

@@ -73,6 +73,7 @@ pub use accounts::old_server::Placement;
 pub use accounts::rehash::{Rehash, password_mark};
 pub use accounts::requester::Requester;
 pub use accounts::tenure::{Standing, Tenure};
+pub use addresses::addressees::Addressee;
 pub use addresses::occupants::{Holder, Occupant};
 pub use addresses::personal_alias::PersonalAlias;
 pub use addresses::prefix_search::{AddressKind, FoundAddresses};

@@ -4,6 +4,7 @@
 use std::collections::HashSet;
 
 use sterna_storage_bodies::Owner;
+use sterna_storage_directory::Addressee;
 use sterna_storage_kv::idempotency::OPERATION_RESULTS;
 use sterna_storage_kv::merge::Unmerged;
 use sterna_storage_kv::merge::former_pairs::next_missing;
@@ -131,11 +132,11 @@ async fn has_reassigned_address(
     here: &PrimaryStores,
     envelope: &Envelope,
 ) -> Result<bool> {
-    for (at, recipient) in envelope.recipients.iter().enumerate() {
+    for recipient in &envelope.recipients {
         let Some(address) = recipient.remote_address() else { continue };
-        let addressee = match envelope.addressees.get(&at) {
-            Some(recorded) => Some(*recorded),
-            None => former.directory.addressee(&address).await?,
+        let addressee = match recipient.relayed_account() {
+            None => former.directory.addressee(&address).await?.and_then(Addressee::account),
+            recorded => recorded,
         };
         if let Some(id) = addressee
             && (former.directory.is_reassigned(&address, id).await?

@@ -9,7 +9,7 @@ use sterna_storage_types::{DomainId, QueueId, Result, Timestamp, boxed};
 use super::accept::{Deliverer, PreparedMessage};
 use super::envelope::{Envelope, Origin};
 use super::routes::{Route, Routes};
-use super::{addressees, expand, further_domains, marking, metrics};
+use super::{expand, further_domains, marking, metrics};
 
 /// A message that this server generates. If it cannot be delivered, no DSN is sent.
 pub struct AutomaticMail {
@@ -43,9 +43,10 @@ impl AutomaticMail {
         let (wanted, outside) = match resolved {
             Resolution::Unknown => return Ok(None),
             Resolution::NotLocal { .. } => (expand::ResolvedRecipient::remote(to), 1),
-            Resolution::Deliver { accounts, forwards, external, .. } => {
-                (expand::ResolvedRecipient::local(to, accounts, &forwards), external.addresses.len())
-            }
+            Resolution::Deliver { accounts, forwards, external, addressees, .. } => (
+                expand::ResolvedRecipient::local(to, accounts, &forwards, addressees),
+                external.addresses.len(),
+            ),
         };
         if wanted.accounts.is_empty() && !deliverer.is_within_limits(directory, &route, outside).await? {
             // Meaning: an account's filters have reached their daily limit, or a group refuses the account.
@@ -66,7 +67,6 @@ impl AutomaticMail {
         let octets = async { Ok((message.clone(), ())) };
         further_domains::check(deliverer.domain_checks().as_ref(), directory, &mut envelope, octets).await?;
         marking::mark(directory, &mut envelope).await?;
-        addressees::record_all(directory, &mut envelope).await;
         let id = QueueId::new(written);
         deliverer
             .accept(PreparedMessage {

@@ -14,7 +14,7 @@ use sterna_gateway_checks::{AccountVerdict, Action, DomainVerdict, Verdict, spam
 use sterna_gateway_net::budget::Payer;
 use sterna_gateway_smtp::codec::parameter::{BodyKind, DsnReturn, Notify, SenderTls};
 use sterna_gateway_smtp::codec::{ReversePath, SmtpAddress};
-use sterna_storage_directory::Tenure;
+use sterna_storage_directory::{Addressee, Tenure};
 use sterna_storage_kv::record::Record;
 use sterna_storage_mail::queue::QUEUE_PAYLOAD_OCTETS;
 use sterna_storage_types::{
@@ -142,17 +142,15 @@ pub struct Envelope {
     /// The domain that [`Origin::account`] had when it submitted the message; `None` from an earlier release.
     #[serde(default)]
     pub submitter_domain: Option<DomainId>,
-    /// Wall-clock time at which the last attempt began; `None` before the first one. A recipient without an addressee
-    /// stands for the first account that has left its address since.
+    /// Wall-clock time of the acceptance, if [`Origin::received`] has changed since.
     #[serde(default)]
-    pub renames_followed: Option<Timestamp>,
-    /// The positions of the recipients that were redirected since, each with the time that counts instead.
+    pub accepted: Option<Timestamp>,
+    /// Only in the stored form: each [`Addressee::After`], by the position of its recipient.
     #[serde(default)]
-    pub own_rename_times: Vec<(u32, Timestamp)>,
-    /// The accounts for which remote recipients in relay domains stand, by the recipients' positions. Whatever puts another
-    /// recipient at a position must remove its entry.
+    pub stored_times: BTreeMap<usize, Timestamp>,
+    /// Only in the stored form: each [`Addressee::Account`], by the position of its recipient.
     #[serde(default)]
-    pub addressees: BTreeMap<usize, AccountId>,
+    pub stored_accounts: BTreeMap<usize, AccountId>,
 }
 
 /// Whether the address in From is authenticated.
@@ -255,6 +253,10 @@ pub struct Recipient {
     /// Whether reporting is complete: either the DSN for the final state has been queued, or no such DSN is
     /// required.
     pub reported: bool,
+    /// For whom a remote recipient in a relay domain stands. `None` means [`Addressee::After`] the message's acceptance.
+    /// The envelope stores it, because this record cannot get further fields.
+    #[serde(skip)]
+    pub addressee: Option<Addressee>,
 }
 
 /// How to deliver to a recipient.
@@ -308,8 +310,40 @@ pub struct LastFailure {
 /// Maximum number of recipients in a log line. `sterna queue show` lists all of them.
 const LOGGED_RECIPIENTS: usize = 20;
 
+/// An envelope that has the addressees of its recipients in fields of its own.
+#[derive(Serialize, Deserialize)]
+#[serde(transparent)]
+struct StoredEnvelope<'a>(Cow<'a, Envelope>);
+
+impl Record for StoredEnvelope<'_> {
+    const VERSION: u8 = Envelope::VERSION;
+}
+
 impl Record for Envelope {
     const VERSION: u8 = 1;
+
+    fn encode(&self) -> Bytes {
+        let mut stored = Cow::Borrowed(self);
+        for (at, recipient) in self.recipients.iter().enumerate() {
+            match recipient.addressee {
+                Some(Addressee::After(time)) => _ = stored.to_mut().stored_times.insert(at, time),
+                Some(Addressee::Account(id)) => _ = stored.to_mut().stored_accounts.insert(at, id),
+                None => {}
+            }
+        }
+        StoredEnvelope(stored).encode()
+    }
+
+    fn decode(value: &[u8]) -> Result<Self> {
+        let mut envelope = StoredEnvelope::decode(value)?.0.into_owned();
+        let times = std::mem::take(&mut envelope.stored_times);
+        let accounts = std::mem::take(&mut envelope.stored_accounts);
+        for (at, recipient) in envelope.recipients.iter_mut().enumerate() {
+            let account = accounts.get(&at).copied().map(Addressee::Account);
+            recipient.addressee = account.or(times.get(&at).copied().map(Addressee::After));
+        }
+        Ok(envelope)
+    }
 }
 
 impl Envelope {
@@ -355,9 +389,9 @@ impl Envelope {
             author_check: AuthorCheck::NotApplicable,
             shared_targets: None,
             submitter_domain: None,
-            renames_followed: None,
-            own_rename_times: Vec::new(),
-            addressees: BTreeMap::new(),
+            accepted: None,
+            stored_times: BTreeMap::new(),
+            stored_accounts: BTreeMap::new(),
         }
     }
 
@@ -579,6 +613,13 @@ impl Envelope {
         }
     }
 
+    /// Finishes a recipient because other recipients get its copies. It then stands for no account: if the queue moved
+    /// one of the others to that destination later, it would count as served.
+    pub(crate) fn finish_duplicate(&mut self, at: usize) {
+        (self.recipients[at].target, self.recipients[at].addressee) = (DeliveryTarget::Remote, None);
+        self.finish_recipient(at, RecipientState::Delivered);
+    }
+
     /// Records a failed attempt: a temporary failure is retried at `next_attempt`, a permanent one is final.
     pub fn record_failure(&mut self, recipient: usize, failure: RecipientFailure, next_attempt: Timestamp) {
         let RecipientFailure { is_temporary, status, text, host } = failure;
@@ -607,7 +648,27 @@ impl Recipient {
             last_failure: None,
             delay_reported: false,
             reported: false,
+            addressee: None,
         }
+    }
+
+    /// Returns the account for which a remote recipient stands, if that is known.
+    pub fn relayed_account(&self) -> Option<AccountId> {
+        self.addressee.and_then(Addressee::account)
+    }
+
+    /// Returns whether both get the same copy. An equal address is not enough: it may have got another user, and
+    /// that of a local recipient may have become a group.
+    pub(crate) fn has_same_destination(&self, other: &Self) -> bool {
+        self.target == other.target
+            && (self.target != DeliveryTarget::Remote
+                || (self.address == other.address && self.relayed_account() == other.relayed_account()))
+    }
+
+    /// Returns the text that identifies the copy of a remote recipient in stored records, in any spelling of its address.
+    pub(crate) fn remote_key(&self) -> String {
+        let address = self.address.to_string().to_lowercase();
+        self.relayed_account().map(|account| format!("{address} {}", account.0)).unwrap_or(address)
     }
 
     fn shorten(&mut self, octets: usize) {
@@ -698,9 +759,9 @@ mod tests {
             author_check: AuthorCheck::NotApplicable,
             shared_targets: None,
             submitter_domain: None,
-            renames_followed: None,
-            own_rename_times: Vec::new(),
-            addressees: BTreeMap::new(),
+            accepted: None,
+            stored_times: BTreeMap::new(),
+            stored_accounts: BTreeMap::new(),
         }
     }
 
@@ -725,7 +786,12 @@ mod tests {
         recipient.notify = Some(Notify::NEVER);
         recipient.last_failure =
             Some(LastFailure { at: now, status: "4.2.2".into(), text: "full".into(), host: None });
-        let envelope = envelope(vec![recipient]);
+        let relayed = [Addressee::After(now), Addressee::Account(AccountId(8))].map(|addressee| Recipient {
+            target: DeliveryTarget::Remote,
+            addressee: Some(addressee),
+            ..recipient.clone()
+        });
+        let envelope = envelope([&[recipient][..], &relayed].concat());
         assert_eq!(Envelope::decode(&envelope.encode()).expect("own record"), envelope);
         assert!(!envelope.is_done() && !envelope.recipients[0].is_final());
     }

@@ -1,11 +1,11 @@
 //! Expands resolved addresses into a list of distinct recipients. This module does no I/O.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
 
 use sterna_gateway_smtp::codec::SmtpAddress;
 use sterna_gateway_smtp::codec::parameter::Notify;
-use sterna_storage_directory::{Account, AddressGroup, ExternalForwards};
+use sterna_storage_directory::{Account, AddressGroup, Addressee, ExternalForwards};
 use sterna_storage_types::{AccountId, Address, DomainId, Timestamp};
 
 use super::envelope::{DeliveryTarget, Envelope, Forward, Recipient};
@@ -27,6 +27,8 @@ pub struct ResolvedRecipient {
     pub groups: Vec<Arc<AddressGroup>>,
     /// The entries of `remote_addresses` that are forwards to other systems.
     pub external: ExternalForwards,
+    /// For whom the entries of `remote_addresses` in relay domains stand.
+    pub addressees: BTreeMap<Address, Addressee>,
     /// Set to the domain of the address if the sender must not learn where it forwards to. Its external targets
     /// then stay apart from equal addresses that the sender has named, whose status would otherwise confirm a guess.
     pub private_to: Option<DomainId>,
@@ -46,6 +48,7 @@ impl ResolvedRecipient {
             accounts: Vec::new(),
             groups: Vec::new(),
             external: ExternalForwards::default(),
+            addressees: BTreeMap::new(),
             private_to: None,
         }
     }
@@ -94,18 +97,14 @@ impl ResolvedRecipient {
     }
 
     /// Creates the resolved recipient for an address that the directory resolved.
-    pub fn local(address: SmtpAddress, accounts: Vec<Arc<Account>>, forwards: &[Address]) -> Self {
+    pub fn local(
+        address: SmtpAddress,
+        accounts: Vec<Arc<Account>>,
+        forwards: &[Address],
+        addressees: BTreeMap<Address, Addressee>,
+    ) -> Self {
         let remote_addresses = forwards.iter().map(SmtpAddress::from).collect();
-        Self {
-            address,
-            original: None,
-            notify: None,
-            accounts,
-            remote_addresses,
-            groups: Vec::new(),
-            external: ExternalForwards::default(),
-            private_to: None,
-        }
+        Self { accounts, remote_addresses, addressees, ..Self::remote(address) }
     }
 }
 
@@ -126,7 +125,9 @@ pub fn expand(wanted: &[ResolvedRecipient], now: Timestamp) -> Vec<Recipient> {
             recipients.push(with_dsn_options(Recipient::new(one.address.clone(), target, now)));
         }
         for (address, _) in one.remote_keys().filter(|key| elsewhere.insert(*key)) {
-            recipients.push(with_dsn_options(Recipient::new(address.clone(), DeliveryTarget::Remote, now)));
+            let addressee = address.address().and_then(|address| one.addressees.get(&address).copied());
+            let recipient = Recipient::new(address.clone(), DeliveryTarget::Remote, now);
+            recipients.push(with_dsn_options(Recipient { addressee, ..recipient }));
         }
     }
     recipients
@@ -233,8 +234,13 @@ mod tests {
     fn each_recipient_receives_one_copy() {
         let forward: Address = "far@away.example".parse().expect("valid");
         let wanted = [
-            ResolvedRecipient::local(mailbox("list@x.example"), vec![account(11), account(12)], &[forward]),
-            ResolvedRecipient::local(mailbox("u12@x.example"), vec![account(12)], &[]),
+            ResolvedRecipient::local(
+                mailbox("list@x.example"),
+                vec![account(11), account(12)],
+                &[forward],
+                BTreeMap::new(),
+            ),
+            ResolvedRecipient::local(mailbox("u12@x.example"), vec![account(12)], &[], BTreeMap::new()),
             ResolvedRecipient {
                 notify: Some(Notify::NEVER),
                 ..ResolvedRecipient::remote(mailbox("far@away.example"))

@@ -225,9 +225,9 @@ async fn recipients(
     let to = SmtpAddress::from(archive);
     let mut routes = Routes::new(Route::new(DeliveryPath::Journal));
     let wanted = match directory.resolve(archive).await? {
-        Resolution::Deliver { accounts, forwards, groups, .. } => {
+        Resolution::Deliver { accounts, forwards, groups, addressees, .. } => {
             routes.invite(&groups, postmaster.domain());
-            ResolvedRecipient::local(to, accounts, &forwards)
+            ResolvedRecipient::local(to, accounts, &forwards, addressees)
         }
         Resolution::Unknown | Resolution::NotLocal { .. } => ResolvedRecipient::remote(to),
     };

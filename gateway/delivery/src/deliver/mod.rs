@@ -5,7 +5,7 @@
 //! [`submission`] (scheduled and tracked mail),
 //! [`envelope`] (the payload of a queue entry), [`filing`] (what scripts decide), [`expand`]
 //! (turns resolved addresses into distinct recipients), [`forwarding`] (restricts forwards after the checks),
-//! `sent_only` (the recipient for the copy in Sent), `addressees` (the accounts behind relayed recipients),
+//! `sent_only` (the recipient for the copy in Sent),
 //! `submission_status` (what senders see of their deliveries), [`parties`] (in whose statistics they count),
 //! [`Deliverer`] (takes responsibility for a message), [`AutomaticMail`] (messages that this server
 //! generates), `reach` (the final recipients of addresses), [`journal`] (copies for archives),
@@ -19,7 +19,6 @@
 //! and [`storage_reply`] (SMTP replies for storage errors).
 
 mod accept;
-pub(crate) mod addressees;
 mod automatic;
 pub(crate) mod blocked_senders;
 mod claim_end;

@@ -80,7 +80,7 @@ impl Reach {
                 self.add(exit);
             }
         }
-        if let Resolution::Deliver { accounts, forwards, groups, external } = resolution {
+        if let Resolution::Deliver { accounts, forwards, groups, external, .. } = resolution {
             found += accounts.len() + forwards.len();
             self.inside.extend(accounts.iter().map(|account| account.address.clone()));
             let others: HashSet<Address> =

@@ -1,10 +1,11 @@
 //! Redirects queued mail to another address at an administrator's request.
 
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 use std::str::FromStr;
 
 use sterna_gateway_smtp::codec::{MailDomain, SmtpAddress};
-use sterna_storage_types::{DomainName, Timestamp};
+use sterna_storage_directory::{Addressee, Directory};
+use sterna_storage_types::{DomainName, Error, Timestamp};
 
 use super::envelope::{DeliveryTarget, Envelope, Recipient, RecipientState};
 use super::failure::RecipientFailure;
@@ -44,11 +45,29 @@ pub struct Redirected {
 }
 
 impl RedirectTarget {
+    /// Returns for whom the new addresses of a message's recipients stand now.
+    pub async fn addressees(
+        &self,
+        directory: &Directory,
+        envelope: &Envelope,
+    ) -> Result<HashMap<SmtpAddress, Addressee>, Error> {
+        let mut found = HashMap::new();
+        for recipient in &envelope.recipients {
+            if let Some(to) = self.address_for(&recipient.address)
+                && let Some(address) = to.address()
+            {
+                found.extend(directory.addressee(&address).await?.map(|addressee| (to, addressee)));
+            }
+        }
+        Ok(found)
+    }
+
     /// Replaces the waiting recipients that `is_selected` accepts, and makes them due at `now`. If several
     /// recipients are redirected to the same address, that address gets the message only once.
     pub fn apply(
         &self,
         envelope: &mut Envelope,
+        addressees: &HashMap<SmtpAddress, Addressee>,
         now: Timestamp,
         is_selected: impl Fn(&Recipient) -> bool,
     ) -> Vec<Redirected> {
@@ -62,8 +81,11 @@ impl RedirectTarget {
         let (replaced, kept): (Vec<usize>, Vec<usize>) =
             (0..envelope.recipients.len()).partition(is_replaced);
         let kept = kept.into_iter().map(|at| &envelope.recipients[at]);
-        let mut served: HashSet<SmtpAddress> =
-            kept.filter(|one| one.state != RecipientState::Failed).map(|one| one.address.clone()).collect();
+        // The worker finds the duplicates of local recipients, because their addresses may have other users by now.
+        let kept =
+            kept.filter(|one| one.state != RecipientState::Failed && one.target == DeliveryTarget::Remote);
+        let destination = |one: &Recipient| (one.address.clone(), one.relayed_account());
+        let mut served: HashSet<_> = kept.map(destination).collect();
         let mut redirected = Vec::new();
         let mut moved = HashSet::new();
         for at in replaced {
@@ -73,20 +95,16 @@ impl RedirectTarget {
             moved.insert(at);
             envelope.smtp_utf8 |= !to.is_ascii();
             // The worker resolves remote recipients again, so `Remote` is also correct for a local address.
-            let new = Recipient::new(to.clone(), DeliveryTarget::Remote, now);
+            let addressee = addressees.get(&to).copied();
+            let new = Recipient { addressee, ..Recipient::new(to, DeliveryTarget::Remote, now) };
             *recipient = Recipient { original: recipient.original.take(), notify: recipient.notify, ..new };
-            if !served.insert(to) {
+            if !served.insert(destination(recipient)) {
                 // The duplicate is marked as failed. If it were `Delivered`, a later redirect would conclude
                 // that the message has already reached the address.
                 envelope.record_failure(at, RecipientFailure::permanent("5.0.0", DUPLICATE, None), now);
                 envelope.recipients[at].reported = true;
             }
         }
-        // The administrator means the account that has the new address now.
-        envelope.addressees.retain(|at, _| !moved.contains(at));
-        envelope.own_rename_times.retain(|(at, _)| !moved.contains(&(*at as usize)));
-        envelope.own_rename_times.extend(moved.iter().map(|at| (*at as u32, Timestamp::now())));
-        envelope.own_rename_times.sort_unstable();
         envelope.unfiltered.retain(|at| !moved.contains(&(*at as usize)));
         if let Some(routes) = &mut envelope.routes {
             routes.redirect(moved.into_iter());
@@ -119,8 +137,8 @@ mod tests {
         let mut envelope = Envelope::new(None, recipients.into(), DomainId(1), Origin::here(now));
         envelope.finish_recipient(0, RecipientState::Delivered);
         let target: RedirectTarget = target.parse().expect("valid");
-        let redirected =
-            target.apply(&mut envelope, now, |one| one.address.to_string().ends_with("@old.test"));
+        let redirected = target
+            .apply(&mut envelope, &HashMap::new(), now, |one| one.address.to_string().ends_with("@old.test"));
         assert_eq!(redirected.len(), 2);
         envelope.recipients.iter().filter(|one| !one.is_final()).map(|one| one.address.to_string()).collect()
     }
@@ -133,7 +151,12 @@ mod tests {
         let recipients = ["a@old.test", "b@old.test"].map(recipient);
         let mut envelope = Envelope::new(None, recipients.into(), DomainId(1), Origin::here(now));
         for target in ["c@new.test", "c@new.test", "d@new.test", "c@new.test"] {
-            target.parse::<RedirectTarget>().expect("valid").apply(&mut envelope, now, |_| true);
+            target.parse::<RedirectTarget>().expect("valid").apply(
+                &mut envelope,
+                &HashMap::new(),
+                now,
+                |_| true,
+            );
             let waiting = envelope.recipients.iter().filter(|one| !one.is_final());
             assert_eq!(waiting.map(|one| one.address.to_string()).collect::<Vec<_>>(), [target]);
         }

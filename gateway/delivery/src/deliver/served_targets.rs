@@ -16,7 +16,7 @@ const TARGETS_BATCH: usize = 500;
 fn marker(original: QueueId, recipient: &Recipient) -> OperationId {
     let target = match recipient.target {
         DeliveryTarget::Local { account, .. } => account.0.to_string(),
-        DeliveryTarget::Remote => recipient.address.to_string().to_lowercase(),
+        DeliveryTarget::Remote => recipient.remote_key(),
     };
     // The string literal is part of stored ids, so it must not change.
     OperationId::derived(&[b"target of quarantined mail", &original.0, target.as_bytes()])

@@ -252,7 +252,7 @@ impl LocalSubmission {
         };
         let candidate = RcptCommand { path, parameters: RcptParameters::default() };
         let admission = match self.recipients.resolve(&candidate, to.mail.input.len() as u64).await? {
-            RecipientLookup::Local(admission) => admission,
+            RecipientLookup::Local(admission) => *admission,
             RecipientLookup::Remote { is_current: false, .. } => return Err(TRY_AGAIN),
             RecipientLookup::Remote { .. } if !may_relay => return Err(RELAYING_DENIED),
             RecipientLookup::Remote { mailbox, .. } => {

@@ -86,7 +86,7 @@ impl PendingMessage {
                 };
                 let size = self.octets.len() as u64;
                 let admission = match resolver.resolve(&candidate, size).await {
-                    Ok(RecipientLookup::Local(admission)) => admission,
+                    Ok(RecipientLookup::Local(admission)) => *admission,
                     Ok(RecipientLookup::Remote { mailbox, .. }) => {
                         Admission { wanted: ResolvedRecipient::remote(mailbox), domain: None }
                     }

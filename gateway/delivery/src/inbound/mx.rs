@@ -231,7 +231,7 @@ impl MxPolicy {
         let refusal = match resolved {
             Ok(RecipientLookup::Local(admission)) => {
                 match group_rules::check_transaction(transaction, &admission) {
-                    Ok(()) => return Ok(admission),
+                    Ok(()) => return Ok(*admission),
                     Err(refusal) => refusal,
                 }
             }

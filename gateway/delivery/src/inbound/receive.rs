@@ -30,7 +30,7 @@ use crate::deliver::forwarding::{RestrictedForwards, Restriction, TRACE_RECIPIEN
 use crate::deliver::metrics;
 use crate::deliver::paths::{Counted, DeliveryPath};
 use crate::deliver::relay_marks::FoundMarks;
-use crate::deliver::{PreparedMessage, addressees, expand, journal, marks, storage_reply};
+use crate::deliver::{PreparedMessage, expand, journal, marks, storage_reply};
 use crate::scripts::{FollowUp, MailFilter};
 use crate::trace::{Trace, steps};
 
@@ -183,7 +183,6 @@ impl PendingMessage {
         message.envelope.journal = journal;
         stages.hold_junk_forwards(&mut message, restricted);
         let follow_ups = stages.run_scripts(&mut message, filter.as_ref()).await?;
-        addressees::record_all(resolver.directory(), &mut message.envelope).await;
         stages.add_sent_copy(&mut message, sent_as).await?;
         stages.add_journal_copies(&mut message).await?;
         let id = stages.store(message, submitter).boxed().await?;

@@ -57,7 +57,7 @@ impl QuotaSource {
 #[derive(Debug, Clone)]
 pub enum RecipientLookup {
     /// A local recipient that can accept the message.
-    Local(Admission),
+    Local(Box<Admission>),
     /// A recipient at another system.
     Remote {
         /// The address.
@@ -140,16 +140,16 @@ impl RecipientResolver {
             }
             Resolution::NotLocal { is_current } => Ok(RecipientLookup::Remote { mailbox, is_current }),
             Resolution::Unknown => Err(storage_reply::NO_SUCH_USER),
-            Resolution::Deliver { accounts, forwards, groups, external } => {
+            Resolution::Deliver { accounts, forwards, groups, external, addressees } => {
                 if forwards.is_empty() && !is_role(mailbox.local_part()) {
                     self.check_quota(&accounts, size_octets).await?;
                 }
                 let domain = self.domain_of(&mailbox, &accounts).await?;
-                let mut wanted = ResolvedRecipient::local(mailbox, accounts, &forwards);
+                let mut wanted = ResolvedRecipient::local(mailbox, accounts, &forwards, addressees);
                 (wanted.groups, wanted.external) = (groups, external);
                 wanted.notify = candidate.parameters.notify;
                 wanted.original = candidate.parameters.original_recipient.clone();
-                Ok(RecipientLookup::Local(Admission { wanted, domain: Some(domain) }))
+                Ok(RecipientLookup::Local(Box::new(Admission { wanted, domain: Some(domain) })))
             }
         }
     }

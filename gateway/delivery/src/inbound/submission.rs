@@ -313,7 +313,7 @@ impl Policy for SubmissionPolicy {
             RecipientLookup::Local(mut admission) => {
                 let is_private = self.account.as_ref().is_some_and(|sender| is_private(&admission, sender));
                 admission.wanted.private_to = admission.domain.filter(|_| is_private);
-                Ok(admission)
+                Ok(*admission)
             }
             RecipientLookup::Remote { mailbox, .. } => {
                 let wanted = ResolvedRecipient {

@@ -20,7 +20,7 @@ use super::worker::Worker;
 use crate::deliver::envelope::{Envelope, Origin, Recipient, RecipientState};
 use crate::deliver::paths::DeliveryPath;
 use crate::deliver::routes::{Route, Routes};
-use crate::deliver::{addressees, expand, journal, signatures};
+use crate::deliver::{expand, journal, signatures};
 use crate::trace::steps;
 
 /// The reason given in a DSN when delivery to the target of a forwarding address fails.
@@ -117,7 +117,6 @@ impl Worker {
         let staged = parts.bodies.write(envelope.body_domain, &octets).await?;
         let mut report = report_envelope(envelope, &composed, expand::expand(&[wanted], due_at), now);
         report.routes = Some(routes);
-        addressees::record_all(&parts.directory, &mut report).await;
         report.added_header = self.sign_report(octets).await?;
         let entry = Entry {
             id: QueueId::new(now),
@@ -168,8 +167,9 @@ impl Worker {
         Ok(match self.inner.parts.directory.resolve(&address).await? {
             Resolution::NotLocal { .. } => Some(expand::ResolvedRecipient::remote(sender.clone())),
             Resolution::Unknown => None,
-            Resolution::Deliver { accounts, forwards, groups, .. } => {
-                let wanted = expand::ResolvedRecipient::local(sender.clone(), accounts, &forwards);
+            Resolution::Deliver { accounts, forwards, groups, addressees, .. } => {
+                let wanted =
+                    expand::ResolvedRecipient::local(sender.clone(), accounts, &forwards, addressees);
                 Some(expand::ResolvedRecipient { groups, ..wanted })
             }
         })

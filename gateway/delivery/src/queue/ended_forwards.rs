@@ -10,7 +10,7 @@ use std::collections::{HashMap, HashSet};
 use sterna_gateway_message::received;
 use sterna_gateway_smtp::codec::SmtpAddress;
 use sterna_storage_directory::{Directory, Resolution};
-use sterna_storage_types::{QueueId, Result, Timestamp};
+use sterna_storage_types::{QueueId, Result};
 
 use super::reresolve::replace_recipient;
 use super::worker::Worker;
@@ -55,7 +55,7 @@ impl Worker {
             // The former target must not count as served: a script or a group may still lead to it.
             recipient.address = sources[0].clone();
             recipient.target = DeliveryTarget::Remote;
-            envelope.addressees.remove(&at);
+            recipient.addressee = None;
             envelope.unfiltered.retain(|position| *position as usize != at);
             if sources.iter().any(|source| destinations.found[source].is_some()) {
                 replaced.push((at, sources));
@@ -110,7 +110,7 @@ async fn has_ended(
     // An account keeps the mail to an address of its own customer, also if it has been renamed since, or is on the old server.
     let domain = match (&recipient.target, recipient.directory_address()) {
         (DeliveryTarget::Local { domain, .. }, _) => Some(*domain),
-        (DeliveryTarget::Remote, Some(address)) if envelope.addressees.contains_key(&at) => {
+        (DeliveryTarget::Remote, Some(address)) if recipient.relayed_account().is_some() => {
             match directory.domain(address.domain()).await {
                 Err(error) if !error.is_temporary() => None,
                 found => found?.map(|domain| domain.id),
@@ -157,8 +157,8 @@ async fn look_up(directory: &Directory, sources: &[SmtpAddress], destinations: &
                 Some(ResolvedRecipient::remote(source.clone()))
             }
             Ok(Resolution::Unknown) => None,
-            Ok(Resolution::Deliver { accounts, forwards, .. }) => {
-                Some(ResolvedRecipient::local(source.clone(), accounts, &forwards))
+            Ok(Resolution::Deliver { accounts, forwards, addressees, .. }) => {
+                Some(ResolvedRecipient::local(source.clone(), accounts, &forwards, addressees))
             }
         };
         destinations.found.insert(source.clone(), destination);
@@ -179,9 +179,6 @@ fn replace(envelope: &mut Envelope, ended: &[(usize, Vec<SmtpAddress>)], destina
             new.filter_map(|source| destinations.found[source].clone()).collect();
         let heirs = replace_recipient(envelope, *at, &new);
         for heir in &heirs {
-            // It stands for the account that has its address now.
-            envelope.own_rename_times.retain(|(position, _)| *position as usize != *heir);
-            envelope.own_rename_times.push((*heir as u32, Timestamp::now()));
             let recipient = &mut envelope.recipients[*heir];
             recipient.state = RecipientState::Pending;
             if recipient.target != DeliveryTarget::Remote {

@@ -3,7 +3,7 @@
 //! progressed. Each new entry is committed together with that progress, so that no member is left out or gets
 //! the message twice.
 
-use std::collections::{BTreeMap, BTreeSet, HashSet};
+use std::collections::{BTreeSet, HashSet};
 
 use bytes::Bytes;
 use futures::FutureExt as _;
@@ -31,9 +31,7 @@ use crate::deliver::forwarding;
 use crate::deliver::group_delivery::{GroupDelivery, ListCopy};
 use crate::deliver::journal::{self, JournalCopy};
 use crate::deliver::routes::Routes;
-use crate::deliver::{
-    PreparedMessage, RecipientFailure, addressees, further_domains, list_bounces, reserve_queue_id,
-};
+use crate::deliver::{PreparedMessage, RecipientFailure, further_domains, list_bounces, reserve_queue_id};
 use crate::scripts::FollowUp;
 use crate::trace::{origin, steps};
 
@@ -368,7 +366,6 @@ impl Worker {
             Err(refusal) => return Err(Error::Unavailable(refusal.to_string().into())),
         };
         let redirects = journal::take_redirects(&mut message.envelope);
-        addressees::record_all(&parts.directory, &mut message.envelope).await;
         let (body, body_size) = match &mailing.staged {
             Some(staged) => (staged.id, staged.size),
             None => (claim.entry.body, claim.entry.body_size),
@@ -473,8 +470,6 @@ fn member_envelope(
         sent_copy: None,
         unfiltered: Vec::new(),
         redirect_edits: Vec::new(),
-        own_rename_times: Vec::new(),
-        addressees: BTreeMap::new(),
         ..original.clone()
     };
     let Some(list) = list else {

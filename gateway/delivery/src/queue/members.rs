@@ -150,11 +150,13 @@ impl Worker {
                 let external = ExternalForwards { addresses: vec![member.clone()], accounts: Vec::new() };
                 Some(ResolvedRecipient { external, ..ResolvedRecipient::remote(address) })
             }
-            Resolution::Deliver { accounts, forwards, groups, external } => Some(ResolvedRecipient {
-                groups,
-                external,
-                ..ResolvedRecipient::local(address, accounts, &forwards)
-            }),
+            Resolution::Deliver { accounts, forwards, groups, external, addressees } => {
+                Some(ResolvedRecipient {
+                    groups,
+                    external,
+                    ..ResolvedRecipient::local(address, accounts, &forwards, addressees)
+                })
+            }
             Resolution::Unknown => {
                 list_bounces::record(directory, group, member).await;
                 None

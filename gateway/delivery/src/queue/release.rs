@@ -99,7 +99,7 @@ impl Worker {
                 Box::pin(self.replace_ended_forwards(id, envelope)).await?;
             }
         }
-        envelope.renames_followed.get_or_insert(envelope.origin.received);
+        envelope.accepted.get_or_insert(envelope.origin.received);
         // Copies in mailboxes are dated by this time, and scripts see it.
         envelope.origin.received = Timestamp::now();
         envelope.future_release = Some(Box::new(FutureRelease { is_released: true, ..release }));

@@ -3,12 +3,13 @@
 
 use sterna_gateway_smtp::codec::SmtpAddress;
 use sterna_storage_auxiliary::domain_moves::is_mailbox_of_another;
+use sterna_storage_directory::Addressee;
 use sterna_storage_mail::queue::Entry;
-use sterna_storage_types::{DomainId, Error, Result, Timestamp};
+use sterna_storage_types::{DomainId, Error, Result};
 
 use super::worker::Worker;
 use crate::deliver::RecipientFailure;
-use crate::deliver::envelope::Envelope;
+use crate::deliver::envelope::{Envelope, Recipient};
 
 /// The mailbox accepts no messages (RFC 3463 §3.3).
 const STATUS: &str = "4.2.1";
@@ -26,21 +27,15 @@ impl Worker {
         envelope: &mut Envelope,
         mut due: Vec<usize>,
     ) -> Vec<usize> {
-        let now = Timestamp::now();
-        let mut is_complete = true;
         let mut failures = Vec::new();
         for at in 0..envelope.recipients.len() {
             let Err(error) = self.follow_addressee(envelope, at).await else { continue };
-            is_complete = false;
             if let Ok(index) = due.binary_search(&at) {
                 due.remove(index);
                 failures.extend(self.postpone_lookup(entry, envelope, at, &error));
             }
         }
-        if is_complete {
-            envelope.renames_followed = Some(now);
-            envelope.own_rename_times.clear();
-        } else {
+        if !failures.is_empty() {
             let servers = self.mailbox_servers(entry.id, envelope).await;
             self.record_failures(entry.id, envelope, &servers, failures);
         }
@@ -49,19 +44,17 @@ impl Worker {
 
     async fn follow_addressee(&self, envelope: &mut Envelope, at: usize) -> Result<()> {
         let directory = &self.inner.parts.directory;
-        let Some(address) = envelope.recipients[at].remote_address() else { return Ok(()) };
-        let known = envelope.addressees.get(&at).copied();
-        if let Some(known) = known
-            && !directory.is_reassigned(&address, known).await?
-        {
-            return Ok(());
-        }
+        let recipient = &mut envelope.recipients[at];
+        let Some(address) = recipient.remote_address() else { return Ok(()) };
         let Some(domain) = directory.domain(address.domain()).await? else { return Ok(()) };
         let left = directory.left_address(domain.id, &address).await?.unwrap_or_default();
-        // An account may have got the address and left it since the last attempt, and release 1.1 records no addressees.
-        let own = envelope.own_rename_times.iter().find(|(position, _)| *position as usize == at);
-        let since = own.map(|(_, time)| *time).or(envelope.renames_followed);
-        let Some(mut id) = known.or(left.holder_at(since.unwrap_or(envelope.origin.received))) else {
+        let meant = match recipient.addressee {
+            Some(Addressee::Account(id)) => Some(id),
+            Some(Addressee::After(time)) => left.holder_at(time),
+            None => left.holder_at(envelope.accepted.unwrap_or(envelope.origin.received)),
+        };
+        let Some(mut id) = meant else {
+            recipient.addressee = directory.addressee(&address).await?.or(recipient.addressee);
             return Ok(());
         };
         if directory.account(id).await?.is_none() {
@@ -70,11 +63,10 @@ impl Worker {
         if let Some(account) = directory.account(id).await?
             && directory.is_reassigned(&address, id).await?
         {
-            let present = SmtpAddress::from(&account.address);
-            envelope.smtp_utf8 |= !present.is_ascii();
-            envelope.recipients[at].address = present;
+            recipient.address = SmtpAddress::from(&account.address);
+            envelope.smtp_utf8 |= !recipient.address.is_ascii();
         }
-        envelope.addressees.insert(at, id);
+        recipient.addressee = Some(Addressee::Account(id));
         Ok(())
     }
 
@@ -83,14 +75,13 @@ impl Worker {
     /// change that the resolution has seen.
     pub(super) async fn other_user(
         &self,
-        envelope: &Envelope,
-        at: usize,
+        recipient: &Recipient,
         relay_domain: Option<DomainId>,
     ) -> Result<Option<RecipientFailure>> {
         let parts = &self.inner.parts;
         let directory = &parts.directory;
-        let Some(address) = envelope.recipients[at].remote_address() else { return Ok(None) };
-        let addressee = envelope.addressees.get(&at).copied();
+        let Some(address) = recipient.remote_address() else { return Ok(None) };
+        let addressee = recipient.relayed_account();
         if let Some(id) = addressee
             && directory.is_reassigned(&address, id).await?
         {

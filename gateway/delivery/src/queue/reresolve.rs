@@ -14,7 +14,7 @@ use super::mailbox_servers::MailboxServers;
 use super::worker::Worker;
 use crate::deliver::envelope::{DeliveryTarget, Envelope, Forward, Recipient, RecipientState};
 use crate::deliver::paths::DeliveryPath;
-use crate::deliver::{RecipientFailure, addressees, expand, sent_only, storage_reply};
+use crate::deliver::{RecipientFailure, expand, sent_only, storage_reply};
 
 /// Backoff of a recipient of new mail after a failed lookup. It is short, because most such failures end
 /// with an election or a recovery of the database.
@@ -74,7 +74,7 @@ impl Worker {
         let mut heirs = Vec::new();
         let mut failures = Vec::new();
         for at in due {
-            match self.guarded_step(envelope, at, &routed.servers).await {
+            match self.guarded_step(&envelope.recipients[at], &routed.servers).await {
                 Ok(NextStep::Deliver) => routed.positions.push(at),
                 Ok(NextStep::Distribute(group)) => routed.groups.push((at, *group)),
                 Ok(NextStep::Replace(wanted)) => {
@@ -116,17 +116,10 @@ impl Worker {
     }
 
     /// Like [`Self::next_step`], but defers a recipient whose mail could reach another user than its addressee.
-    async fn guarded_step(
-        &self,
-        envelope: &mut Envelope,
-        at: usize,
-        servers: &MailboxServers,
-    ) -> Result<NextStep> {
-        addressees::record(&self.inner.parts.directory, envelope, at).await?;
-        let recipient = &envelope.recipients[at];
+    async fn guarded_step(&self, recipient: &Recipient, servers: &MailboxServers) -> Result<NextStep> {
         let step = self.next_step(recipient, servers).await?;
         let relay_domain = servers.relay_domain(recipient).filter(|_| matches!(step, NextStep::Deliver));
-        Ok(self.other_user(envelope, at, relay_domain).await?.map_or(step, NextStep::Defer))
+        Ok(self.other_user(recipient, relay_domain).await?.map_or(step, NextStep::Defer))
     }
 
     /// Asks the directory what to do with a recipient.
@@ -156,8 +149,13 @@ impl Worker {
                     None => Err(Error::Unavailable("the server of the relay domain is not known".into())),
                 }
             }
-            Resolution::Deliver { accounts, forwards, .. } => {
-                let wanted = expand::ResolvedRecipient::local(recipient.address.clone(), accounts, &forwards);
+            Resolution::Deliver { accounts, forwards, addressees, .. } => {
+                let wanted = expand::ResolvedRecipient::local(
+                    recipient.address.clone(),
+                    accounts,
+                    &forwards,
+                    addressees,
+                );
                 Ok(NextStep::Replace(Box::new(wanted)))
             }
         }
@@ -182,7 +180,7 @@ fn request_scripts(envelope: &mut Envelope, heirs: &[usize]) {
 fn drop_other_spellings(envelope: &mut Envelope, routed: &mut RoutedRecipients) {
     let forwarded: HashSet<usize> = envelope.forwarders().into_keys().collect();
     let servers = &routed.servers;
-    let key = |one: &Recipient| servers.destination(one).map(|_| one.address.to_string().to_lowercase());
+    let key = |one: &Recipient| servers.destination(one).map(|_| one.remote_key());
     let named = envelope.recipients.iter().enumerate();
     let named = named.filter(|(at, one)| !forwarded.contains(at) && one.state != RecipientState::Failed);
     let named: HashSet<String> = named.filter_map(|(_, one)| key(one)).collect();
@@ -191,7 +189,7 @@ fn drop_other_spellings(envelope: &mut Envelope, routed: &mut RoutedRecipients) 
     };
     let doubles: Vec<usize> = routed.positions.extract_if(.., is_double).collect();
     for at in doubles {
-        envelope.finish_recipient(at, RecipientState::Delivered);
+        envelope.finish_duplicate(at);
     }
 }
 
@@ -203,21 +201,15 @@ fn no_such_user() -> RecipientFailure {
     RecipientFailure { is_temporary: true, status, text, host: None }
 }
 
-/// Replaces a recipient by its expansion, keeping DSN options and attempts. Leaves out addresses that are
-/// already recipients of the message. Returns the positions of the new recipients.
+/// Replaces a recipient by its expansion, keeping DSN options and attempts. Leaves out destinations that
+/// the message already has. Returns the positions of the new recipients.
 pub(super) fn replace_recipient(
     envelope: &mut Envelope,
     index: usize,
     resolved: &[expand::ResolvedRecipient],
 ) -> Vec<usize> {
     let before = envelope.recipients[index].clone();
-    envelope.addressees.remove(&index);
     let into = expand::expand(resolved, before.next_attempt);
-    let goes_there = |new: &Recipient, known: &Recipient| match new.target {
-        DeliveryTarget::Local { .. } => known.target == new.target,
-        // A local recipient has the address that led to it, which may have become a group since.
-        DeliveryTarget::Remote => known.target == new.target && known.address == new.address,
-    };
     let sent_only = sent_only::position(envelope);
     let is_served =
         |at: usize, known: &Recipient| known.state != RecipientState::Failed && Some(at) != sent_only;
@@ -226,9 +218,14 @@ pub(super) fn replace_recipient(
             .recipients
             .iter()
             .enumerate()
-            .any(|(at, known)| is_served(at, known) && goes_there(new, known))
+            .any(|(at, known)| is_served(at, known) && known.has_same_destination(new))
     };
-    let heir = |new: Recipient| Recipient { address: new.address, target: new.target, ..before.clone() };
+    let heir = |new: Recipient| Recipient {
+        address: new.address,
+        target: new.target,
+        addressee: new.addressee,
+        ..before.clone()
+    };
     let mut heirs: Vec<Recipient> = into.into_iter().filter(is_new).map(heir).collect();
     envelope.smtp_utf8 |=
         heirs.iter().any(|one| one.target == DeliveryTarget::Remote && !one.address.is_ascii());
@@ -238,7 +235,7 @@ pub(super) fn replace_recipient(
         sent_only::pass_on(envelope, at);
     }
     let Some(last) = heirs.pop() else {
-        envelope.finish_recipient(index, RecipientState::Delivered);
+        envelope.finish_duplicate(index);
         return Vec::new();
     };
     envelope.recipients[index] = last;
@@ -259,6 +256,7 @@ pub(super) fn replace_recipient(
 #[cfg(test)]
 mod tests {
     use sterna_gateway_smtp::codec::SmtpAddress;
+    use sterna_storage_directory::Addressee;
     use sterna_storage_types::{AccountId, DomainId, Timestamp};
 
     use super::*;
@@ -274,5 +272,20 @@ mod tests {
         let mut envelope = Envelope::new(None, recipients.into(), DomainId(1), Origin::here(now));
         envelope.finish_recipient(1, RecipientState::Failed);
         assert_eq!(replace_recipient(&mut envelope, 1, &[expand::ResolvedRecipient::remote(team)]), [1]);
+    }
+
+    #[test]
+    fn duplicate_does_not_stand_for_its_account() {
+        let now = Timestamp::from_secs(1);
+        let ann: SmtpAddress = "ann@x.example".parse().expect("valid");
+        let addressees = [(ann.address().expect("a name"), Addressee::Account(AccountId(1)))].into();
+        let relayed =
+            [expand::ResolvedRecipient { addressees, ..expand::ResolvedRecipient::remote(ann.clone()) }];
+        let local = DeliveryTarget::Local { account: AccountId(1), domain: DomainId(1) };
+        let mut recipients = expand::expand(&relayed, now);
+        recipients.push(Recipient::new(ann, local, now));
+        let mut envelope = Envelope::new(None, recipients, DomainId(1), Origin::here(now));
+        envelope.finish_duplicate(0);
+        assert_eq!(replace_recipient(&mut envelope, 1, &relayed), [1], "the account is switched back");
     }
 }

@@ -24,9 +24,7 @@ pub(super) type ServedKey = [u8; 16];
 pub(super) fn recipient_key(original: QueueId, recipient: &Recipient) -> ServedKey {
     match recipient.target {
         DeliveryTarget::Local { account, .. } => key(original, b"account", &account.0.to_be_bytes()),
-        DeliveryTarget::Remote => {
-            key(original, b"address", recipient.address.to_string().to_lowercase().as_bytes())
-        }
+        DeliveryTarget::Remote => key(original, b"address", recipient.remote_key().as_bytes()),
     }
 }
 

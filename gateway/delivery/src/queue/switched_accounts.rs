@@ -2,8 +2,8 @@
 //! other direction.
 
 use sterna_gateway_smtp::codec::SmtpAddress;
-use sterna_storage_directory::Directory;
-use sterna_storage_types::{AccountId, QueueId, Result};
+use sterna_storage_directory::{Addressee, Directory};
+use sterna_storage_types::{QueueId, Result};
 
 use super::reresolve::replace_recipient;
 use super::worker::Worker;
@@ -25,11 +25,9 @@ impl Worker {
         for at in due {
             match relayed_address(&self.inner.parts.directory, envelope, at).await {
                 Ok(None) => left.push(at),
-                Ok(Some((account, address))) => {
+                Ok(Some(relayed)) => {
                     envelope.unfiltered.retain(|position| *position as usize != at);
-                    let heirs = replace_recipient(envelope, at, &[ResolvedRecipient::remote(address)]);
-                    envelope.addressees.extend(heirs.iter().map(|heir| (*heir, account)));
-                    left.extend(heirs);
+                    left.extend(replace_recipient(envelope, at, &[relayed]));
                 }
                 Err(error) => failures.push((at, RecipientFailure::from(&error).into_temporary())),
             }
@@ -42,12 +40,12 @@ impl Worker {
     }
 }
 
-/// Returns the account of a local recipient if it is on the old server, with the address under which that gets the copy.
+/// Returns where the copy of a local recipient goes if its account is on the old server.
 async fn relayed_address(
     directory: &Directory,
     envelope: &Envelope,
     at: usize,
-) -> Result<Option<(AccountId, SmtpAddress)>> {
+) -> Result<Option<ResolvedRecipient>> {
     let recipient = &envelope.recipients[at];
     let DeliveryTarget::Local { account, domain } = recipient.target else { return Ok(None) };
     // The old server would take a copy for the folder Sent for new mail.
@@ -64,5 +62,6 @@ async fn relayed_address(
         Some(given) if !directory.is_reassigned(&given, account.id).await? => recipient.address.clone(),
         _ => SmtpAddress::from(&account.address),
     };
-    Ok(Some((account.id, address)))
+    let addressees = address.address().map(|key| (key, Addressee::Account(account.id))).into_iter().collect();
+    Ok(Some(ResolvedRecipient { addressees, ..ResolvedRecipient::remote(address) }))
 }

@@ -385,8 +385,8 @@ impl Plan<'_> {
                 self.keep_instead(shown, "the address does not exist", edits.len(), decision);
                 return Ok(Ok(()));
             }
-            Resolution::Deliver { accounts, forwards, groups, external } => (
-                expand::ResolvedRecipient::local(target, accounts, &forwards),
+            Resolution::Deliver { accounts, forwards, groups, external, addressees } => (
+                expand::ResolvedRecipient::local(target, accounts, &forwards, addressees),
                 groups,
                 external.addresses.len(),
             ),

@@ -4,7 +4,7 @@
 use sterna_storage_mail::queue::QUEUE_PAYLOAD_OCTETS;
 use sterna_storage_types::Address;
 
-use crate::deliver::envelope::{DeliveryTarget, Envelope, Forward, Recipient};
+use crate::deliver::envelope::{Envelope, Forward, Recipient};
 use crate::deliver::filing::{Filing, RedirectEdits};
 use crate::deliver::routes::Route;
 use crate::deliver::{forwarding, sent_only};
@@ -102,12 +102,10 @@ impl Space {
         let before = envelope.recipients.len();
         let sent_only = sent_only::position(envelope);
         for recipient in new.recipients {
-            let is_same = |known: &Recipient| match recipient.target {
-                DeliveryTarget::Local { .. } => known.target == recipient.target,
-                DeliveryTarget::Remote => known.address == recipient.address,
-            };
             let mut listed = envelope.recipients.iter().enumerate();
-            match listed.position(|(at, known)| Some(at) != sent_only && is_same(known)) {
+            match listed
+                .position(|(at, known)| Some(at) != sent_only && known.has_same_destination(&recipient))
+            {
                 None => {
                     if let Some(at) =
                         sent_only.filter(|at| envelope.recipients[*at].target == recipient.target)
@@ -120,7 +118,6 @@ impl Space {
                 Some(at) if forwarding::is_held(&envelope.recipients[at]) => {
                     recipients.extend(u32::try_from(at).ok());
                     envelope.recipients[at] = recipient;
-                    envelope.addressees.remove(&at);
                     for forward in &mut envelope.forwards {
                         forward.recipients.retain(|position| *position as usize != at);
                     }
@@ -177,7 +174,7 @@ mod tests {
     use sterna_storage_types::{AccountId, DomainId, MailboxId, Timestamp};
 
     use super::*;
-    use crate::deliver::envelope::Origin;
+    use crate::deliver::envelope::{DeliveryTarget, Origin};
     use crate::deliver::filing::FiledCopy;
     use crate::deliver::paths::DeliveryPath;
 

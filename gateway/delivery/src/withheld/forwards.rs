@@ -1,7 +1,7 @@
 //! Gives a copy that leaves the quarantine the recipients of a fresh delivery. Junk is not forwarded to other systems
 //! on arrival, and an account may have got its forwarding later. Each target gets the message once.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::OnceLock;
 
 use sterna_gateway_smtp::codec::SmtpAddress;
@@ -74,19 +74,21 @@ impl<'a> Forwards<'a> {
         let DeliveryTarget::Local { account, .. } = own.target else { return Ok(targets) };
         let Some(account) = self.directory.account(account).await? else { return Ok(targets) };
         let mut local = Vec::new();
+        let mut relayed = BTreeMap::new();
         let mut remote = self.outside_targets_of_alias(own, account.id).await?;
         if !account.forward.is_empty() {
             let resolution = self.directory.resolve(&account.address).await?;
-            if let Resolution::Deliver { accounts, forwards, groups, external } = resolution {
+            if let Resolution::Deliver { accounts, forwards, groups, external, addressees } = resolution {
                 targets.keeps_copy = accounts.iter().any(|one| one.id == account.id)
                     || (fails_dmarc_elsewhere && !external.addresses.is_empty());
                 local.extend(accounts.into_iter().filter(|one| one.id != account.id));
                 remote.extend(forwards);
+                relayed = addressees;
                 let restricted = groups.iter().filter(|group| group.is_restricted());
                 targets.restricted = restricted.map(|group| SmtpAddress::from(&group.address)).collect();
             }
         }
-        let resolved = ResolvedRecipient::local(own.address.clone(), local, &remote);
+        let resolved = ResolvedRecipient::local(own.address.clone(), local, &remote, relayed);
         let resolved = ResolvedRecipient { notify: own.notify, ..resolved };
         targets.others = expand::expand(&[resolved], own.next_attempt);
         Ok(targets)

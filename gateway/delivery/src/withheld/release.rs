@@ -20,7 +20,7 @@ use tokio::time::Instant;
 use super::forwards::Forwards;
 use crate::deliver::envelope::{AuthorCheck, DeliveryTarget, Envelope, Recipient};
 use crate::deliver::invitations::InvitationNote;
-use crate::deliver::{addressees, quarantine, reserve_queue_id};
+use crate::deliver::{quarantine, reserve_queue_id};
 use crate::scripts::return_path;
 use crate::trace::{Trace, steps};
 
@@ -125,7 +125,6 @@ impl<'a> MessageRelease<'a> {
             };
         }
         return_path::rewrite(self.directory, self.mail.database(), &mut envelope, Timestamp::now()).await?;
-        addressees::record_all(self.directory, &mut envelope).await;
         // A recall of the message then finds the new copies too.
         if let Some(routes) = &mut envelope.routes {
             routes.original = Some(self.original);

@@ -1,41 +1,53 @@
 //! Finds the account for which mail to an address of a relay domain is meant, and whether the address still leads there.
 //! While the database is unavailable, the answers come from the local replica.
 
+use std::sync::Arc;
+
 use sterna_storage_kv::record::Record;
-use sterna_storage_types::{AccountId, Address, Result, boxed};
+use sterna_storage_types::{AccountId, Address, DomainId, Result, Timestamp, boxed};
 
 use super::resolve::{DETAIL_SEPARATOR, ExpansionNode, ExpansionStep};
+use crate::caching::cache::CachedValue;
+use crate::caching::source::ReadSource;
 use crate::lookup::Lookup;
 use crate::model::Domain;
-use crate::records::{AddressRecord, LeftAddress};
+use crate::records::{AddressRecord, CacheKey, LeftAddress};
 use crate::store::Directory;
 use crate::tables::{LEFT_ADDRESSES, folded};
+
+/// For whom mail to an address of a relay domain is meant. It stays so if the address gets another user.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Addressee {
+    /// The account that has the address, or the deleted one that had it last, until the address is released.
+    Account(AccountId),
+    /// No account has the address. The mail is for the first one that leaves it after this wall-clock time, if any does.
+    After(Timestamp),
+}
+
+impl Addressee {
+    /// Returns the account, if it is known.
+    pub fn account(self) -> Option<AccountId> {
+        match self {
+            Self::Account(account) => Some(account),
+            Self::After(_) => None,
+        }
+    }
+}
 
 /// What an address of a local domain leads to.
 enum AddressTarget {
     Account(AccountId),
     /// The old server's mailbox at an address that accounts have left.
-    OldMailbox(LeftAddress),
+    OldMailbox(Arc<LeftAddress>),
     Other,
 }
 
 #[boxed]
 impl Directory {
-    /// Returns the account that has an address of a relay domain, or the deleted one that had it last, as long as its
-    /// mail is relayed and the address is not released. The address may have a `+detail`.
-    pub async fn addressee(&self, address: &Address) -> Result<Option<AccountId>> {
-        let lookup = self.lookup();
-        let domain = lookup.domain(address.domain()).await?.filter(|domain| domain.relay.is_some());
-        let Some(domain) = domain else { return Ok(None) };
-        Ok(match lookup.target(&domain, address).await? {
-            AddressTarget::Account(account) => Some(account),
-            AddressTarget::OldMailbox(LeftAddress { owner: Some(_), holders, .. })
-                if let Some(&(last, _)) = holders.last() =>
-            {
-                lookup.account(last).await?.is_none().then_some(last)
-            }
-            _ => None,
-        })
+    /// Returns for whom new mail to an address is meant; `None` unless an account of a relay domain has or had it. The
+    /// address may have a `+detail`.
+    pub async fn addressee(&self, address: &Address) -> Result<Option<Addressee>> {
+        self.lookup().addressee(address).await
     }
 
     /// Returns whether an address of a local domain no longer leads to the account, or, if that is deleted, to its
@@ -51,14 +63,35 @@ impl Directory {
             AddressTarget::Other => true,
         })
     }
+
+    /// Returns which accounts have left an address of a relay domain. It may have a `+detail`.
+    pub async fn left_address(
+        &self,
+        domain: DomainId,
+        address: &Address,
+    ) -> Result<Option<Arc<LeftAddress>>> {
+        self.lookup().left(domain, address).await
+    }
 }
 
 impl Lookup<'_> {
+    pub(super) async fn addressee(&self, address: &Address) -> Result<Option<Addressee>> {
+        let domain = self.domain(address.domain()).await?.filter(|domain| domain.relay.is_some());
+        let Some(domain) = domain else { return Ok(None) };
+        let (left, is_owned) = match self.target(&domain, address).await? {
+            AddressTarget::Account(account) => return Ok(Some(Addressee::Account(account))),
+            AddressTarget::OldMailbox(left) => (Some(left.clone()), left.owner.is_some()),
+            AddressTarget::Other => (self.left(domain.id, address).await?, false),
+        };
+        let Some((last, time)) = left.and_then(|left| left.holders.last().copied()) else { return Ok(None) };
+        let is_meant = is_owned && self.account(last).await?.is_none();
+        Ok(Some(if is_meant { Addressee::Account(last) } else { Addressee::After(time) }))
+    }
+
     async fn target(&self, domain: &Domain, address: &Address) -> Result<AddressTarget> {
         let local_part = folded(address.local_part());
         let mut record = self.address_record(domain.id, local_part.clone()).await?;
-        let base = local_part.split_once(DETAIL_SEPARATOR).map(|(base, _)| base).filter(|_| record.is_none());
-        if let Some(base) = base {
+        if let (None, Some((base, _))) = (&record, local_part.split_once(DETAIL_SEPARATOR)) {
             record = self.address_record(domain.id, base.to_owned()).await?;
         }
         match record.as_deref() {
@@ -66,18 +99,34 @@ impl Lookup<'_> {
             Some(AddressRecord::Relayed) | None if domain.relay.is_some() => {}
             _ => return Ok(AddressTarget::Other),
         }
-        let source = self.directory.uncached_source();
-        for name in std::iter::once(local_part.as_str()).chain(base) {
-            let Some(value) = source.value(&LEFT_ADDRESSES.key(domain.id, name)).await? else { continue };
-            // A catch-all, a role or the owners of a group may get the mail. The queue relays that for unknown addresses.
-            let step = self.step(&ExpansionNode::Here(domain.id, local_part.clone())).await?;
-            return Ok(match step {
-                ExpansionStep::Relayed(_) | ExpansionStep::Nothing => {
-                    AddressTarget::OldMailbox(LeftAddress::decode(&value)?)
-                }
-                _ => AddressTarget::Other,
-            });
+        let Some(left) = self.left(domain.id, address).await? else { return Ok(AddressTarget::Other) };
+        // A catch-all, a role or the owners of a group may get the mail. The queue relays that for unknown addresses.
+        Ok(match self.step(&ExpansionNode::Here(domain.id, local_part)).await? {
+            ExpansionStep::Relayed(_) | ExpansionStep::Nothing => AddressTarget::OldMailbox(left),
+            _ => AddressTarget::Other,
+        })
+    }
+
+    async fn left(&self, domain: DomainId, address: &Address) -> Result<Option<Arc<LeftAddress>>> {
+        let local_part = folded(address.local_part());
+        let exact = self.left_exactly(domain, &local_part).await?;
+        if let (None, Some((base, _))) = (&exact, local_part.split_once(DETAIL_SEPARATOR))
+            && self.address_record(domain, local_part.clone()).await?.is_none()
+        {
+            return self.left_exactly(domain, base).await;
         }
-        Ok(AddressTarget::Other)
+        Ok(exact)
+    }
+
+    async fn left_exactly(&self, domain: DomainId, local_part: &str) -> Result<Option<Arc<LeftAddress>>> {
+        let read =
+            async |source: ReadSource| match source.value(&LEFT_ADDRESSES.key(domain, local_part)).await? {
+                Some(value) => Ok(CachedValue::LeftAddress(Arc::new(LeftAddress::decode(&value)?))),
+                None => Ok(CachedValue::Nothing),
+            };
+        match self.find(CacheKey::LeftAddress(domain, local_part.to_owned()), read).await? {
+            CachedValue::LeftAddress(left) => Ok(Some(left)),
+            _ => Ok(None),
+        }
     }
 }

@@ -1,11 +1,12 @@
 //! Resolves an address to its recipients. Detects loops, and limits both the number of addresses and the
 //! nesting depth of aliases and forwards.
 
-use std::collections::{BTreeSet, HashMap, HashSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet, VecDeque};
 use std::sync::Arc;
 
 use sterna_storage_types::{AccountId, Address, DomainId, Error, Result, boxed};
 
+use super::addressees::Addressee;
 use crate::lookup::{Lookup, cut_off};
 use crate::model::{Account, AddressGroup, Domain};
 use crate::records::AddressRecord;
@@ -45,6 +46,8 @@ pub enum Resolution {
         groups: Vec<Arc<AddressGroup>>,
         /// The addresses in `forwards` that are outside this installation's domains.
         external: ExternalForwards,
+        /// For whom the mail to `forwards` in relay domains is meant.
+        addressees: BTreeMap<Address, Addressee>,
     },
 }
 
@@ -287,7 +290,11 @@ impl Lookup<'_> {
         while let Some((place, depth)) = expansion.work.pop_front() {
             expansion.expand(place, depth).await?;
         }
-        Ok((expansion.found.finish(), expansion.exits))
+        let mut addressees = BTreeMap::new();
+        for forward in &expansion.found.forwards {
+            addressees.extend(Box::pin(self.addressee(forward)).await?.map(|one| (forward.clone(), one)));
+        }
+        Ok((expansion.found.finish(addressees), expansion.exits))
     }
 
     async fn resolve_postmaster(&self) -> Result<Resolution> {
@@ -302,7 +309,8 @@ impl Lookup<'_> {
                     // `external` stays empty.
                     let groups = Vec::new();
                     let external = ExternalForwards::default();
-                    return Ok(Resolution::Deliver { accounts, forwards, groups, external });
+                    let addressees = BTreeMap::new();
+                    return Ok(Resolution::Deliver { accounts, forwards, groups, external, addressees });
                 }
                 found @ Resolution::Deliver { .. } => return Ok(found),
             }
@@ -684,7 +692,7 @@ impl ExpansionResult {
 
     /// Completes the expansion. If none of the forwards of a forward-only account reaches a recipient
     /// (because of loops or deleted addresses), the message is delivered to that account.
-    fn finish(mut self) -> Resolution {
+    fn finish(mut self, addressees: BTreeMap<Address, Addressee>) -> Resolution {
         let forward_only = std::mem::take(&mut self.forward_only);
         let forwarders: HashSet<_> = forward_only.iter().map(|(place, _)| place).collect();
         for (place, account) in &forward_only {
@@ -704,7 +712,7 @@ impl ExpansionResult {
             return Resolution::Unknown;
         }
         let Self { accounts, forwards, groups, external, .. } = self;
-        Resolution::Deliver { accounts, forwards, groups, external }
+        Resolution::Deliver { accounts, forwards, groups, external, addressees }
     }
 
     /// Returns whether mail to `place` reaches an address that satisfies `is_goal`, passing only through

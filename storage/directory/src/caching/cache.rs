@@ -12,7 +12,7 @@ use sterna_storage_types::{AccountId, Cache as Table, DomainId, Result};
 use tokio::time::Instant;
 
 use crate::model::{Account, ConfigRevision, Domain, DomainScripts, FilterScript, Settings};
-use crate::records::{AddressRecord, CacheKey};
+use crate::records::{AddressRecord, CacheKey, LeftAddress};
 
 /// Memory of a node's directory cache, in octets: about 75,000 accounts with their addresses.
 ///
@@ -33,6 +33,7 @@ pub(crate) enum CachedValue {
     Domain(Arc<Domain>),
     Account(Arc<Account>),
     Address(Arc<AddressRecord>),
+    LeftAddress(Arc<LeftAddress>),
     Settings(Arc<Settings>),
     /// The oldest account of a domain.
     OldestAccount(AccountId),
@@ -54,6 +55,7 @@ impl CachedValue {
                 AddressRecord::Account(_) | AddressRecord::Relayed | AddressRecord::Group(_) => 16,
                 AddressRecord::Alias(_, targets) => 128 + addresses(targets.len()),
             },
+            Self::LeftAddress(left) => 96 + 16 * (left.holders.len() + left.heirs.len()),
             Self::Settings(_) => 256,
             Self::Configuration(revision) => 256 + revision.text.expose().len(),
             Self::Script(script) => 128 + script.name.len() + script.text.len(),
@@ -160,15 +162,17 @@ impl Cache {
         let mut generation = self.generation.write();
         *generation += 1;
         for key in touched {
-            self.table.invalidate(key);
-            // A changed script is logged as a change of its account or domain, and a new configuration as one of the
-            // settings.
+            // Some changes are logged under another key. Their entries go first, because lookups read them last.
             match key {
                 CacheKey::Account(account) => self.table.invalidate(&CacheKey::Script(*account)),
                 CacheKey::Domain(domain) => self.table.invalidate(&CacheKey::DomainScripts(*domain)),
                 CacheKey::Settings => self.table.invalidate(&CacheKey::Configuration),
+                CacheKey::Address(domain, local_part) => {
+                    self.table.invalidate(&CacheKey::LeftAddress(*domain, local_part.clone()));
+                }
                 _ => {}
             }
+            self.table.invalidate(key);
         }
     }
 

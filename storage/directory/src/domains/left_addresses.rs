@@ -1,14 +1,15 @@
 //! The addresses that accounts have left in relay domains. A rename or a deletion here changes nothing on the old server,
-//! so the mailbox at such an address counts as its former user's until it is released.
+//! so the mailbox at such an address counts as its former user's until it is released. A change is logged as one of the address.
 
 use sterna_storage_kv::Transaction;
 use sterna_storage_types::{AccountId, Address, DomainId, Result, Timestamp, boxed};
 
 use super::domain::relay_domain;
+use crate::change_log;
 use crate::model::Account;
-use crate::records::LeftAddress;
+use crate::records::{CacheKey, LeftAddress};
 use crate::store::Directory;
-use crate::tables::{LEFT_ADDRESSES, address_of, folded, left_address};
+use crate::tables::{folded, left_address};
 
 /// Maximum former holders that are stored for an address of a relay domain.
 ///
@@ -65,19 +66,6 @@ pub(crate) async fn inherit(tx: &mut Transaction, account: &Account, deleted: Ac
 
 #[boxed]
 impl Directory {
-    /// Returns who has left an address of a relay domain. It may have a `+detail`.
-    pub async fn left_address(&self, domain: DomainId, address: &Address) -> Result<Option<LeftAddress>> {
-        let mut tx = self.shared.database.begin();
-        let exact = left_address(domain, address).get_snapshot(&mut tx).await?;
-        if exact.is_none()
-            && let Some((base, _)) = address.local_part().split_once('+')
-            && address_of(domain, address).get_snapshot(&mut tx).await?.is_none()
-        {
-            return LEFT_ADDRESSES.at(domain, &folded(base)).get_snapshot(&mut tx).await;
-        }
-        Ok(exact)
-    }
-
     /// Returns whether the old server's mailbox at an address counts as that of another account than `holder`, for which
     /// its mail is meant. Without a holder, its mail is for the account that had it last.
     pub async fn is_left_by_another(
@@ -93,11 +81,15 @@ impl Directory {
 
     /// Records that the old server has an account's mailbox at its present address, and no longer at `former`.
     pub async fn confirm_old_mailbox(&self, account: &Account, former: &Address) -> Result<()> {
-        let confirm = self.shared.database.run_idempotent(async |tx| {
-            release(tx, account.domain, former, Some(account.id)).await?;
-            release(tx, account.domain, &account.address, None).await?;
-            Ok(())
-        });
-        confirm.await
+        self.change(async |tx| {
+            let mut touched = Vec::new();
+            for (address, only) in [(former, Some(account.id)), (&account.address, None)] {
+                if release(tx, account.domain, address, only).await? {
+                    touched.push(CacheKey::Address(account.domain, folded(address.local_part())));
+                }
+            }
+            if touched.is_empty() { Ok(touched) } else { change_log::append(tx, touched).await }
+        })
+        .await
     }
 }

@@ -74,6 +74,8 @@ pub(crate) enum CacheKey {
     DomainScripts(DomainId),
     /// The newest revision of the configuration. The log contains [`CacheKey::Settings`] instead.
     Configuration,
+    /// The accounts that have left a case-folded local part. The log contains [`CacheKey::Address`] instead.
+    LeftAddress(DomainId, String),
 }
 
 impl CacheKey {
@@ -81,7 +83,7 @@ impl CacheKey {
     pub(crate) fn text_octets(&self) -> u32 {
         match self {
             Self::Name(name) => name.as_str().len() as u32,
-            Self::Address(_, local_part) => local_part.len() as u32,
+            Self::Address(_, local_part) | Self::LeftAddress(_, local_part) => local_part.len() as u32,
             Self::Domain(_)
             | Self::Account(_)
             | Self::Members(_)

@@ -258,10 +258,13 @@ async fn redirect_one(
     owners: &Mutex<MailOwners>,
 ) -> Result<()> {
     let now = state.queue.now();
+    let queued = Envelope::decode(&state.queue.entry(id).await?.entry.payload)?;
+    let addressees = target.addressees(&state.directory, &queued).await?;
     let redirected = Mutex::new(Vec::new());
     let rewritten = state.queue.rewrite(id, now, |payload| {
         let mut envelope = Envelope::decode(payload)?;
-        let replaced = target.apply(&mut envelope, now, |recipient| has_recipient(query, recipient));
+        let replaced =
+            target.apply(&mut envelope, &addressees, now, |recipient| has_recipient(query, recipient));
         if replaced.is_empty() {
             return Err(Error::Invalid("no selected recipient is pending".into()));
         }
