@@ -1,6 +1,8 @@
 //! The list of all settings. `sterna.example.toml` gives their names, defaults and descriptions, and the lists here
 //! say where each can be set and when it applies.
 
+use std::sync::LazyLock;
+
 const EXAMPLE_FILE: &str = include_str!("../../sterna.example.toml");
 
 /// Settings and sections that only a node's file can have, besides paths. They belong to the machine, or are needed
@@ -201,7 +203,17 @@ pub fn sections() -> Vec<Section> {
 }
 
 /// Returns all settings, in the order of the example file.
-pub fn settings() -> Vec<Setting> {
+pub fn settings() -> &'static [Setting] {
+    static SETTINGS: LazyLock<Vec<Setting>> = LazyLock::new(parse_settings);
+    &SETTINGS
+}
+
+/// Returns the setting with this key.
+pub fn setting(key: &str) -> Option<&'static Setting> {
+    settings().iter().find(|setting| setting.key == key)
+}
+
+fn parse_settings() -> Vec<Setting> {
     let mut settings = Vec::new();
     for section in sections() {
         let name = section.name();

@@ -9,7 +9,7 @@ use super::catalogue::{self, Scope, Setting, names_file, names_secret};
 use super::error::ConfigErrors;
 
 /// Stands for a secret in what is shown.
-const SEALED: &str = "(sealed)";
+pub const SEALED: &str = "(sealed)";
 
 /// Length from which the first label of a DNS list's zone counts as a key. That of Spamhaus has 26, and that of Abusix 32.
 const LIST_KEY_CHARACTERS: usize = 12;
@@ -61,7 +61,7 @@ impl ClusterValues {
             }
             if table.values().filter_map(Value::as_str).any(|field| field.starts_with(SEALED)) {
                 let Some(same) = stored.iter().position(|one| masked_table(one) == *table) else {
-                    return refuse("a changed table needs its secret again, in place of (sealed)");
+                    return refuse(&format!("a changed table needs its secret again, in place of {SEALED}"));
                 };
                 *table = stored.remove(same).clone();
             }
@@ -92,9 +92,9 @@ impl ClusterValues {
 }
 
 /// Returns a setting that the cluster can store.
-fn of_cluster(key: &str) -> Result<Setting, ConfigErrors> {
+fn of_cluster(key: &str) -> Result<&'static Setting, ConfigErrors> {
     let whole = |one: &Setting| key.strip_prefix(&one.key).is_some_and(|rest| rest.starts_with('.'));
-    let problem = match catalogue::settings().into_iter().find(|one| one.key == key || whole(one)) {
+    let problem = match catalogue::settings().iter().find(|one| one.key == key || whole(one)) {
         Some(one) if one.scope == Scope::Machine => {
             "belongs to a machine: set it in the node's file".to_owned()
         }
@@ -136,12 +136,11 @@ fn masked_table(table: &Table) -> Table {
 
 /// Returns the values in a table that has the form of the configuration file. It keeps unknown keys.
 pub fn flatten(table: Table) -> BTreeMap<String, Value> {
-    let settings = catalogue::settings();
     let mut values = Values::new();
     let mut rest: Vec<_> = table.into_iter().collect();
     while let Some((key, value)) = rest.pop() {
         match value {
-            Value::Table(table) if settings.iter().all(|setting| setting.key != key) => {
+            Value::Table(table) if catalogue::setting(&key).is_none() => {
                 rest.extend(table.into_iter().map(|(name, value)| (format!("{key}.{name}"), value)));
             }
             value => drop(values.insert(key, value)),

@@ -10,7 +10,7 @@ use super::settings::Config;
 
 /// Returns those values whose setting is known and selected.
 pub(crate) fn select(values: &Values, is_selected: fn(&Setting) -> bool) -> Values {
-    let settings = catalogue::settings().into_iter().filter(is_selected);
+    let settings = catalogue::settings().iter().filter(|setting| is_selected(setting));
     settings.filter_map(|setting| Some((setting.key.clone(), values.get(&setting.key)?.clone()))).collect()
 }
 
@@ -30,11 +30,11 @@ pub(crate) fn over(upper: &Values, mut lower: Values) -> Values {
 pub(crate) fn without_restart(started: &Values, wanted: &Values) -> (Values, Vec<String>) {
     let mut running = wanted.clone();
     let mut waiting = Vec::new();
-    for Setting { key, default, .. } in catalogue::settings().into_iter().filter(|one| one.needs_restart) {
-        if started.get(&key).or(default.as_ref()) != wanted.get(&key).or(default.as_ref()) {
-            running.remove(&key);
-            running.extend(started.get(&key).map(|value| (key.clone(), value.clone())));
-            waiting.push(key);
+    for Setting { key, default, .. } in catalogue::settings().iter().filter(|one| one.needs_restart) {
+        if started.get(key).or(default.as_ref()) != wanted.get(key).or(default.as_ref()) {
+            running.remove(key);
+            running.extend(started.get(key).map(|value| (key.clone(), value.clone())));
+            waiting.push(key.clone());
         }
     }
     (running, waiting)

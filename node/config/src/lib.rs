@@ -68,7 +68,7 @@ pub use audit::AuditSection;
 pub use backup::{BackupLocation, BackupSection, BackupStore};
 pub use bodies::{BodiesSection, StoreKind};
 pub use bucket::CredentialsSource;
-pub use cluster_values::{ClusterValues, flatten};
+pub use cluster_values::{ClusterValues, SEALED, flatten};
 pub use dkim::{DkimSection, ZoneSection};
 pub use doctor::DoctorSection;
 pub use error::{ConfigError, ConfigErrors};

@@ -73,8 +73,7 @@ impl LiveConfig {
 
     /// Returns a value that is computed again at each change.
     pub fn map<T: Send + Sync + 'static>(&self, compute: impl Fn(&Config) -> T + Send + 'static) -> Live<T> {
-        let build = move |config: &Config| Ok(compute(config));
-        self.register(Box::new(|_, _| true), Box::new(build)).expect("the computation cannot fail")
+        self.derive(Config::clone, move |config| Ok(compute(config))).expect("the computation cannot fail")
     }
 
     /// Returns a value that is built again when its `input` differs, and otherwise keeps its state.
@@ -83,7 +82,16 @@ impl LiveConfig {
         input: impl Fn(&Config) -> I + Send + 'static,
         build: impl Fn(&Config) -> anyhow::Result<T> + Send + 'static,
     ) -> anyhow::Result<Live<T>> {
-        self.register(Box::new(move |old, new| input(old) != input(new)), Box::new(build))
+        // The lock keeps a change from falling between the first value and the registration.
+        let mut state = self.state.lock();
+        let live = Live::new(build(&self.current())?);
+        let target = live.clone();
+        state.followers.push(follower(input, move |config| {
+            let value = build(config)?;
+            let target = target.clone();
+            Ok(Box::new(move || target.store(value)))
+        }));
+        Ok(live)
     }
 
     /// Calls `prepare` for each later configuration whose `input` differs.
@@ -92,25 +100,7 @@ impl LiveConfig {
         input: impl Fn(&Config) -> I + Send + 'static,
         prepare: impl Fn(&Config) -> anyhow::Result<Commit> + Send + 'static,
     ) {
-        let follower =
-            move |old: &Config, new: &Config| (input(old) != input(new)).then(|| prepare(new)).transpose();
-        self.state.lock().followers.push(Box::new(follower));
-    }
-
-    fn register<T: Send + Sync + 'static>(
-        &self,
-        differs: Differs,
-        build: Build<T>,
-    ) -> anyhow::Result<Live<T>> {
-        let mut state = self.state.lock();
-        let live = Live::new(build(&self.current())?);
-        let target = live.clone();
-        state.followers.push(Box::new(move |old, new| {
-            let Some(value) = differs(old, new).then(|| build(new)).transpose()? else { return Ok(None) };
-            let target = target.clone();
-            Ok(Some(Box::new(move || target.store(value))))
-        }));
-        Ok(live)
+        self.state.lock().followers.push(follower(input, prepare));
     }
 
     /// Checks values before they are stored: as this node would run them, and also those that its file overrides.
@@ -216,8 +206,12 @@ impl LiveConfig {
     }
 }
 
-type Differs = Box<dyn Fn(&Config, &Config) -> bool + Send>;
-type Build<T> = Box<dyn Fn(&Config) -> anyhow::Result<T> + Send>;
+fn follower<I: PartialEq>(
+    input: impl Fn(&Config) -> I + Send + 'static,
+    prepare: impl Fn(&Config) -> anyhow::Result<Commit> + Send + 'static,
+) -> Follower {
+    Box::new(move |old, new| (input(old) != input(new)).then(|| prepare(new)).transpose())
+}
 
 fn target_of(path: Option<&Path>) -> Option<PathBuf> {
     path?.canonicalize().ok()

@@ -63,7 +63,7 @@ fn reference_page_of_settings_is_current() {
             let value =
                 |line: &Line| format!("{}`{}`", if line.is_default { "" } else { "such as " }, line.value);
             let values: Vec<_> = lines.iter().map(value).collect();
-            let mut kinds: Vec<_> = lines.iter().map(|line| changes(&settings, section, line)).collect();
+            let mut kinds: Vec<_> = lines.iter().map(|line| changes(settings, section, line)).collect();
             if kinds.iter().all(|kind| *kind == kinds[0]) {
                 kinds.truncate(1);
             }

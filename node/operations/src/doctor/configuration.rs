@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use sterna_node_api::finding::{Finding, SERVER, State};
 use sterna_node_api::{ConfigDifferenceView, ConfigVariantView, Text, text};
-use sterna_node_config::{ClusterValues, catalogue};
+use sterna_node_config::{ClusterValues, SEALED, catalogue};
 use sterna_storage_directory::Directory;
 use sterna_storage_mail::queue::{NodeSettings, Queue, RunningNodes};
 use sterna_storage_types::{Timestamp, boxed};
@@ -54,12 +54,12 @@ pub fn config_differences(cluster: &ClusterValues, nodes: &[NodeSettings]) -> Ve
 /// Returns whether a file that has `text` for this key may give its node another value than the cluster does.
 pub fn overrides_cluster(cluster: &ClusterValues, key: &str, text: &str) -> bool {
     // Two secrets look the same when they are masked.
-    text.contains("(sealed)") || !is_same(Some(text), value_without_file(cluster, key).as_deref())
+    text.contains(SEALED) || !is_same(Some(text), value_without_file(cluster, key).as_deref())
 }
 
 /// Returns the cluster's value in TOML, or else the default.
 fn value_without_file(cluster: &ClusterValues, key: &str) -> Option<String> {
-    let default = || catalogue::settings().into_iter().find(|setting| setting.key == key)?.default;
+    let default = || catalogue::setting(key)?.default.clone();
     cluster.shown().remove(key).or_else(default).map(|value| value.to_string())
 }
 

@@ -12,7 +12,7 @@ use sterna_node_api::{
     ConfigChange, ConfigChangedView, ConfigNodeView, ConfigRevisionView, ConfigRollback, ConfigSettingView,
     ConfigValueView, ConfigView,
 };
-use sterna_node_config::{ClusterValues, LiveConfig, catalogue, flatten, typed_value};
+use sterna_node_config::{ClusterValues, LiveConfig, SEALED, catalogue, flatten, typed_value};
 use sterna_node_import::directory_files::utf8::read_text;
 
 use super::list_input::{open, parse_document};
@@ -157,7 +157,7 @@ impl ApiCommands {
             let Ok(mut value) = toml::Value::try_from(value) else { continue };
             if let Some(items) = value.as_array_mut() {
                 let count = items.len();
-                items.retain(|item| !item.to_string().contains("(sealed)"));
+                items.retain(|item| !item.to_string().contains(SEALED));
                 if is_doctor && key == "policy.dnsbl" && items.len() < count {
                     self.output.warn(
                         "only the server can ask block lists with a key: run `sterna doctor --store`",

@@ -70,13 +70,13 @@ pub(in crate::http) async fn show(state: Context) -> ApiResult<Json<ConfigView>>
     let Stored { number, values } = Stored::newest(&state).await?;
     let RunningNodes { reports, silent } = state.queue.running_nodes().await?;
     let shown = values.shown();
-    let settings = catalogue::settings().into_iter().filter(|setting| setting.scope == Scope::Cluster);
+    let settings = catalogue::settings().iter().filter(|setting| setting.scope == Scope::Cluster);
     let settings = settings.map(|setting| ConfigSettingView {
         value: shown.get(&setting.key).map(|value| json!(value)),
-        key: setting.key,
-        default: setting.default.map(|value| json!(value)),
+        key: setting.key.clone(),
+        default: setting.default.as_ref().map(|value| json!(value)),
         example: setting.example.to_owned(),
-        description: setting.description,
+        description: setting.description.clone(),
         needs_restart: setting.needs_restart,
         needs_token: setting.needs_token,
     });
@@ -198,10 +198,9 @@ impl Replacement<'_> {
 
     /// Fails unless the author may make the changes and the values are valid. Returns warnings.
     async fn check(&self, values: &ClusterValues, changes: &[ConfigValueView]) -> ApiResult<Vec<String>> {
-        let settings = catalogue::settings();
         let mut warnings = Vec::new();
         for ConfigValueView { key, .. } in changes {
-            let setting = settings.iter().find(|setting| setting.key == *key);
+            let setting = catalogue::setting(key);
             // An unknown setting is one of a later release, and may need the token there.
             if self.author.caller.signed_in().is_some() && setting.is_none_or(|setting| setting.needs_token) {
                 return Err(
