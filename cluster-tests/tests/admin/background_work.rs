@@ -7,7 +7,7 @@ use sterna_storage_kv::{Database, LocalConfig, LocalEngine};
 use crate::support::incoming::json;
 
 /// Writes keys into the metadata of a stopped server.
-fn write(server: &TestServer, pairs: &[(Vec<u8>, Vec<u8>)]) {
+pub(super) fn write(server: &TestServer, pairs: &[(Vec<u8>, Vec<u8>)]) {
     let runtime = tokio::runtime::Runtime::new().expect("a runtime");
     runtime.block_on(async {
         let path = server.data().join("metadata");

@@ -9,7 +9,10 @@ use sterna_cluster_tests::line_client::LineClient;
 use sterna_cluster_tests::programs::{Run, run, run_with};
 use sterna_cluster_tests::server::{Options, Service, TestServer};
 
+use super::background_work::write;
+use crate::cluster::configuration::size;
 use crate::support::incoming::json;
+use crate::support::keys::rotate;
 
 /// Returns `outbound.route` with a password that no output may contain.
 fn route(password: &str) -> String {
@@ -86,6 +89,7 @@ fn settings_are_set_compared_and_rolled_back() {
 
     assert_has(&typed("rollback").stdout, "default -> 2000000");
     assert_eq!(json(&server, &["config", "rollback", "1"])["revision"], 6);
+    assert_has(&typed("history --limit 1").stdout, "admin token  (rollback to revision 1)");
     assert_eq!(stored(&server), json!({ "smtp": { "message_octets": 2_000_000, "recipients": 300 } }));
 
     // This command judges passwords itself.
@@ -96,6 +100,35 @@ fn settings_are_set_compared_and_rolled_back() {
     assert!(!preview().contains("too short"));
     typed("set login.password_characters 20");
     assert_has(&preview(), "too short");
+}
+
+#[test]
+fn unreadable_revision_is_skipped_and_rolled_back() {
+    let mut server = TestServer::start(&[]);
+    config(&server, "set smtp.message_octets 2MB", "").succeeded();
+    // A record whose text no key opens, and a record of an unknown version.
+    for (number, record) in [(2_u64, &b"\x01\x07\x00\x01a\x03bad"[..]), (4, b"\xff")] {
+        server.stop();
+        write(&server, &[([&b"d5"[..], &number.to_be_bytes()].concat(), record.to_vec())]);
+        server.run();
+        assert_eq!(size(&server), 2_000_000);
+        let problem = format!("revision {number} cannot be read");
+        assert_has(&server.log(), &problem);
+        wait_for("the finding", || {
+            ApiCaller::token(&server).get("/checks?hosts=false").to_string().contains(&problem).then_some(())
+        });
+        assert_has(&config(&server, "diff", "").succeeded().stdout, &problem);
+        assert_has(&config(&server, "set smtp.recipients 300", "").failed().stderr, &problem);
+        assert_has(&config(&server, "history --limit 1", "").succeeded().stdout, "cannot be read");
+        config(&server, &format!("rollback {number}"), "").failed();
+
+        let rollback = config(&server, "rollback", "").succeeded();
+        assert_has(&rollback.stdout, &format!("Revision {} is stored", number + 1));
+        assert!(!rollback.stderr.contains(&problem), "{}", rollback.stderr);
+        assert_eq!(stored(&server), json!({ "smtp": { "message_octets": 2_000_000 } }));
+    }
+    assert_eq!(server.cli(&["audit"]).stdout.matches("Rolls the configuration back").count(), 2);
+    rotate(&server);
 }
 
 #[test]

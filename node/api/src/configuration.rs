@@ -99,7 +99,7 @@ pub struct ConfigChange {
 #[derive(Debug, Clone, Default, Serialize, Deserialize, clap::Args, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct ConfigRollback {
-    /// The revision to return to; 0 removes all values. The default is the one before the newest.
+    /// The revision to return to; 0 removes all values. The default is the last readable one before the newest.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub revision: Option<u64>,
     /// Checks and shows the changes without storing them.
@@ -112,6 +112,8 @@ pub struct ConfigRollback {
 pub struct ConfigChangedView {
     /// Number of the newest revision. A dry run makes no revision, and nor does a request that changes nothing.
     pub revision: u64,
+    /// Whether the request has made a revision.
+    pub stored: bool,
     /// The values that have changed.
     pub changes: Vec<ConfigValueView>,
     /// Warnings about the new settings.
@@ -145,6 +147,12 @@ pub struct ConfigRevisionView {
     pub at: Timestamp,
     /// Address of the account that has stored it, or `admin token`.
     pub author: String,
+    /// The revision that it has returned to, if it is a rollback.
+    pub rollback_to: Option<u64>,
+    /// Whether it repeats changes of a former primary region. `author` then lists their authors.
+    pub merged: bool,
+    /// Whether it is damaged, or from a later release. It then has no changes, and may lack its time and author.
+    pub unreadable: bool,
     /// How it differs from the revision before. If that is no longer kept, all its values are listed as new.
     pub changes: Vec<ConfigValueView>,
 }

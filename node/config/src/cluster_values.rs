@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use sterna_storage_directory::ConfigRevision;
 use sterna_storage_types::Secret;
 use toml::{Table, Value};
 
@@ -26,6 +27,11 @@ impl ClusterValues {
     pub fn parse(stored: &str) -> Result<Self, ConfigErrors> {
         let table: Table = stored.parse().map_err(|_| ConfigErrors::of_key("", "is not TOML"))?;
         Ok(Self(table.into_iter().collect()))
+    }
+
+    /// Returns the values of a revision, or `None` if this release cannot read it.
+    pub fn of(revision: &ConfigRevision) -> Option<Self> {
+        Self::parse(revision.text.as_ref()?.expose()).ok()
     }
 
     /// Returns the text to store: a TOML table with the whole keys as names.

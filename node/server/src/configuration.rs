@@ -37,6 +37,8 @@ struct Progress {
     /// The newest revision that the node has read, and the one in force.
     seen: u64,
     running: u64,
+    /// The number and the id of the revision that needs no further attempt.
+    tried: Option<(u64, u64)>,
     revision_problem: Option<String>,
     file_problem: Option<String>,
 }
@@ -52,23 +54,25 @@ impl Configuration {
         }
     }
 
-    /// Applies the newest revision, with the settings that need a restart. A value that does not fit the file comes from
-    /// the last revision that did. Does nothing once it has succeeded.
+    /// Applies the newest revision, with the settings that need a restart. A value that cannot be read, or does not fit
+    /// the file, comes from the last good revision. Does nothing once it has succeeded.
     pub(crate) async fn start(&self, directory: &Directory) -> Result<(), Error> {
         if self.has_started.load(Ordering::Relaxed) {
             return Ok(());
         }
         let newest = directory.configuration_history(None, 1).await?.pop().unwrap_or_default();
-        if self.apply(&newest, true).await.is_err() {
+        let mut applied = self.apply(&newest, true).await;
+        if applied.is_err() {
             let earlier = directory.configuration_history(Some(newest.number), usize::MAX).await?;
             for revision in &earlier {
                 if self.apply(revision, true).await.is_ok() {
                     break;
                 }
             }
-            // The follower reports the error.
-            let _ = self.apply(&newest, true).await;
+            // Its values that fit apply on top of those.
+            applied = self.apply(&newest, true).await;
         }
+        self.note_revision(Some(&newest), applied.err());
         self.has_started.store(true, Ordering::Relaxed);
         self.log_warnings(&[]);
         Ok(())
@@ -87,37 +91,33 @@ impl Configuration {
 
     async fn follow_cluster(self, directory: Directory) {
         let mut changes = directory.subscribe();
-        let mut tried = None;
         loop {
+            let tried = self.progress.borrow().tried;
             let newest = directory.configuration().await;
             let is_current = newest.is_ok() && !directory.is_cut_off();
             match newest {
-                Ok(newest) if tried == Some((newest.number, newest.at)) => {}
+                Ok(newest) if tried == Some((newest.number, newest.id)) => {}
                 Ok(newest) => {
-                    tried = Some((newest.number, newest.at));
                     let is_new = self.progress.borrow().seen != newest.number;
                     let problem = self.apply(&newest, false).await.err();
                     // Nobody sends SIGHUP for a ConfigMap that has not fitted the former revision.
                     if is_new && self.progress.borrow().file_problem.is_some() && self.live.is_linked() {
                         self.reload();
                     }
-                    self.note_revision(Some(newest.number), problem);
+                    self.note_revision(Some(&*newest), problem);
                 }
                 Err(error) if error.is_temporary() => {}
-                Err(error) => {
-                    tried = None;
-                    self.note_revision(None, Some(error.to_string()));
-                }
+                Err(error) => self.note_revision(None, Some(error.to_string())),
             }
             tokio::select! {
                 Ok(()) = changes.changed() => {}
-                () = self.file_changed.notified() => tried = None,
+                () = self.file_changed.notified() => self.progress.send_modify(|progress| progress.tried = None),
                 () = sleep(CONFIGURATION_POLL_INTERVAL), if !is_current => {}
             }
         }
     }
 
-    fn note_revision(&self, seen: Option<u64>, problem: Option<String>) {
+    fn note_revision(&self, seen: Option<&ConfigRevision>, problem: Option<String>) {
         if let Some(error) = problem.as_ref().filter(|_| self.progress.borrow().revision_problem != problem) {
             // Meaning: the cluster's newest settings do not fit this node's file, or cannot be read. It keeps its
             // earlier values for those that do not.
@@ -126,13 +126,15 @@ impl Configuration {
             tracing::error!(error, "cannot apply the cluster's settings, keeping the last good ones");
         }
         self.progress.send_modify(|progress| {
-            progress.seen = seen.unwrap_or(progress.seen);
+            progress.seen = seen.map_or(progress.seen, |revision| revision.number);
+            progress.tried = seen.map(|revision| (revision.number, revision.id));
             progress.revision_problem = problem;
         });
     }
 
     async fn apply(&self, revision: &ConfigRevision, is_starting: bool) -> Result<(), String> {
-        let values = ClusterValues::parse(revision.text.expose()).map_err(|error| error.to_string())?;
+        let values = ClusterValues::of(revision)
+            .ok_or_else(|| format!("revision {} cannot be read", revision.number))?;
         self.change(move |live| live.apply(&values, is_starting)).await?;
         if self.progress.borrow().running != revision.number {
             // Meaning: this node has applied a [change of the settings](docs/operate/configuration.md).
@@ -226,7 +228,7 @@ impl Configuration {
         let in_file = self.live.in_file();
         let awaiting_restart = self.live.awaiting_restart();
         let loaded = context.tls.loaded().into_iter().next().filter(|_| config.tls.certificate.is_some());
-        let Progress { seen, running, revision_problem, file_problem } = &*self.progress.borrow();
+        let Progress { seen, running, revision_problem, file_problem, .. } = &*self.progress.borrow();
         NodeSettings {
             name: config
                 .cluster

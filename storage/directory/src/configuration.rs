@@ -9,7 +9,7 @@ use sterna_storage_types::{ClusterKey, Error, Result, Secret, Timestamp, boxed};
 use crate::caching::cache::CachedValue;
 use crate::caching::source::ReadSource;
 use crate::change_log;
-use crate::model::ConfigRevision;
+use crate::model::{ConfigOrigin, ConfigRevision};
 use crate::records::{CacheKey, ConfigRevisionRecord};
 use crate::store::Directory;
 use crate::tables::CONFIG_REVISIONS;
@@ -49,7 +49,13 @@ impl Directory {
 
     /// Stores `text` as the revision after `newest`, exactly once. Fails with `Changed` unless `newest` is the number of
     /// the newest revision.
-    pub async fn store_configuration(&self, newest: u64, author: &str, text: &Secret<String>) -> Result<()> {
+    pub async fn store_configuration(
+        &self,
+        newest: u64,
+        author: &str,
+        origin: ConfigOrigin,
+        text: &Secret<String>,
+    ) -> Result<()> {
         check_configuration_size(text)?;
         let number = newest + 1;
         let sealed =
@@ -60,7 +66,8 @@ impl Directory {
             if newest_number(tx).await? != newest {
                 return Err(Error::Changed("the configuration".into()));
             }
-            let record = ConfigRevisionRecord { id, at, author: author.to_owned(), sealed: sealed.clone() };
+            let record =
+                ConfigRevisionRecord { id, at, author: author.to_owned(), sealed: sealed.clone(), origin };
             CONFIG_REVISIONS.at(number).set(tx, &record);
             if number > CONFIG_REVISIONS_KEPT {
                 CONFIG_REVISIONS.at(number - CONFIG_REVISIONS_KEPT).clear(tx);
@@ -87,24 +94,25 @@ impl Directory {
                 break;
             }
             for (key, value) in &pairs {
-                revisions.push(self.open_revision(CONFIG_REVISIONS.parse(key)?, value)?);
+                revisions.push(open_revision(self.sealing_key()?, CONFIG_REVISIONS.parse(key)?, value));
             }
         }
         Ok(revisions)
     }
 
-    fn open_revision(&self, number: u64, value: &[u8]) -> Result<ConfigRevision> {
-        let ConfigRevisionRecord { at, author, sealed, .. } = ConfigRevisionRecord::decode(value)?;
-        let opened = self.sealing_key()?.open(&ConfigRevisionRecord::context(number), &sealed);
-        let text = opened.and_then(|octets| str::from_utf8(octets.expose()).ok().map(str::to_owned));
-        let text =
-            text.ok_or_else(|| Error::Corrupt(format!("revision {number} of the configuration").into()))?;
-        Ok(ConfigRevision { number, at, author, text: Secret::new(text) })
-    }
-
     fn sealing_key(&self) -> Result<&ClusterKey> {
         self.shared.cluster_key.get().ok_or_else(|| Error::Unavailable("no cluster key".into()))
     }
+}
+
+fn open_revision(key: &ClusterKey, number: u64, value: &[u8]) -> ConfigRevision {
+    let Ok(ConfigRevisionRecord { id, at, author, sealed, origin }) = ConfigRevisionRecord::decode(value)
+    else {
+        return ConfigRevision { number, text: None, ..ConfigRevision::default() };
+    };
+    let opened = key.open(&ConfigRevisionRecord::context(number), &sealed);
+    let text = opened.and_then(|octets| str::from_utf8(octets.expose()).ok().map(str::to_owned));
+    ConfigRevision { number, id, at, author, origin, text: text.map(Secret::new) }
 }
 
 /// Fails with `TooLarge` if a revision cannot have this text.

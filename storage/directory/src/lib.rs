@@ -113,8 +113,8 @@ pub use model::{
     AddressGroup, AdminRole, GroupSenders, LimitedGrant, LimitedRole, RoleParts, SendAs, SendersOrigin,
 };
 pub use model::{
-    ConfigRevision, DetailsChange, DigestLanguage, InactiveKey, InactiveState, LanguageTag, QuarantineDigest,
-    Tenths,
+    ConfigOrigin, ConfigRevision, DetailsChange, DigestLanguage, InactiveKey, InactiveState, LanguageTag,
+    QuarantineDigest, Tenths,
 };
 pub use records::{
     ApiToken, DkimTask, LastAccess, LeftAddress, Link, ScimId, ScimKind, ScimResource, SingleSignOn,

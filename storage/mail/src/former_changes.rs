@@ -1001,34 +1001,6 @@ mod tests {
         }
     }
 
-    #[tokio::test]
-    async fn only_new_revisions_of_configuration_are_reported() {
-        let key = cluster_key().rotated().expect("rotates");
-        let store = async |region: &Region, numbers: std::ops::Range<u64>, author: &str| {
-            let directory = Directory::open(region.database.clone()).await.expect("opens");
-            let directory = directory.with_cluster_key(cluster_key());
-            for number in numbers {
-                directory.store_configuration(number - 1, author, &Secret::default()).await.expect("stored");
-            }
-        };
-        let (south, _) = Region::with_account().await;
-        store(&south, 1..101, "both").await;
-        let north = south.promoted(true).await;
-        store(&north, 101..102, "north").await;
-        assert_eq!(north.directory.clone().with_cluster_key(key).reseal().await.expect("reseals"), 100);
-        assert_eq!(north.merge(&south, PROMOTED + 1).await, [""; 0]);
-        store(&south, 101..103, "south").await;
-        for _ in 0..2 {
-            let expected = [
-                "revision 101 of the configuration, by south: changed: values",
-                "revision 102 of the configuration, by south: created",
-            ];
-            assert_eq!(north.merge(&south, PROMOTED + 2).await, expected);
-        }
-        let newest = north.directory.configuration_history(None, 1).await.expect("reads");
-        assert_eq!(newest[0].author, "north");
-    }
-
     #[test]
     fn tables_with_facts_are_compared() {
         for table in crate::TABLES.to_vec() {

@@ -8,7 +8,7 @@ use sterna_node_api::{ConfigDifferenceView, ConfigVariantView, Text, text};
 use sterna_node_config::{ClusterValues, SEALED, catalogue};
 use sterna_storage_directory::Directory;
 use sterna_storage_mail::queue::{NodeSettings, Queue, RunningNodes};
-use sterna_storage_types::{Timestamp, boxed};
+use sterna_storage_types::{Result, Timestamp, boxed};
 use toml::Value;
 use x509_parser::extensions::GeneralName;
 use x509_parser::prelude::{FromDer as _, X509Certificate};
@@ -89,6 +89,21 @@ fn is_same(one: Option<&str>, other: Option<&str>) -> bool {
     }
 }
 
+/// Returns the number and the values of the newest revision below `before` that can be read; else those of revision 0.
+#[boxed]
+pub async fn last_readable_config(
+    directory: &Directory,
+    mut before: Option<u64>,
+) -> Result<(u64, ClusterValues)> {
+    while let Some(revision) = directory.configuration_history(before, 1).await?.pop() {
+        if let Some(values) = ClusterValues::of(&revision) {
+            return Ok((revision.number, values));
+        }
+        before = Some(revision.number);
+    }
+    Ok((0, ClusterValues::default()))
+}
+
 /// Checks that all nodes run the same settings. Returns no finding if they do.
 #[boxed]
 pub async fn check_configuration(directory: &Directory, queue: &Queue) -> Vec<Finding> {
@@ -100,7 +115,8 @@ pub async fn check_configuration(directory: &Directory, queue: &Queue) -> Vec<Fi
                 node.problem.get_or_insert_with(|| format!("revision {} has not arrived", newest.number));
             }
         }
-        anyhow::Ok(judge(&ClusterValues::parse(newest.text.expose())?, &running))
+        let (_, values) = last_readable_config(directory, None).await?;
+        anyhow::Ok(judge(&values, &running))
     };
     read.await.unwrap_or_else(|error| vec![finding(State::Unknown, Text::verbatim(error))])
 }

@@ -59,7 +59,9 @@ pub use caa::DOCTOR_PARALLEL;
 pub use ceilings::Ceiling;
 pub use checker::{CheckSettings, Checker};
 pub use companies::check_companies;
-pub use configuration::{certificate_summary, check_configuration, config_differences, overrides_cluster};
+pub use configuration::{
+    certificate_summary, check_configuration, config_differences, last_readable_config, overrides_cluster,
+};
 pub use damage::check_damage;
 pub use dkim_keys::{check_key_task, shows_pending_key};
 pub use domain_move::check_domain_move;

@@ -117,28 +117,29 @@ impl<'a> Effective<'a> {
 
 impl ApiCommands {
     pub(in crate::cli) async fn config(&self, command: ConfigCommand) -> anyhow::Result<()> {
-        let (request, dry_run) = match command {
+        let request = match command {
             ConfigCommand::Get(given) => return self.show_config(&given).await,
             ConfigCommand::Diff { from: None, .. } => return self.show_config_of_nodes().await,
             ConfigCommand::Diff { from: Some(from), to } => return self.compare_revisions(from, to).await,
             ConfigCommand::History { limit } => return self.show_revisions(limit).await,
-            ConfigCommand::Set(given) => (requests::change_config(&given.change()?), given.dry_run),
+            ConfigCommand::Set(given) => requests::change_config(&given.change()?),
             ConfigCommand::Unset { keys, dry_run } => {
                 let change = ConfigChange { unset: keys, dry_run, ..ConfigChange::default() };
-                (requests::change_config(&change), dry_run)
+                requests::change_config(&change)
             }
-            ConfigCommand::Rollback(given) => (requests::roll_back_config(&given), given.dry_run),
+            ConfigCommand::Rollback(given) => requests::roll_back_config(&given),
         };
         let reply = self.client.send(&request).await?;
         self.output.document(&reply)?;
-        self.output.say(match (reply.changes.is_empty(), dry_run) {
-            (true, _) => "Nothing to change.".to_owned(),
-            (false, true) => "The configuration would change:".to_owned(),
-            (false, false) => format!("Revision {} is stored:", reply.revision),
+        self.output.say(match (reply.stored, reply.changes.is_empty()) {
+            (false, true) => "Nothing to change.".to_owned(),
+            (false, false) => "The configuration would change:".to_owned(),
+            (true, true) => format!("Revision {} is stored, with the last readable values.", reply.revision),
+            (true, false) => format!("Revision {} is stored:", reply.revision),
         })?;
         self.say_config_changes(&reply.changes)?;
         let following = reply.of_nodes.saturating_sub(reply.silent_nodes + reply.exceptions.len());
-        if !dry_run && !reply.changes.is_empty() && reply.of_nodes > 1 {
+        if reply.stored && reply.of_nodes > 1 {
             self.output.say(format!("In force on {following} of {} nodes.", reply.of_nodes))?;
         }
         self.warn_of_config(&reply)
@@ -283,8 +284,17 @@ impl ApiCommands {
         if history.is_empty() {
             self.output.say("No revision is stored yet.")?;
         }
-        for ConfigRevisionView { revision, at, author, changes } in &history {
-            self.output.say(format!("revision {revision}  {}  {author}", time(*at)))?;
+        for ConfigRevisionView { revision, at, author, rollback_to, merged, unreadable, changes } in &history
+        {
+            let details = match rollback_to {
+                _ if *unreadable => "cannot be read".to_owned(),
+                Some(number) => format!("{}  {author}  (rollback to revision {number})", time(*at)),
+                None if *merged => {
+                    format!("{}  {author}  (merged from the former primary region)", time(*at))
+                }
+                None => format!("{}  {author}", time(*at)),
+            };
+            self.output.say(format!("revision {revision}  {details}"))?;
             self.say_config_changes(changes)?;
         }
         Ok(())

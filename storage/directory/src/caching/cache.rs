@@ -57,7 +57,9 @@ impl CachedValue {
             },
             Self::LeftAddress(left) => 96 + 16 * (left.holders.len() + left.heirs.len()),
             Self::Settings(_) => 256,
-            Self::Configuration(revision) => 256 + revision.text.expose().len(),
+            Self::Configuration(revision) => {
+                256 + revision.text.as_ref().map_or(0, |text| text.expose().len())
+            }
             Self::Script(script) => 128 + script.name.len() + script.text.len(),
             Self::DomainScripts(scripts) => {
                 let scripts = scripts.before.iter().chain(&scripts.after);

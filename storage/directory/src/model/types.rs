@@ -1,5 +1,6 @@
 //! The parts of domains and accounts, and the other public types of the directory.
 
+use serde::{Deserialize, Serialize};
 use sterna_storage_types::{AccountId, Address, DomainId, DomainName, Secret, Timestamp};
 
 /// The other server that hosts a domain's mailboxes. Mail for recipients that are not local accounts or
@@ -281,18 +282,42 @@ pub struct Settings {
 pub struct ConfigRevision {
     /// Counts from 1. The default, 0, stands for a cluster that has stored nothing.
     pub number: u64,
+    /// Random. It tells apart the revisions that two separated regions have stored under one number.
+    pub id: u64,
     /// When it was stored, by the wall clock.
     pub at: Timestamp,
     /// The account or token that has stored it, as in the audit log.
     pub author: String,
-    /// All values, including secrets.
-    pub text: Secret<String>,
+    /// What has made it.
+    pub origin: ConfigOrigin,
+    /// All values, including secrets. `None` if it cannot be decrypted or decoded. In the second case, only `number` is
+    /// known.
+    pub text: Option<Secret<String>>,
 }
 
 impl Default for ConfigRevision {
     fn default() -> Self {
-        Self { number: 0, at: Timestamp::from_secs(0), author: String::new(), text: Secret::default() }
+        Self {
+            number: 0,
+            id: 0,
+            at: Timestamp::from_secs(0),
+            author: String::new(),
+            origin: ConfigOrigin::Change,
+            text: Some(Secret::default()),
+        }
     }
+}
+
+/// What has made a revision of the configuration. It is stored.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum ConfigOrigin {
+    /// A change of values.
+    #[default]
+    Change,
+    /// A return to the revision with this number.
+    Rollback(u64),
+    /// The merge of a former primary region.
+    Merge,
 }
 
 /// One page of a listing.

@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 use sterna_storage_kv::record::Record;
 use sterna_storage_types::{AccountId, Address, DomainId, DomainName, Timestamp};
 
-use crate::model::Settings;
+use crate::model::{ConfigOrigin, Settings};
 
 #[derive(Serialize, Deserialize)]
 pub(crate) struct SettingsRecord {
@@ -34,12 +34,13 @@ impl From<SettingsRecord> for Settings {
 /// A revision of the cluster's configuration. Its key has its number.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct ConfigRevisionRecord {
-    /// Random. It tells apart the revisions that two separated regions have stored under one number.
     pub(crate) id: u64,
     pub(crate) at: Timestamp,
     pub(crate) author: String,
     /// The text, encrypted with the cluster key.
     pub(crate) sealed: Vec<u8>,
+    #[serde(default)]
+    pub(crate) origin: ConfigOrigin,
 }
 
 impl Record for ConfigRevisionRecord {

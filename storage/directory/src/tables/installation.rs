@@ -73,7 +73,8 @@ tables! {
 
 #[boxed]
 async fn reseal_revision(sealed: Sealed<'_>) -> Result<Option<Bytes>> {
-    let mut record = ConfigRevisionRecord::decode(sealed.value)?;
+    // No command deletes a damaged revision, so it must not stop a rotation.
+    let Ok(mut record) = ConfigRevisionRecord::decode(sealed.value) else { return Ok(None) };
     let context = ConfigRevisionRecord::context(CONFIG_REVISIONS.parse(sealed.key)?);
     Ok(sealed.cluster_key.reseal(&context, &mut record.sealed).then(|| record.encode()))
 }

@@ -5,6 +5,7 @@ use sterna_storage_kv::{Database, MemoryEngine};
 use sterna_storage_types::{ClusterKey, Error, Result, Secret};
 
 use super::fixture::*;
+use crate::ConfigOrigin;
 use crate::tables::CONFIG_REVISIONS;
 
 async fn open(database: &Database, key: impl Into<ClusterKey>) -> Directory {
@@ -12,7 +13,9 @@ async fn open(database: &Database, key: impl Into<ClusterKey>) -> Directory {
 }
 
 async fn store(directory: &Directory, newest: u64, text: &str) -> Result<()> {
-    directory.store_configuration(newest, "ann@a.example", &Secret::new(text.to_owned())).await
+    directory
+        .store_configuration(newest, "ann@a.example", ConfigOrigin::Change, &Secret::new(text.to_owned()))
+        .await
 }
 
 async fn numbers(directory: &Directory, before: Option<u64>, limit: usize) -> Vec<u64> {
@@ -35,7 +38,10 @@ async fn revision_reaches_other_node_and_refuses_stale_writer() {
     let mut changes = there.subscribe();
     store(&here, 0, "first").await.expect("stored");
     changes.changed().await.expect("open");
-    assert_eq!(there.configuration().await.expect("reads").text.expose(), "first");
+    assert_eq!(
+        there.configuration().await.expect("reads").text.as_ref().expect("readable").expose(),
+        "first"
+    );
     for newest in [0, 2] {
         assert!(matches!(store(&there, newest, "other").await, Err(Error::Changed(_))));
     }
@@ -64,8 +70,11 @@ async fn revision_is_sealed_with_newest_key() {
     let new = old.rotated().expect("rotates");
     assert_eq!(open(&database, new.clone()).await.reseal().await.expect("reseals"), 1);
     let read = open(&database, new.newest()).await.configuration().await;
-    assert_eq!(read.expect("opens with the new key alone").text.expose(), "password");
-    assert!(matches!(open(&database, old).await.configuration().await, Err(Error::Corrupt(_))));
+    assert_eq!(
+        read.expect("reads").text.as_ref().expect("opens with the new key alone").expose(),
+        "password"
+    );
+    assert!(open(&database, old).await.configuration().await.expect("reads").text.is_none());
 }
 
 #[tokio::test]

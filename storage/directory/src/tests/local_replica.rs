@@ -10,7 +10,7 @@ use sterna_storage_types::{ClusterKey, Error, Result, Secret};
 use tokio::time::Instant;
 
 use super::fixture::*;
-use crate::{DirectoryConfig, Domain, MaybeStale};
+use crate::{ConfigOrigin, DirectoryConfig, Domain, MaybeStale};
 
 const TRUSTED: Duration = Duration::from_secs(20);
 const PATIENCE: Duration = Duration::from_secs(60);
@@ -251,12 +251,18 @@ async fn configuration_comes_from_replica_without_database() {
     let key = ClusterKey::random();
     let there = two.there.clone().with_cluster_key(key.clone());
     for (newest, text) in [(0, "first"), (1, "second")] {
-        there.store_configuration(newest, "ann", &Secret::new(text.to_owned())).await.expect("stored");
+        there
+            .store_configuration(newest, "ann", ConfigOrigin::Change, &Secret::new(text.to_owned()))
+            .await
+            .expect("stored");
     }
     two.severed.freeze_replica().await.expect("copies");
     two.restart_cut_off().await;
     let here = two.here.with_cluster_key(key);
-    assert_eq!(here.configuration().await.expect("reads").text.expose(), "second");
+    assert_eq!(
+        here.configuration().await.expect("reads").text.as_ref().expect("readable").expose(),
+        "second"
+    );
     let earlier = here.configuration_history(Some(2), 5).await.expect("reads");
-    assert_eq!(earlier.iter().map(|one| one.text.expose()).collect::<Vec<_>>(), ["first"]);
+    assert_eq!(earlier.iter().flat_map(|one| &one.text).map(Secret::expose).collect::<Vec<_>>(), ["first"]);
 }

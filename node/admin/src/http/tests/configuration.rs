@@ -1,5 +1,6 @@
 //! The settings that the cluster stores.
 
+use sterna_storage_directory::ConfigOrigin;
 use sterna_storage_mail::queue::NodeSettings;
 
 use super::*;
@@ -18,7 +19,16 @@ impl Server {
     }
 
     async fn stored_config(&self) -> String {
-        self.state.directory.configuration().await.expect("reads").text.expose().clone()
+        self.state
+            .directory
+            .configuration()
+            .await
+            .expect("reads")
+            .text
+            .as_ref()
+            .expect("readable")
+            .expose()
+            .clone()
     }
 }
 
@@ -117,7 +127,12 @@ async fn rollback_replaces_invalid_revision() {
     let server = Server::start().await;
     server.set_config("smtp.recipients", json!(300)).await;
     let invalid = Secret::new("'smtp.recipients' = 'many'\n'of.later_release' = 1".to_owned());
-    server.state.directory.store_configuration(1, "a later release", &invalid).await.expect("stored");
+    server
+        .state
+        .directory
+        .store_configuration(1, "a later release", ConfigOrigin::Change, &invalid)
+        .await
+        .expect("stored");
     assert_eq!(server.ok(Method::POST, "/config/rollback", json!({})).await["revision"], 3);
     assert_eq!(server.stored_config().await, "\"smtp.recipients\" = 300\n");
     server.fails(Method::POST, "/config/rollback", json!({}), (400, "invalid")).await;

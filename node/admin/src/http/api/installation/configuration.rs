@@ -13,8 +13,8 @@ use sterna_node_cluster::propagation::PROPAGATION_TIMEOUT;
 use sterna_node_config::catalogue::{self, Scope};
 use sterna_node_config::{ClusterValues, ConfigErrors};
 use sterna_node_operations::audit_log::{AUDIT_VALUES, RecordedChange, store};
-use sterna_node_operations::doctor::{config_differences, overrides_cluster};
-use sterna_storage_directory::{ConfigRevision, check_configuration_size};
+use sterna_node_operations::doctor::{config_differences, last_readable_config, overrides_cluster};
+use sterna_storage_directory::{ConfigOrigin, check_configuration_size};
 use sterna_storage_mail::queue::{NodeSettings, RunningNodes};
 use sterna_storage_types::{Error, spawn_blocking};
 
@@ -33,41 +33,46 @@ const CHANGE_ATTEMPTS: usize = 100;
 const REPORT_INTERVAL: Duration = Duration::from_millis(20);
 
 /// The values of a revision.
-#[derive(Default)]
 struct Stored {
     number: u64,
+    /// Whether it can be read. If not, `values` are those of the last revision that can, which the nodes run.
+    is_readable: bool,
     values: ClusterValues,
 }
 
 impl Stored {
-    fn of(revision: &ConfigRevision) -> ApiResult<Self> {
-        let values = ClusterValues::parse(revision.text.expose()).map_err(ApiError::internal)?;
-        Ok(Self { number: revision.number, values })
-    }
-
     /// Bypasses the cache, which may lack what another node has just stored.
     async fn newest(state: &ApiState) -> ApiResult<Self> {
-        Self::of(&state.directory.configuration_history(None, 1).await?.pop().unwrap_or_default())
+        let newest = state.directory.configuration_history(None, 1).await?.pop().unwrap_or_default();
+        let (readable, values) = match ClusterValues::of(&newest) {
+            Some(values) => (newest.number, values),
+            None => last_readable_config(&state.directory, Some(newest.number)).await?,
+        };
+        Ok(Self { number: newest.number, is_readable: readable == newest.number, values })
     }
 
-    /// Returns `None` if the revision is not kept. Revision 0 has no values.
-    async fn numbered(state: &ApiState, number: u64) -> ApiResult<Option<Self>> {
-        let found = state.directory.configuration_history(number.checked_add(1), 1).await?.pop();
-        Ok(Some(Self::of(&found.unwrap_or_default())?).filter(|found| found.number == number))
+    /// Says what to do if it cannot be read.
+    fn advice(&self) -> String {
+        format!("revision {} cannot be read: run `sterna config rollback` with the admin token", self.number)
     }
+}
+
+/// Returns `None` if the revision is not kept, or cannot be read. Revision 0 has no values.
+async fn values_of(state: &ApiState, number: u64) -> ApiResult<Option<ClusterValues>> {
+    let (found, values) = last_readable_config(&state.directory, number.checked_add(1)).await?;
+    Ok((found == number).then_some(values))
 }
 
 /// A request that replaces the values of the newest revision.
 struct Replacement<'a> {
     state: &'a ApiState,
     author: &'a Author,
-    /// What the audit log calls the request: its route, and the summary of that.
-    action: (&'static str, &'static str),
+    origin: ConfigOrigin,
     dry_run: bool,
 }
 
 pub(in crate::http) async fn show(state: Context) -> ApiResult<Json<ConfigView>> {
-    let Stored { number, values } = Stored::newest(&state).await?;
+    let Stored { number, values, .. } = Stored::newest(&state).await?;
     let RunningNodes { reports, silent } = state.queue.running_nodes().await?;
     let shown = values.shown();
     let settings = catalogue::settings().iter().filter(|setting| setting.scope == Scope::Cluster);
@@ -96,15 +101,23 @@ pub(in crate::http) async fn history(
     let before = query.0.after.as_deref().map(str::parse).transpose();
     let before = before.map_err(|_| ApiError::invalid("not the number of a revision").in_field("after"))?;
     let limit = query.0.limit.unwrap_or(CONFIG_PAGE_REVISIONS).clamp(1, CONFIG_PAGE_REVISIONS);
-    let revisions = state.directory.configuration_history(before, limit + 1).await?;
+    let revisions = state.directory.configuration_history(before, usize::MAX).await?;
     let mut items = Vec::new();
     for (at, revision) in revisions.iter().enumerate().take(limit) {
-        let old = revisions.get(at + 1).map(Stored::of).transpose()?.unwrap_or_default();
+        let old = revisions[at + 1..].iter().find_map(ClusterValues::of).unwrap_or_default();
+        let new = ClusterValues::of(revision);
         items.push(ConfigRevisionView {
             revision: revision.number,
             at: revision.at,
             author: revision.author.clone(),
-            changes: changes_between(&old.values, &Stored::of(revision)?.values),
+            rollback_to: if let ConfigOrigin::Rollback(number) = revision.origin {
+                Some(number)
+            } else {
+                None
+            },
+            merged: revision.origin == ConfigOrigin::Merge,
+            unreadable: new.is_none(),
+            changes: new.map(|new| changes_between(&old, &new)).unwrap_or_default(),
         });
     }
     let next = items.last().filter(|_| revisions.len() > limit).map(|last| last.revision.to_string());
@@ -118,13 +131,15 @@ pub(in crate::http) async fn change(
 ) -> ApiResult<Json<ConfigChangedView>> {
     let change = change.0;
     let keys: Vec<String> = change.set.keys().chain(&change.unset).cloned().collect();
-    let action = ("PATCH /config", "Changes the configuration of the cluster");
-    let replacement = Replacement { state: &state, author: &author, action, dry_run: change.dry_run };
+    let replacement =
+        Replacement { state: &state, author: &author, origin: ConfigOrigin::Change, dry_run: change.dry_run };
     for _ in 0..CHANGE_ATTEMPTS {
         let newest = Stored::newest(&state).await?;
+        if !newest.is_readable {
+            return Err(ApiError::invalid(newest.advice()));
+        }
         if let Some(number) = change.based_on {
-            let changed =
-                Stored::numbered(&state, number).await?.map(|read| read.values.changed_keys(&newest.values));
+            let changed = values_of(&state, number).await?.map(|read| read.changed_keys(&newest.values));
             if changed.is_none_or(|changed| changed.iter().any(|key| keys.contains(key))) {
                 return Err(conflict());
             }
@@ -142,14 +157,21 @@ pub(in crate::http) async fn roll_back(
     rollback: ApiJson<ConfigRollback>,
 ) -> ApiResult<Json<ConfigChangedView>> {
     let newest = Stored::newest(&state).await?;
-    let number = rollback.0.revision.unwrap_or(newest.number.saturating_sub(1));
-    let target = Stored::numbered(&state, number).await?;
-    let target =
-        target.ok_or_else(|| ApiError::not_found(format!("revision {number}")).in_field("revision"))?;
-    let action = ("POST /config/rollback", "Rolls the configuration back");
-    let replacement = Replacement { state: &state, author: &author, action, dry_run: rollback.0.dry_run };
+    // That revision may have a value that only the token may change.
+    if !newest.is_readable && author.caller.signed_in().is_some() {
+        return Err(ApiError::forbidden(newest.advice()));
+    }
+    let (number, target) = match rollback.0.revision {
+        None => last_readable_config(&state.directory, Some(newest.number)).await?,
+        Some(number) => {
+            let missing = || ApiError::not_found(format!("readable revision {number}")).in_field("revision");
+            (number, values_of(&state, number).await?.ok_or_else(missing)?)
+        }
+    };
+    let origin = ConfigOrigin::Rollback(number);
+    let replacement = Replacement { state: &state, author: &author, origin, dry_run: rollback.0.dry_run };
     // Another attempt would undo a change that the caller has not seen.
-    let reply = replacement.run(&newest, &target.values, &newest.values.changed_keys(&target.values)).await?;
+    let reply = replacement.run(&newest, &target, &newest.values.changed_keys(&target)).await?;
     reply.map(Json).ok_or_else(conflict)
 }
 
@@ -164,13 +186,11 @@ impl Replacement<'_> {
     ) -> ApiResult<Option<ConfigChangedView>> {
         let changes = changes_between(&old.values, values);
         let mut warnings = if changes.is_empty() { Vec::new() } else { self.check(values, &changes).await? };
-        let mut revision = old.number;
-        if !changes.is_empty() && !self.dry_run {
-            if !self.store(old.number, values, &changes).await? {
-                return Ok(None);
-            }
-            revision += 1;
+        let stored = !self.dry_run && (!changes.is_empty() || !old.is_readable);
+        if stored && !self.store(old.number, values, &changes).await? {
+            return Ok(None);
         }
+        let revision = old.number + u64::from(stored);
         // The revision is stored, so the request must not fail from here on.
         let running = running_after(self.state, revision).await;
         if running.is_none() {
@@ -188,6 +208,7 @@ impl Replacement<'_> {
         let exceptions = exceptions.collect();
         Ok(Some(ConfigChangedView {
             revision,
+            stored,
             changes,
             warnings,
             of_nodes,
@@ -234,7 +255,12 @@ impl Replacement<'_> {
         self.author.caller.check_confirmed()?;
         // The change that turns the audit log off is its last entry.
         let audit = self.state.audit();
-        match self.state.directory.store_configuration(newest, &self.author.name(), &values.to_text()).await {
+        match self
+            .state
+            .directory
+            .store_configuration(newest, &self.author.name(), self.origin, &values.to_text())
+            .await
+        {
             Err(Error::Changed(_)) => return Ok(false),
             stored => stored?,
         }
@@ -242,10 +268,16 @@ impl Replacement<'_> {
         let text = |value: &Option<serde_json::Value>| {
             value.as_ref().map(|value| value.as_str().map_or_else(|| value.to_string(), str::to_owned))
         };
-        for changes in changes.chunks(AUDIT_VALUES) {
+        // The route, and its summary.
+        let (action, summary) = match self.origin {
+            ConfigOrigin::Rollback(_) => ("POST /config/rollback", "Rolls the configuration back"),
+            _ => ("PATCH /config", "Changes the configuration of the cluster"),
+        };
+        // The rollback of an unreadable revision may have no changes.
+        for changes in changes.chunks(AUDIT_VALUES).chain(changes.is_empty().then_some(changes)) {
             let entry = RecordedChange {
-                action: self.action.0.to_owned(),
-                summary: self.action.1.to_owned(),
+                action: action.to_owned(),
+                summary: summary.to_owned(),
                 values: changes
                     .iter()
                     .map(|one| (one.key.clone(), (text(&one.old), text(&one.new))))
