@@ -221,7 +221,6 @@ pub(super) const ACTIVITY_TASKS: &[&str] = &["ACTIVITY_MARKS", "COLLECTED_MARKS"
 /// How the report of the merge names the change that the gap makes in each table that is only reported.
 pub(super) const REPORT_LINES: &[(&str, &str)] = &[
     ("SETTINGS", "default domain and postmaster"),
-    ("CONFIG_REVISIONS", "of the configuration, by admin token"),
     ("DOMAIN_NAMES", "alias domain gap.test"),
     ("DOMAIN_LOGOS", "logo of other.test"),
     ("SCRIPTS_OF_DOMAINS", "script \"gap\" of other.test"),

@@ -84,6 +84,14 @@ impl ClusterValues {
         }
     }
 
+    /// Gives each of `keys` the value that `other` has for it, or none.
+    pub fn copy_from(&mut self, other: &Self, keys: &[String]) {
+        for key in keys {
+            self.0.remove(key);
+            self.0.extend(other.0.get(key).map(|value| (key.clone(), value.clone())));
+        }
+    }
+
     /// Returns the values without their secrets.
     pub fn shown(&self) -> BTreeMap<String, Value> {
         self.0.iter().map(|(key, value)| (key.clone(), masked(value.clone()))).collect()

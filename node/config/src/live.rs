@@ -126,10 +126,9 @@ impl LiveConfig {
         // One value may make room for another.
         for _ in 0..2 {
             left.retain(|key| {
-                let mut next = state.cluster.clone();
-                next.remove(key);
-                next.extend(wanted.0.get(key).map(|value| (key.clone(), value.clone())));
-                self.change(&mut state, file.clone(), next, is_starting).is_err()
+                let mut next = ClusterValues(state.cluster.clone());
+                next.copy_from(&wanted, std::slice::from_ref(key));
+                self.change(&mut state, file.clone(), next.0, is_starting).is_err()
             });
         }
         applied

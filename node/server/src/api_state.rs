@@ -157,7 +157,12 @@ fn maintenance(config: &Config, context: &NodeContext, is_primary: bool) -> Main
         cluster: cluster.clone(),
         backups: context.backups.clone(),
         merge: cluster.clone().filter(|_| is_primary).map(|cluster| {
-            RegionMerge::new(config, stores.clone(), cluster, Box::new(context.groupware.clone()))
+            RegionMerge::new(
+                context.config.clone(),
+                stores.clone(),
+                cluster,
+                Box::new(context.groupware.clone()),
+            )
         }),
         key_rotation: is_primary.then(|| KeyRotation::new(config, stores.clone(), cluster.clone())),
         moving: stores.moving.clone(),

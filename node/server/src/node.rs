@@ -483,7 +483,7 @@ impl Workers {
         if let Some(cluster) = &context.cluster {
             cluster.spawn_tasks(&tasks, &stop);
             let merge = RegionMerge::new(
-                config,
+                context.config.clone(),
                 stores.clone(),
                 cluster.clone(),
                 Box::new(context.groupware.clone()),

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use sterna_storage_kv::record::Record;
-use sterna_storage_kv::{RangeOptions, Transaction};
+use sterna_storage_kv::{Database, RangeOptions, Transaction};
 use sterna_storage_types::{ClusterKey, Error, Result, Secret, Timestamp, boxed};
 
 use crate::caching::cache::CachedValue;
@@ -28,7 +28,10 @@ impl Directory {
     /// Returns the newest revision of the configuration. It may be stale while the database is unavailable.
     pub async fn configuration(&self) -> Result<Arc<ConfigRevision>> {
         let read = async |source: ReadSource| {
-            let newest = self.revisions_in(&source, None, 1).await?.pop().unwrap_or_default();
+            let newest = revisions_in(&source, self.shared.cluster_key.get(), None, 1)
+                .await?
+                .pop()
+                .unwrap_or_default();
             Ok(CachedValue::Configuration(Arc::new(newest)))
         };
         match self.lookup().find(CacheKey::Configuration, read).await? {
@@ -44,7 +47,7 @@ impl Directory {
         before: Option<u64>,
         limit: usize,
     ) -> Result<Vec<ConfigRevision>> {
-        self.revisions_in(&self.uncached_source(), before, limit).await
+        revisions_in(&self.uncached_source(), self.shared.cluster_key.get(), before, limit).await
     }
 
     /// Stores `text` as the revision after `newest`, exactly once. Fails with `Changed` unless `newest` is the number of
@@ -58,8 +61,8 @@ impl Directory {
     ) -> Result<()> {
         check_configuration_size(text)?;
         let number = newest + 1;
-        let sealed =
-            self.sealing_key()?.seal(&ConfigRevisionRecord::context(number), text.expose().as_bytes());
+        let key = self.shared.cluster_key.get().ok_or_else(no_key)?;
+        let sealed = key.seal(&ConfigRevisionRecord::context(number), text.expose().as_bytes());
         let id = rand::random();
         let at = Timestamp::now();
         self.change(async |tx| {
@@ -76,33 +79,46 @@ impl Directory {
         })
         .await
     }
+}
 
-    async fn revisions_in(
-        &self,
-        source: &ReadSource,
-        before: Option<u64>,
-        limit: usize,
-    ) -> Result<Vec<ConfigRevision>> {
-        let mut revisions: Vec<ConfigRevision> = Vec::new();
-        // One read of the replica is limited in size.
-        while revisions.len() < limit {
-            let end = revisions.last().map(|last| last.number).or(before).unwrap_or(u64::MAX);
-            let left = limit - revisions.len();
-            let options = RangeOptions { limit: Some(left), reverse: true, snapshot: true };
-            let pairs = source.pairs(CONFIG_REVISIONS.prefix().before(end), left, options).await?;
-            if pairs.is_empty() {
-                break;
-            }
-            for (key, value) in &pairs {
-                revisions.push(open_revision(self.sealing_key()?, CONFIG_REVISIONS.parse(key)?, value));
-            }
+/// Returns all revisions in the database of a former primary region, newest first.
+#[boxed]
+pub async fn former_configuration_history(
+    former: &Database,
+    key: &ClusterKey,
+) -> Result<Vec<ConfigRevision>> {
+    revisions_in(&ReadSource::Database(former.clone()), Some(key), None, usize::MAX).await
+}
+
+fn no_key() -> Error {
+    Error::Unavailable("no cluster key".into())
+}
+
+async fn revisions_in(
+    source: &ReadSource,
+    cluster_key: Option<&ClusterKey>,
+    before: Option<u64>,
+    limit: usize,
+) -> Result<Vec<ConfigRevision>> {
+    let mut revisions: Vec<ConfigRevision> = Vec::new();
+    // One read of the replica is limited in size.
+    while revisions.len() < limit {
+        let end = revisions.last().map(|last| last.number).or(before).unwrap_or(u64::MAX);
+        let left = limit - revisions.len();
+        let options = RangeOptions { limit: Some(left), reverse: true, snapshot: true };
+        let pairs = source.pairs(CONFIG_REVISIONS.prefix().before(end), left, options).await?;
+        if pairs.is_empty() {
+            break;
         }
-        Ok(revisions)
+        for (key, value) in &pairs {
+            revisions.push(open_revision(
+                cluster_key.ok_or_else(no_key)?,
+                CONFIG_REVISIONS.parse(key)?,
+                value,
+            ));
+        }
     }
-
-    fn sealing_key(&self) -> Result<&ClusterKey> {
-        self.shared.cluster_key.get().ok_or_else(|| Error::Unavailable("no cluster key".into()))
-    }
+    Ok(revisions)
 }
 
 fn open_revision(key: &ClusterKey, number: u64, value: &[u8]) -> ConfigRevision {

@@ -83,7 +83,7 @@ pub use age_limit::AgeLimit;
 pub use applied::FINGERPRINTS_BATCH;
 pub use caching::applied_changes::AppliedChanges;
 pub use change_log::LogPosition;
-pub use configuration::check_configuration_size;
+pub use configuration::{check_configuration_size, former_configuration_history};
 pub use domains::dkim_tasks::DkimWork;
 pub use domains::domain::{DKIM_KEYS, NewDomain};
 pub use domains::relay_recipients::RELAY_RECIPIENTS_BATCH;

@@ -4,7 +4,7 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use sterna_node_config::{Config, cluster_key};
+use sterna_node_config::{Config, LiveConfig, cluster_key};
 use sterna_storage_auxiliary::trace::TraceStore;
 use sterna_storage_auxiliary::webhooks::WebhookStore;
 use sterna_storage_kv::merge::{EraVersion, Unmerged, note_promotion};
@@ -20,6 +20,7 @@ use sterna_storage_types::{ClusterKey, Result, boxed};
 use crate::groups::{CONFIG_GROUP, MAIL_GROUP, group_config};
 use crate::keys::key_file;
 use crate::keys::key_rotation::KeyRotation;
+use crate::merge::configuration::ConfigurationMerge;
 use crate::merge::left_behind::removed_nodes;
 use crate::stores::Stores;
 use crate::{ClusterNode, FormerNode};
@@ -61,7 +62,7 @@ async fn record_promotion(config: &Config, cluster: &ClusterNode, stores: &Store
 
 /// Merges the changes in the folder of one former node.
 pub(crate) struct ChangesMerge<'a> {
-    pub(crate) config: &'a Config,
+    pub(crate) live: &'a LiveConfig,
     pub(crate) cluster: &'a Arc<ClusterNode>,
     pub(crate) stores: &'a Stores,
     pub(crate) is_dry_run: bool,
@@ -97,7 +98,16 @@ impl ChangesMerge<'_> {
             former_key: &former_key,
             is_dry_run: self.is_dry_run,
         };
+        let configuration = ConfigurationMerge {
+            databases: &changes.config_db,
+            former_key: &former_key,
+            directory: &stores.directory,
+            live: self.live,
+            is_dry_run: self.is_dry_run,
+        };
+        let settings = Box::pin(configuration.run()).await?;
         let LeftChanges { changes: mut unmerged, flags } = Box::pin(changes.run()).await?;
+        unmerged.extend(settings);
         let roster = Roster::new(former.config.clone(), stores.cluster_key.clone());
         unmerged.extend(removed_nodes(&roster, self.cluster.registrar().roster()).await?);
         // The keys come second, so that the rotation also encrypts the merged secrets again. Mail must not wait for
@@ -133,7 +143,8 @@ impl ChangesMerge<'_> {
         }
         std::fs::File::create(&marker)?;
         durable_fs::sync_folder(data)?;
-        let rotation = KeyRotation::new(self.config, self.stores.clone(), Some(self.cluster.clone()));
+        let rotation =
+            KeyRotation::new(&self.live.current(), self.stores.clone(), Some(self.cluster.clone()));
         rotation
             .rotate_to(&|own: &ClusterKey| Ok(with_keys_of(own, &former)?.unwrap_or_else(|| own.snapshot())))
             .await?;

@@ -5,7 +5,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use sterna_gateway_delivery::backup_mx::{MergedQueue, merge_mail};
-use sterna_node_config::{Config, body_storage};
+use sterna_node_config::{Config, LiveConfig, body_storage};
 use sterna_storage_bodies::objects::ExpectedOwner;
 use sterna_storage_groupware::MergeRules;
 use sterna_storage_kv::merge::Unmerged;
@@ -28,6 +28,7 @@ pub struct RegionMerge(Arc<Inner>);
 
 struct Inner {
     config: Config,
+    live: LiveConfig,
     stores: Stores,
     cluster: Arc<ClusterNode>,
     meetings: Box<dyn MergeRules>,
@@ -85,13 +86,13 @@ impl MergeReport {
 impl RegionMerge {
     /// Creates the service that merges mail into these stores.
     pub fn new(
-        config: &Config,
+        live: LiveConfig,
         stores: Stores,
         cluster: Arc<ClusterNode>,
         meetings: Box<dyn MergeRules>,
     ) -> Self {
-        let config = config.clone();
-        Self(Arc::new(Inner { config, stores, cluster, meetings, running: Mutex::default() }))
+        let config = Config::clone(&live.current());
+        Self(Arc::new(Inner { config, live, stores, cluster, meetings, running: Mutex::default() }))
     }
 
     /// Merges the mail from `data`, the data folder of a stopped node. Safe to repeat. Fails with `Invalid`
@@ -103,7 +104,7 @@ impl RegionMerge {
         is_dry_run: bool,
         progress: &(dyn Fn(u64) + Send + Sync),
     ) -> Result<MergeReport> {
-        let Inner { config, stores, cluster, running, .. } = &*self.0;
+        let Inner { config, live, stores, cluster, running, .. } = &*self.0;
         let Ok(_running) = running.try_lock() else {
             return Err(Error::Overloaded("a region merge is already running on this node".into()));
         };
@@ -111,7 +112,7 @@ impl RegionMerge {
         let node = node.map_err(|error| Error::Invalid(format!("{error:#}").into()))?;
         let merge = async {
             // Revocations come first. Like the changes of older messages, they need no bucket.
-            let changes = ChangesMerge { config, cluster, stores, is_dry_run };
+            let changes = ChangesMerge { live, cluster, stores, is_dry_run };
             let left = Box::pin(changes.run(&node, data)).await?;
             let mut report = Box::pin(self.merge(&node, data, is_dry_run, progress)).await?;
             report.unmerged.extend(left.changes);

@@ -20,16 +20,16 @@ use super::deleted::Deleted;
 use crate::accounts::rehash::form_of;
 use crate::model::{Account, Domain, RoleParts};
 use crate::records::{
-    AccountRecord, AddressRecord, AdminRoleRecord, ApiToken, AppPasswordRecord, ConfigRevisionRecord,
-    DomainRecord, GroupMemberRecord, GroupRecord, Link, ScriptRecord,
+    AccountRecord, AddressRecord, AdminRoleRecord, ApiToken, AppPasswordRecord, DomainRecord,
+    GroupMemberRecord, GroupRecord, Link, ScriptRecord,
 };
 use crate::scim::{apply_scim, describe_scim};
 use crate::store::Directory;
 use crate::tables::{
     ACCOUNTS, ACTIVE_ACCOUNT_SCRIPTS, ACTIVE_DOMAIN_SCRIPTS, ADDRESSES, ADMIN_ROLES, API_TOKEN_HASHES,
-    APP_PASSWORD_HASHES, BROWSER_SESSIONS, CONFIG_REVISIONS, DOMAIN_LOGOS, DOMAIN_NAMES, DOMAINS,
-    GROUP_MEMBERSHIPS, GROUPS, LINKS, LOGIN_LINKS, PASSWORD_LINKS, RECOVERY_ADDRESSES, RESTORABLE_ACCOUNTS,
-    SCIM_MEMBERS, SCIM_RESOURCES, SCRIPTS_OF_ACCOUNTS, SCRIPTS_OF_DOMAINS, SECOND_FACTORS, SETTINGS, TABLES,
+    APP_PASSWORD_HASHES, BROWSER_SESSIONS, DOMAIN_LOGOS, DOMAIN_NAMES, DOMAINS, GROUP_MEMBERSHIPS, GROUPS,
+    LINKS, LOGIN_LINKS, PASSWORD_LINKS, RECOVERY_ADDRESSES, RESTORABLE_ACCOUNTS, SCIM_MEMBERS,
+    SCIM_RESOURCES, SCRIPTS_OF_ACCOUNTS, SCRIPTS_OF_DOMAINS, SECOND_FACTORS, SETTINGS, TABLES,
 };
 
 /// The tables that have keys among those of the directory.
@@ -266,12 +266,6 @@ impl Merger for DirectoryMerger<'_> {
             key if DOMAIN_NAMES.has(key) => format!("alias domain {}", DOMAIN_NAMES.parse(key)?),
             key if GROUPS.has(key) => format!("group {}", GroupRecord::decode(value)?.address),
             key if SETTINGS.has(key) => "default domain and postmaster".to_owned(),
-            // The former region has only trimmed its history.
-            key if CONFIG_REVISIONS.has(key) && change.former.is_none() => return Ok(None),
-            key if CONFIG_REVISIONS.has(key) => {
-                let author = ConfigRevisionRecord::decode(value)?.author;
-                format!("revision {} of the configuration, by {author}", CONFIG_REVISIONS.parse(key)?)
-            }
             key if LINKS.has(key) => {
                 let link = Link::decode(value)?;
                 format!("entry {:?} of the source {}", link.id, link.source)

@@ -9,8 +9,8 @@ use crate::model::{
     Account, AddressGroup, AdminRole, DigestLanguage, Domain, LanguageTag, QuarantineDigest, RoleParts,
 };
 use crate::records::{
-    AccountRecord, AddressRecord, ApiToken, ConfigRevisionRecord, DomainRecord, GroupRecord, Link,
-    NameRecord, RecoveryRecord, ScimResource, ScriptRecord, SecondFactorRecord, decode_parts,
+    AccountRecord, AddressRecord, ApiToken, DomainRecord, GroupRecord, Link, NameRecord, RecoveryRecord,
+    ScimResource, ScriptRecord, SecondFactorRecord, decode_parts,
 };
 
 pub(crate) const ENABLED: &str = "enabled";
@@ -83,10 +83,6 @@ pub(super) fn recovery_address(_: &[u8], value: &[u8]) -> Result<Option<Facts>> 
 
 pub(super) fn script(_: &[u8], value: &[u8]) -> Result<Option<Facts>> {
     Ok(Some(Facts::whole(ScriptRecord::decode(value)?.text.as_bytes())))
-}
-
-pub(super) fn config_revision(_: &[u8], value: &[u8]) -> Result<Option<Facts>> {
-    Ok(Some(Facts::existing().with("values", ConfigRevisionRecord::decode(value)?.id)))
 }
 
 pub(super) fn scim_resource(_: &[u8], value: &[u8]) -> Result<Option<Facts>> {

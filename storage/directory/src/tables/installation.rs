@@ -7,7 +7,6 @@ use sterna_storage_kv::table::{Fates, Sealed, Text, presets};
 use sterna_storage_kv::{Versionstamp, tables};
 use sterna_storage_types::{Result, boxed};
 
-use super::facts;
 use crate::records::{Change, ConfigRevisionRecord, SettingsRecord};
 
 /// Only running processes need the change log, and its versionstamps are valid only in one database.
@@ -25,7 +24,7 @@ tables! {
     pub(crate) CONFIG_REVISIONS: ConfigRevisionRecord {
         key: [b"d5", number: u64],
         database: Config, stripe: Subspace, owner: Installation,
-        merge: Reported(facts::config_revision), rotation: Resealed(reseal_revision),
+        merge: By("ConfigurationMerge::run"), rotation: Resealed(reseal_revision),
         export: Dropped("it has secrets; `sterna config get` shows the other values"),
         ..presets::INTERNAL
     }
