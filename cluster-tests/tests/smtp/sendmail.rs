@@ -4,11 +4,13 @@ use std::fs;
 use std::os::unix::process::CommandExt as _;
 use std::process::Command;
 
+use serde_json::json;
 use sterna_cluster_tests::host::wait_for;
 use sterna_cluster_tests::programs::{Run, run, run_with};
 use sterna_cluster_tests::server::{HOST_NAME, Options, TestServer, address};
 use tempfile::TempDir;
 
+use crate::cluster::configuration::set;
 use crate::support::mail::{count, queue, wait_for_empty_queue, wait_for_messages};
 
 /// Returns a server that does not trust this process's user, and the folder of its spool. Ann is the postmaster.
@@ -78,4 +80,36 @@ fn only_trusted_users_choose_senders_and_relay() {
     }
     // The test's name server does not answer, so the remote recipient stays in the queue.
     assert_eq!(queue(&server).len(), 1);
+}
+
+#[test]
+fn message_within_limit_of_cluster_is_delivered() {
+    let (server, _folder) = start();
+    set(&server, json!({ "smtp.recipients": 2000 }));
+    call(&server, &format!("sendmail{}", " raid".repeat(1001)), "Subject: many\n\nHello.\n").succeeded();
+    assert!(!wait_for_messages(&server, "bob", 1)[0].contains("Undelivered"));
+}
+
+#[test]
+fn message_above_limit_is_returned_or_refused() {
+    let (mut server, _folder) = start();
+    set(&server, json!({ "smtp.message_octets": 100_000, "smtp.recipients": 100 }));
+    let text = |lines| format!("Subject: log\n\n{}", "123456789\n".repeat(lines));
+    for (at, (recipients, lines, reason)) in [
+        (1, 200_000, "Larger than smtp.message_octets"),
+        (1, 20_000, "Larger than smtp.message_octets"),
+        (101, 1, "More recipients than smtp.recipients"),
+    ]
+    .into_iter()
+    .enumerate()
+    {
+        call(&server, &format!("sendmail{}", " raid".repeat(recipients)), &text(lines)).succeeded();
+        let returned = wait_for_messages(&server, "ann", at + 1).remove(at);
+        assert!(returned.contains(&format!("X-Sterna-Undelivered: {reason}")) && returned.len() < 100_000);
+    }
+    wait_for_empty_spool(&server);
+    assert_eq!(count(&server, "bob"), 0);
+
+    server.restart_with("[smtp]\n", "[smtp]\nrecipients = 100\n");
+    assert_eq!(call(&server, &format!("sendmail{}", " raid".repeat(101)), "").status.code(), Some(65));
 }

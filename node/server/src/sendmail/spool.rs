@@ -126,9 +126,9 @@ impl Spool {
         }))
     }
 
-    /// Reads a file. Fails with `InvalidData` unless it is still the plain file of `entry`, and was created in this
-    /// folder: a link or a moved file would pass for a message of another user.
-    pub(super) fn read(&self, entry: &Entry) -> io::Result<Vec<u8>> {
+    /// Reads the first `octets` of a file. Fails with `InvalidData` unless it is still the plain file of `entry`, and was
+    /// created in this folder: a link or a moved file would pass for a message of another user.
+    pub(super) fn read(&self, entry: &Entry, octets: u64) -> io::Result<Vec<u8>> {
         let flags = OFlags::RDONLY | OFlags::NOFOLLOW | OFlags::NONBLOCK | OFlags::CLOEXEC;
         let file = match rustix::fs::open(self.0.join(&entry.name), flags, Mode::empty()) {
             Err(rustix::io::Errno::LOOP | rustix::io::Errno::NXIO | rustix::io::Errno::ACCESS) => None,
@@ -141,8 +141,8 @@ impl Spool {
         if !found.is_file() || !is_same || found.nlink() != 1 || found.gid() != fs::metadata(&self.0)?.gid() {
             return Err(foreign());
         }
-        let mut content = Vec::with_capacity(usize::try_from(entry.size_octets).unwrap_or(0));
-        file.take(entry.size_octets).read_to_end(&mut content)?;
+        let mut content = Vec::with_capacity(usize::try_from(octets).unwrap_or(0));
+        file.take(octets).read_to_end(&mut content)?;
         Ok(content)
     }
 
@@ -171,15 +171,17 @@ mod tests {
             |name: &str| Call { name: name.into(), recipients: vec!["root".into()], ..Call::default() };
         spool.write(&call("a\nto b"), b"\n\ntext").expect("written");
         let entry = spool.entries().expect("listed").next().expect("a message");
-        let content = spool.read(&entry).expect("read");
+        let content = spool.read(&entry, entry.size_octets).expect("read");
         assert_eq!(Call::decode(&content), Some((call("a to b"), &b"\n\ntext"[..])));
 
         let file = folder.path().join(&entry.name);
         std::os::unix::fs::symlink(&file, folder.path().join("soft.mail")).expect("a link");
         fs::hard_link(&file, folder.path().join("hard.mail")).expect("a link");
         fs::create_dir(folder.path().join("folder.mail")).expect("a folder");
-        let errors =
-            spool.entries().expect("listed").map(|one| spool.read(&one).map_err(|error| error.kind()));
+        let errors = spool
+            .entries()
+            .expect("listed")
+            .map(|one| spool.read(&one, one.size_octets).map_err(|error| error.kind()));
         assert_eq!(errors.collect::<Vec<_>>(), vec![Err(ErrorKind::InvalidData); 4]);
     }
 
