@@ -103,6 +103,17 @@ fn settings_are_set_compared_and_rolled_back() {
 }
 
 #[test]
+fn reply_confirms_no_guess_of_secret() {
+    let server = TestServer::start(&[]);
+    let set = |line: &str, password: &str| config(&server, line, &route(password)).succeeded().all();
+    set("set --file -", "right");
+    let [right, wrong] = ["right", "wrong"].map(|guess| set("set --file - --dry-run --json", guess));
+    assert_eq!(right, wrong);
+    assert_has(&set("set --file -", "right"), "Revision 2 is stored");
+    assert_eq!(server.cli(&["audit"]).stdout.matches("Changes the configuration").count(), 2);
+}
+
+#[test]
 fn unreadable_revision_is_skipped_and_rolled_back() {
     let mut server = TestServer::start(&[]);
     config(&server, "set smtp.message_octets 2MB", "").succeeded();
@@ -171,12 +182,13 @@ fn apply_changes_only_settings_edited_in_file() {
 
     // A secret that was replaced on the server stays.
     config(&server, "set --file -", &route("three")).succeeded();
-    assert_eq!(apply(&table(300, "two"), &[]), ["", "outbound.route"]);
-    assert_has(&command(&table(300, "two"), &[]).succeeded().stdout, "outbound.route: another secret");
+    let before = revision();
+    assert_eq!(apply(&table(300, "two"), &[]), ["", ""]);
+    assert_eq!(revision(), before);
 
     // A setting that leaves the file is unset only if it still has the file's value.
     config(&server, "set smtp.recipients 400", "").succeeded();
-    assert_eq!(apply(&route("two"), &[]), ["smtp.message_octets", "outbound.route"]);
+    assert_eq!(apply(&route("two"), &[]), ["smtp.message_octets", ""]);
     assert_eq!(stored(&server)["smtp"], json!({ "recipients": 400, "recipients_per_day": 9 }));
 
     let forced = apply(&route("two"), &["--force"]);

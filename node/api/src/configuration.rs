@@ -84,7 +84,7 @@ pub struct ConfigVariantView {
 #[serde(default, deny_unknown_fields)]
 pub struct ConfigChange {
     /// New values, by key. A table or a list replaces the stored one. A table that equals a stored one keeps the
-    /// secrets for which it has `(sealed)`.
+    /// secrets for which it has `(sealed)`. A value with a secret itself always counts as changed.
     pub set: BTreeMap<String, Value>,
     /// Keys whose values are removed.
     pub unset: Vec<String>,

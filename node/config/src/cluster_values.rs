@@ -97,6 +97,11 @@ impl ClusterValues {
         self.0.iter().map(|(key, value)| (key.clone(), masked(value.clone()))).collect()
     }
 
+    /// Returns whether a value for [`Self::set`] has a secret itself, and not only [`SEALED`].
+    pub fn has_secret(value: &Value) -> bool {
+        masked(value.clone()) != *value
+    }
+
     /// Returns the keys whose values differ, sorted.
     pub fn changed_keys(&self, other: &Self) -> Vec<String> {
         let mut all = self.0.clone();

@@ -18,7 +18,7 @@ pub struct StatedValue {
     pub value: Value,
     /// The value as the server shows it.
     pub masked: Value,
-    /// Whether the cluster has another value, or another secret in it.
+    /// Whether the cluster has another masked value. The server compares no secrets.
     pub differs: bool,
 }
 
@@ -80,7 +80,7 @@ impl ConfigRun<'_> {
             };
             after.remove(&field, &|_| true);
             prefixes.iter().for_each(|prefix| after.insert(format!("{prefix}{suffix}")));
-            if *differs {
+            if *differs || value != masked && (force || is_new) {
                 let old = stored.get(key).cloned().unwrap_or_default();
                 let list = if force || is_new { &mut changes } else { &mut drift };
                 list.push(Difference { name: key.clone(), old, new: masked.clone() });

@@ -34,7 +34,7 @@ impl ApiCommands {
         let ApplyArgs { dry_run, force, .. } = *arguments;
         let view = self.client.send(&requests::config()).await?;
         let stored = view.settings.into_iter().filter_map(|one| Some((one.key, one.value?))).collect();
-        let stated = self.compare_config(table, &stored).await?;
+        let stated = compare_config(table, &stored)?;
         let file_name = &table.file_name;
         let run =
             ConfigRun { file_name, stated: &stated, stored: &stored, last, force, new_salt: rand::random() };
@@ -58,35 +58,21 @@ impl ApiCommands {
         };
         Ok(AppliedConfig { step: step(changes), drift: step(drift), reply })
     }
+}
 
-    /// Masks the table's values, and compares them with the cluster's.
-    async fn compare_config(
-        &self,
-        table: &ConfigTable,
-        stored: &BTreeMap<String, Value>,
-    ) -> anyhow::Result<BTreeMap<String, StatedValue>> {
-        let mut values = ClusterValues::default();
-        for (key, value) in &table.values {
-            values.set(key, value.clone())?;
-        }
-        let shown = values.shown();
-        let mut stated = BTreeMap::new();
-        // Only the server can compare secrets.
-        let mut probe = ConfigChange { dry_run: true, ..ConfigChange::default() };
-        for (key, value) in &table.values {
-            let value = json!(value);
-            let masked = json!(shown.get(key));
-            let differs = stored.get(key) != Some(&masked);
-            if !differs && value != masked {
-                probe.set.insert(key.clone(), value.clone());
-            }
-            stated.insert(key.clone(), StatedValue { value, masked, differs });
-        }
-        if !probe.set.is_empty() {
-            for change in self.client.send(&requests::change_config(&probe)).await?.changes {
-                stated.entry(change.key).and_modify(|one| one.differs = true);
-            }
-        }
-        Ok(stated)
+/// Masks the table's values, and compares them with the cluster's.
+fn compare_config(
+    table: &ConfigTable,
+    stored: &BTreeMap<String, Value>,
+) -> anyhow::Result<BTreeMap<String, StatedValue>> {
+    let mut values = ClusterValues::default();
+    for (key, value) in &table.values {
+        values.set(key, value.clone())?;
     }
+    let shown = values.shown();
+    let stated = table.values.iter().map(|(key, value)| {
+        let masked = json!(shown.get(key));
+        (key.clone(), StatedValue { value: json!(value), differs: stored.get(key) != Some(&masked), masked })
+    });
+    Ok(stated.collect())
 }

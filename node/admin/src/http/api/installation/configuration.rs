@@ -1,6 +1,7 @@
 //! Handlers for the settings that the cluster stores. Requests may contain secrets, so these handlers write their own
 //! entries of the audit log.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use axum::Json;
@@ -117,7 +118,7 @@ pub(in crate::http) async fn history(
             },
             merged: revision.origin == ConfigOrigin::Merge,
             unreadable: new.is_none(),
-            changes: new.map(|new| changes_between(&old, &new)).unwrap_or_default(),
+            changes: new.map(|new| changes_between(&old, &new, old.changed_keys(&new))).unwrap_or_default(),
         });
     }
     let next = items.last().filter(|_| revisions.len() > limit).map(|last| last.revision.to_string());
@@ -144,7 +145,8 @@ pub(in crate::http) async fn change(
                 return Err(conflict());
             }
         }
-        if let Some(reply) = replacement.run(&newest, &with_change(&newest.values, &change)?, &keys).await? {
+        let (values, changed) = with_change(&newest.values, &change)?;
+        if let Some(reply) = replacement.run(&newest, &values, changed, &keys).await? {
             return Ok(Json(reply));
         }
     }
@@ -171,20 +173,22 @@ pub(in crate::http) async fn roll_back(
     let origin = ConfigOrigin::Rollback(number);
     let replacement = Replacement { state: &state, author: &author, origin, dry_run: rollback.0.dry_run };
     // Another attempt would undo a change that the caller has not seen.
-    let reply = replacement.run(&newest, &target, &newest.values.changed_keys(&target)).await?;
+    let keys = newest.values.changed_keys(&target);
+    let reply = replacement.run(&newest, &target, keys.clone(), &keys).await?;
     reply.map(Json).ok_or_else(conflict)
 }
 
 impl Replacement<'_> {
-    /// Checks and stores `values`, and reports what the nodes make of `keys`. Returns `None` if `old` is no longer the
-    /// newest revision.
+    /// Checks and stores `values`, in which the keys `changed` are new, and reports what the nodes make of `keys`.
+    /// Returns `None` if `old` is no longer the newest revision.
     async fn run(
         &self,
         old: &Stored,
         values: &ClusterValues,
+        changed: Vec<String>,
         keys: &[String],
     ) -> ApiResult<Option<ConfigChangedView>> {
-        let changes = changes_between(&old.values, values);
+        let changes = changes_between(&old.values, values, changed);
         let mut warnings = if changes.is_empty() { Vec::new() } else { self.check(values, &changes).await? };
         let stored = !self.dry_run && (!changes.is_empty() || !old.is_readable);
         if stored && !self.store(old.number, values, &changes).await? {
@@ -291,8 +295,11 @@ impl Replacement<'_> {
     }
 }
 
-fn with_change(values: &ClusterValues, change: &ConfigChange) -> ApiResult<ClusterValues> {
-    let mut values = values.clone();
+/// Returns the new values, and the keys that count as changed. A value with a secret always does: otherwise the reply
+/// would confirm a guess of the stored secret.
+fn with_change(old: &ClusterValues, change: &ConfigChange) -> ApiResult<(ClusterValues, Vec<String>)> {
+    let mut values = old.clone();
+    let mut changed = BTreeSet::new();
     for (key, value) in &change.set {
         if change.unset.contains(key) {
             return Err(ApiError::invalid(format!("{key} is both set and unset")).in_field(key));
@@ -301,20 +308,22 @@ fn with_change(values: &ClusterValues, change: &ConfigChange) -> ApiResult<Clust
         let value = value.map_err(|_| {
             ApiError::invalid(format!("TOML cannot express the value of {key}")).in_field(key)
         })?;
+        changed.extend(ClusterValues::has_secret(&value).then(|| key.clone()));
         values.set(key, value).map_err(refusal)?;
     }
     change.unset.iter().try_for_each(|key| values.unset(key)).map_err(refusal)?;
-    Ok(values)
+    changed.extend(old.changed_keys(&values));
+    Ok((values, Vec::from_iter(changed)))
 }
 
-/// Returns the changes without their secrets.
-fn changes_between(old: &ClusterValues, new: &ClusterValues) -> Vec<ConfigValueView> {
+/// Returns the changes of `keys` without their secrets.
+fn changes_between(old: &ClusterValues, new: &ClusterValues, keys: Vec<String>) -> Vec<ConfigValueView> {
     let shown = [old.shown(), new.shown()];
     let change = |key: String| {
         let [old, new] = shown.each_ref().map(|values| values.get(&key).map(|value| json!(value)));
         ConfigValueView { key, old, new }
     };
-    old.changed_keys(new).into_iter().map(change).collect()
+    keys.into_iter().map(change).collect()
 }
 
 /// Returns the reports once all nodes have seen the revision, or the last ones before the timeout.
