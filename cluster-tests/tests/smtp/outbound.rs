@@ -1,6 +1,7 @@
 //! Delivery to remote servers by MX preference, with a real name server on loopback and Postfix's smtp-sink
 //! as the remote servers.
 
+use serde_json::json;
 use sterna_cluster_tests::dns::NameServer;
 use sterna_cluster_tests::host::{free_port, loopback_address, wait_for};
 use sterna_cluster_tests::line_client::LineClient;
@@ -8,6 +9,7 @@ use sterna_cluster_tests::server::{Options, Service, TestServer, address};
 use sterna_cluster_tests::smtp_sink::Sink;
 use sterna_cluster_tests::{needs, require};
 
+use crate::cluster::configuration::set;
 use crate::support::mail;
 
 /// Starts a server that resolves with `names` and delivers to `port`.
@@ -45,6 +47,31 @@ fn unavailable_mx_falls_back_to_next() {
         assert!(taken[0].contains("Subject: by preference"), "{}", taken[0]);
         wait_for("an empty queue", || mail::queue(&server).is_empty().then_some(()));
     }
+}
+
+#[test]
+fn pause_for_provider_outlasts_change_of_settings() {
+    require!(needs::program("smtp-sink"));
+    let names = NameServer::start();
+    let remote = loopback_address();
+    let port = free_port();
+    names.add_mx("busy.test", 10, "mx.busy.test");
+    names.add_address("mx.busy.test", remote);
+    let _sink = Sink::deferring(remote, port, "RCPT");
+    let server = server(&names, port);
+    set(
+        &server,
+        json!({ "outbound.reply": [{ "text": "failed", "action": "pause", "pause_seconds": 900 }] }),
+    );
+    let send = || mail::submit(&server, "ann", &["friend@busy.test"], "Subject: busy\r\n\r\nHello.\r\n");
+    let pauses = || server.log().matches("rate limited by provider").count();
+    send();
+    wait_for("the pause", || (pauses() == 1).then_some(()));
+    set(&server, json!({ "outbound.connections": 77 }));
+    send();
+    let waits = |id: &String| server.cli(&["queue", "show", id]).stdout.contains("has asked for less mail");
+    wait_for("the second attempt", || (pauses() > 1 || mail::queue(&server).iter().any(waits)).then_some(()));
+    assert_eq!(pauses(), 1);
 }
 
 #[test]

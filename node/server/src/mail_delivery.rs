@@ -1,7 +1,7 @@
 //! Creates the components that deliver mail: to local mailboxes, and from the queue to other servers.
 
 use sterna_gateway_delivery::mta_sts::StsPolicies;
-use sterna_gateway_delivery::outbound::Outbound;
+use sterna_gateway_delivery::outbound::{LimitedProviders, Outbound};
 use sterna_gateway_delivery::queue::{Worker, WorkerParts};
 use sterna_gateway_delivery::reports::{Observer, ReportSender};
 use sterna_gateway_delivery::scripts::MailFilter;
@@ -31,11 +31,12 @@ fn outbound(
     cache: &PolicyCache,
     observer: &Observer,
     drain: &Drain,
+    limited: &LimitedProviders,
 ) -> anyhow::Result<Outbound> {
     let resolver = Resolver::new(&config.dns.dns_config(&config.outbound))?;
     let mut settings = config.outbound.outbound_config(&config.host_name());
     settings.stopped_because = config.is_trial.then_some("a trial copy sends no mail");
-    let outbound = Outbound::new(resolver.clone(), settings)?;
+    let outbound = Outbound::new(resolver.clone(), settings)?.sharing(limited.clone());
     if config.outbound.dane {
         outbound.follow_tlsa_records(resolver.clone());
         let outbound = outbound.clone();
@@ -57,7 +58,8 @@ fn outbound(
 pub(super) fn queue_worker(config: &Config, context: &NodeContext) -> anyhow::Result<Worker> {
     let NodeContext { observer, drain, .. } = context.clone();
     let cache = PolicyCache::new(context.stores.mail_db.clone());
-    let build = move |config: &Config| outbound(config, &cache, &observer, &drain);
+    let limited = LimitedProviders::default();
+    let build = move |config: &Config| outbound(config, &cache, &observer, &drain, &limited);
     let input = |config: &Config| OutboundSection { public_addresses: Vec::new(), ..config.outbound.clone() };
     let outbound = context.config.derive(input, build)?;
     let deliverer = context.deliverer.clone();

@@ -49,6 +49,7 @@ pub use config::OutboundConfig;
 pub use connection_cache::OUTBOUND_IDLE_CONNECTIONS;
 pub use content::Content;
 pub use own_tlsa::{TlsaComparison, compare_tlsa, tlsa_of_key};
+pub use provider::LimitedProviders;
 pub use reply_rules::{ReplyAction, ReplyRule};
 pub use request::{ClaimCheck, DeliveryRequest, DeliveryResult, RecipientResult};
 pub use route::{Destination, MailRoute, RouteHost, Router};

@@ -4,6 +4,7 @@
 
 use std::collections::HashMap;
 use std::net::IpAddr;
+use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
@@ -21,10 +22,14 @@ const PROVIDER_MAX_PAUSE: Duration = Duration::from_secs(60 * 60);
 /// limit grows by one each time the provider has accepted this many messages per allowed connection.
 const PROVIDER_ACCEPTED: usize = 10;
 
-/// Providers that have asked for less mail. This state is kept only in memory. After a restart, the next
-/// refusal from a provider rebuilds it.
+/// Providers that have asked for less mail; clones share them. This state is kept only in memory. After a restart,
+/// the next refusal from a provider rebuilds it.
+#[derive(Clone, Default)]
+pub struct LimitedProviders(Arc<Mutex<HashMap<String, Provider>>>);
+
+/// Applies the settings to the limited providers.
 pub(super) struct Providers {
-    limited: Mutex<HashMap<String, Provider>>,
+    limited: Arc<Mutex<HashMap<String, Provider>>>,
     /// Number of parallel deliveries to a provider that has not asked for less mail.
     connections: usize,
     rules: Vec<ReplyRule>,
@@ -104,7 +109,12 @@ fn provider_of(host: &str) -> &str {
 
 impl Providers {
     pub(super) fn new(connections: usize, rules: Vec<ReplyRule>) -> Self {
-        Self { limited: Mutex::default(), connections, rules }
+        Self { limited: Arc::default(), connections, rules }
+    }
+
+    /// Uses `limited` in place of its own state.
+    pub(super) fn share(&mut self, limited: LimitedProviders) {
+        self.limited = limited.0;
     }
 
     /// Returns a permit to deliver to the provider that `host` belongs to.

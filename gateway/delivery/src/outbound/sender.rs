@@ -17,7 +17,7 @@ use super::connector::Connector;
 use super::dane::{DaneRoutes, HostRules};
 use super::delivery::{DestinationAttempt, Servers};
 use super::host_status::HostStatus;
-use super::provider::{Limited, Providers, Urgency};
+use super::provider::{Limited, LimitedProviders, Providers, Urgency};
 use super::request::{DeliveryRequest, DeliveryResult};
 use super::required_tls::{PolicyRoute, RequiredTls};
 use super::route::{MailRoute, Router};
@@ -106,6 +106,12 @@ impl Outbound {
                 required_tls: RequiredTls::default(),
             }),
         })
+    }
+
+    /// Shares the pauses for providers with the senders that it replaces. Panics if it was cloned.
+    pub fn sharing(mut self, limited: LimitedProviders) -> Self {
+        Arc::get_mut(&mut self.inner).expect("a new sender has no clone").providers.share(limited);
+        self
     }
 
     /// Follows the MTA-STS policies of other domains from now on.
