@@ -127,7 +127,9 @@ impl Configuration {
         }
         self.progress.send_modify(|progress| {
             progress.seen = seen.map_or(progress.seen, |revision| revision.number);
-            progress.tried = seen.map(|revision| (revision.number, revision.id));
+            progress.tried = seen
+                .filter(|revision| revision.text.is_some())
+                .map(|revision| (revision.number, revision.id));
             progress.revision_problem = problem;
         });
     }

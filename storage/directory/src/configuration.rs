@@ -25,13 +25,18 @@ const CONFIG_OCTETS: usize = 64 << 10;
 
 #[boxed]
 impl Directory {
-    /// Returns the newest revision of the configuration. It may be stale while the database is unavailable.
+    /// Returns the newest revision of the configuration. It may be stale while the database is unavailable. Fails
+    /// with `Corrupt` if it has no text.
     pub async fn configuration(&self) -> Result<Arc<ConfigRevision>> {
         let read = async |source: ReadSource| {
             let newest = revisions_in(&source, self.shared.cluster_key.get(), None, 1)
                 .await?
                 .pop()
                 .unwrap_or_default();
+            // An error is not cached, and the key of a rotation may arrive later.
+            if newest.text.is_none() {
+                return Err(Error::Corrupt(format!("revision {} cannot be read", newest.number).into()));
+            }
             Ok(CachedValue::Configuration(Arc::new(newest)))
         };
         match self.lookup().find(CacheKey::Configuration, read).await? {

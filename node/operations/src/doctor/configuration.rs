@@ -108,7 +108,7 @@ pub async fn last_readable_config(
 #[boxed]
 pub async fn check_configuration(directory: &Directory, queue: &Queue) -> Vec<Finding> {
     let read = async {
-        let newest = directory.configuration().await?;
+        let newest = directory.configuration_history(None, 1).await?.pop().unwrap_or_default();
         let mut running = queue.running_nodes().await?;
         for node in running.reports.iter_mut().filter(|node| node.seen < newest.number) {
             if Timestamp::now().since(newest.at) > REVISION_DELAY {

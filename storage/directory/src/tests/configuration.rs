@@ -74,7 +74,7 @@ async fn revision_is_sealed_with_newest_key() {
         read.expect("reads").text.as_ref().expect("opens with the new key alone").expose(),
         "password"
     );
-    assert!(open(&database, old).await.configuration().await.expect("reads").text.is_none());
+    assert!(matches!(open(&database, old).await.configuration().await, Err(Error::Corrupt(_))));
 }
 
 #[tokio::test]

@@ -190,6 +190,9 @@ impl Replacement<'_> {
     ) -> ApiResult<Option<ConfigChangedView>> {
         let changes = changes_between(&old.values, values, changed);
         let mut warnings = if changes.is_empty() { Vec::new() } else { self.check(values, &changes).await? };
+        if self.dry_run && !old.is_readable {
+            warnings.push(format!("revision {} cannot be read, and would be replaced", old.number));
+        }
         let stored = !self.dry_run && (!changes.is_empty() || !old.is_readable);
         if stored && !self.store(old.number, values, &changes).await? {
             return Ok(None);
