@@ -83,33 +83,14 @@ fn only_trusted_users_choose_senders_and_relay() {
 }
 
 #[test]
-fn message_within_limit_of_cluster_is_delivered() {
-    let (server, _folder) = start();
-    set(&server, json!({ "smtp.recipients": 2000 }));
-    call(&server, &format!("sendmail{}", " raid".repeat(1001)), "Subject: many\n\nHello.\n").succeeded();
-    assert!(!wait_for_messages(&server, "bob", 1)[0].contains("Undelivered"));
-}
-
-#[test]
-fn message_above_limit_is_returned_or_refused() {
+fn sendmail_follows_limits_of_cluster() {
     let (mut server, _folder) = start();
-    set(&server, json!({ "smtp.message_octets": 100_000, "smtp.recipients": 100 }));
-    let text = |lines| format!("Subject: log\n\n{}", "123456789\n".repeat(lines));
-    for (at, (recipients, lines, reason)) in [
-        (1, 200_000, "Larger than smtp.message_octets"),
-        (1, 20_000, "Larger than smtp.message_octets"),
-        (101, 1, "More recipients than smtp.recipients"),
-    ]
-    .into_iter()
-    .enumerate()
-    {
-        call(&server, &format!("sendmail{}", " raid".repeat(recipients)), &text(lines)).succeeded();
-        let returned = wait_for_messages(&server, "ann", at + 1).remove(at);
-        assert!(returned.contains(&format!("X-Sterna-Undelivered: {reason}")) && returned.len() < 100_000);
-    }
-    wait_for_empty_spool(&server);
-    assert_eq!(count(&server, "bob"), 0);
-
-    server.restart_with("[smtp]\n", "[smtp]\nrecipients = 100\n");
-    assert_eq!(call(&server, &format!("sendmail{}", " raid".repeat(101)), "").status.code(), Some(65));
+    set(&server, json!({ "smtp.message_octets": 100_000, "smtp.recipients": 2000 }));
+    let to = |count| format!("sendmail{}", " raid".repeat(count));
+    let is_stated = || call(&server, &to(2001), "").stderr.contains("1 to 2000 recipients");
+    wait_for("the new limits", || is_stated().then_some(()));
+    call(&server, &to(1001), "Subject: many\n\nHello.\n").succeeded();
+    assert!(!wait_for_messages(&server, "bob", 1)[0].contains("Undelivered"));
+    server.kill();
+    assert_eq!(call(&server, &to(1), &"123456789\n".repeat(10_001)).status.code(), Some(65));
 }

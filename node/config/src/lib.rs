@@ -103,5 +103,4 @@ pub use sql::SqlSection;
 pub use standby::StandbySection;
 pub use tls::{DomainCertificate, TlsSection};
 pub use trace::TraceSection;
-pub use validate::{MOST_MESSAGE_OCTETS, MOST_RECIPIENTS};
 pub use webhooks::WebhooksSection;

@@ -42,11 +42,6 @@ const MIB: u64 = 1 << 20;
 const GIB: u64 = 1 << 30;
 const DAY_SECONDS: u64 = 24 * 60 * 60;
 
-/// The highest value of `smtp.message_octets`.
-pub const MOST_MESSAGE_OCTETS: u64 = GIB;
-/// The highest value of `smtp.recipients`.
-pub const MOST_RECIPIENTS: usize = 10_000;
-
 /// The name, value and allowed range of a numeric setting.
 type Number = (&'static str, u64, RangeInclusive<u64>);
 
@@ -81,9 +76,9 @@ fn service_numbers(config: &Config) -> Vec<Number> {
         ("scim.max_suspensions_percent", config.scim.max_suspensions_percent.into(), 0..=100),
         ("doctor.hour", config.doctor.hour.into(), 0..=23),
         ("server.closing_delay_seconds", config.server.closing_delay_seconds, 0..=3600),
-        ("smtp.message_octets", smtp.message_octets, 64 * KIB..=MOST_MESSAGE_OCTETS),
+        ("smtp.message_octets", smtp.message_octets, 64 * KIB..=GIB),
         // RFC 5321 §4.5.3.1.8 requires at least 100.
-        ("smtp.recipients", smtp.recipients as u64, 100..=MOST_RECIPIENTS as u64),
+        ("smtp.recipients", smtp.recipients as u64, 100..=10_000),
         ("smtp.recipients_per_day", smtp.recipients_per_day.into(), 1..=u32::MAX.into()),
         ("smtp.connections", smtp.connections as u64, connections.clone()),
         ("smtp.connections_per_source", smtp.connections_per_source as u64, connections.clone()),

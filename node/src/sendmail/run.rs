@@ -5,10 +5,10 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use sterna_gateway_message::{date, local_mail};
-use sterna_node_config::{Config, LiveConfig, MOST_MESSAGE_OCTETS, MOST_RECIPIENTS};
+use sterna_node_config::Config;
 use sterna_node_mailbox::printable;
 use sterna_node_operations::folder_access::SystemUser;
-use sterna_node_server::sendmail::spool::Spool;
+use sterna_node_server::sendmail::spool::{Limits, Spool};
 
 use super::options::{Mode, Options};
 use crate::cli::DEFAULT_CONFIG;
@@ -45,9 +45,7 @@ fn run(mode: Mode, arguments: &[String]) -> Result<(), Failure> {
     let options = Options::parse(mode, arguments).map_err(|message| Failure(EX_USAGE, message))?;
     let file = std::env::var_os("STERNA_CONFIG").unwrap_or_else(|| DEFAULT_CONFIG.into());
     // The user may not be allowed to read the file. And a mistake in it must not lose the alert that the server is down.
-    let live =
-        LiveConfig::load(Some(Path::new(&file)), Ok).unwrap_or_else(|_| LiveConfig::fixed(Config::default()));
-    let config = live.current();
+    let config = Config::load(Path::new(&file)).unwrap_or_default();
     let spool = Spool(config.sendmail.spool.clone());
     let spool_failure = |error: io::Error| {
         let folder = spool.0.display();
@@ -67,17 +65,13 @@ fn run(mode: Mode, arguments: &[String]) -> Result<(), Failure> {
     if call.recipients.is_empty() && !reads_recipients {
         return Err(Failure(EX_USAGE, "name the recipients, or use -t".into()));
     }
-    // Only the server knows a limit that the file does not set. It returns a message that exceeds one.
-    let is_in_file = |key: &str| live.in_file().contains_key(key);
-    let max_octets =
-        if is_in_file("smtp.message_octets") { config.smtp.message_octets } else { MOST_MESSAGE_OCTETS };
-    let max_recipients = if is_in_file("smtp.recipients") { config.smtp.recipients } else { MOST_RECIPIENTS };
-    let input = read_input(io::stdin().lock(), ends_at_dot, max_octets)?;
+    let limits = spool.limits().unwrap_or(Limits::from(&config));
+    let input = read_input(io::stdin().lock(), ends_at_dot, limits.message_octets)?;
     if reads_recipients {
         call.recipients.extend(local_mail::recipients(&input));
     }
-    if !(1..=max_recipients).contains(&call.recipients.len()) {
-        return Err(Failure(EX_DATAERR, format!("a message needs 1 to {max_recipients} recipients")));
+    if !(1..=limits.recipients).contains(&call.recipients.len()) {
+        return Err(Failure(EX_DATAERR, format!("a message needs 1 to {} recipients", limits.recipients)));
     }
     spool.write(&call, &input).map_err(spool_failure)
 }

@@ -13,7 +13,7 @@ use sterna_gateway_delivery::inbound::local_mail::{LocalMail, LocalSubmission};
 use sterna_gateway_delivery::inbound::recipients::RecipientResolver;
 use sterna_gateway_delivery::inbound::system_aliases::SystemAliases;
 use sterna_gateway_net::budget::{Budget, Payer, Reservation};
-use sterna_gateway_smtp::codec::{EnhancedCode, Reply};
+use sterna_gateway_smtp::codec::Reply;
 use sterna_gateway_smtp::driver::MEMORY_TIMEOUT;
 use sterna_node_config::{Config, LiveConfig};
 use sterna_node_operations::folder_access::SystemUser;
@@ -21,7 +21,7 @@ use sterna_storage_kv::shards::{FailureLog, Outcome, Worker};
 use sterna_storage_types::{CompactSort, QueueId, Result, spawn_blocking};
 use tokio::time::Instant;
 
-use super::spool::{CALL_OCTETS, Call, Entry, Spool};
+use super::spool::{CALL_OCTETS, Call, Entry, Limits, Spool};
 use crate::context::NodeContext;
 
 /// Pause between two looks into the spool.
@@ -32,13 +32,6 @@ const PICKUP_RETRY: Duration = Duration::from_secs(15);
 const PICKUP_MESSAGES: usize = 20;
 /// How long a shutdown waits for the round.
 const PICKUP_SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(5);
-/// How much of a message that is too large returns to its user: the lowest value of `smtp.message_octets`.
-const RETURNED_OCTETS: usize = 64 << 10;
-
-const TOO_LARGE: Reply =
-    Reply::new(552, EnhancedCode(5, 3, 4), "Larger than smtp.message_octets, only the start follows");
-const TOO_MANY_RECIPIENTS: Reply =
-    Reply::new(550, EnhancedCode(5, 5, 3), "More recipients than smtp.recipients");
 
 struct Pickup {
     spool: Spool,
@@ -144,7 +137,17 @@ impl Pickup {
         let spool = self.spool.clone();
         let skipped = self.skipped.clone();
         let is_due = move |entry: &Entry| !entry.is_refused && !skipped.contains_key(&entry.name);
-        let due = blocking(move || Ok(fair_share(spool.entries()?.filter(is_due)))).await?;
+        let limits = Limits::from(&*self.config.current());
+        let due = blocking(move || {
+            // A full folder must still be emptied.
+            if spool.limits() != Some(limits)
+                && let Err(error) = spool.write_limits(limits)
+            {
+                tracing::debug!(%error, "cannot state the limits in the spool of sendmail");
+            }
+            Ok(fair_share(spool.entries()?.filter(is_due)))
+        })
+        .await?;
         let mut waiting_users = HashSet::new();
         for entry in &due {
             if !waiting_users.contains(&entry.user) && !Box::pin(self.take(entry)).await {
@@ -199,9 +202,10 @@ impl Pickup {
 
     async fn accept(&self, entry: &Entry) -> std::result::Result<QueueId, Failure> {
         let config = self.config.current();
-        let may_fit = entry.size_octets <= config.smtp.message_octets + CALL_OCTETS as u64;
-        let octets = if may_fit { entry.size_octets } else { (CALL_OCTETS + RETURNED_OCTETS) as u64 };
-        let memory = self.reserve(octets).await?;
+        if entry.size_octets > config.smtp.message_octets + CALL_OCTETS as u64 {
+            return Err(Failure::Permanent("larger than smtp.message_octets".into()));
+        }
+        let memory = self.reserve(entry).await?;
         let spool = self.spool.clone();
         let wanted = entry.clone();
         let aliases = config.sendmail.aliases.clone();
@@ -213,17 +217,13 @@ impl Pickup {
                 }
             };
             let aliases = SystemAliases::parse(&String::from_utf8_lossy(&aliases));
-            Ok((spool.read(&wanted, octets)?, aliases, SystemUser::with_id(wanted.user, 0)))
+            Ok((spool.read(&wanted)?, aliases, SystemUser::with_id(wanted.user, 0)))
         })
         .await?;
-        let (call, mut input) =
-            Call::decode(&content).ok_or_else(|| Failure::Permanent("unknown format".into()))?;
-        let refusal = if !may_fit || input.len() as u64 > config.smtp.message_octets {
-            input = &input[..input.len().min(RETURNED_OCTETS)];
-            Some(TOO_LARGE)
-        } else {
-            (call.recipients.len() > config.smtp.recipients).then_some(TOO_MANY_RECIPIENTS)
-        };
+        let decoded =
+            Call::decode(&content).filter(|(call, _)| call.recipients.len() <= config.smtp.recipients);
+        let (call, input) =
+            decoded.ok_or_else(|| Failure::Permanent("unknown format, or too many recipients".into()))?;
         let mail = LocalMail {
             id: entry.id,
             user: user.name(),
@@ -234,20 +234,20 @@ impl Pickup {
             input,
             written: entry.written,
             aliases: &aliases,
-            refusal: refusal.as_ref(),
+            refusal: None,
         };
         match self.submission.accept(mail, memory).await {
             Err(refusal) if refusal.code() >= 500 => {
                 let returned = LocalMail { refusal: Some(&refusal), ..mail };
-                Ok(self.submission.accept(returned, self.reserve(octets).await?).await?)
+                Ok(self.submission.accept(returned, self.reserve(entry).await?).await?)
             }
             accepted => Ok(accepted?),
         }
     }
 
     /// Reserves memory for a file and the message that is made of it.
-    async fn reserve(&self, file_octets: u64) -> std::result::Result<Reservation, Failure> {
-        let octets = usize::try_from(2 * file_octets).unwrap_or(usize::MAX);
+    async fn reserve(&self, entry: &Entry) -> std::result::Result<Reservation, Failure> {
+        let octets = usize::try_from(2 * entry.size_octets).unwrap_or(usize::MAX);
         let reserved = self.budget.reserve(octets, MEMORY_TIMEOUT).await;
         reserved.map_err(|_| Failure::Temporary("not enough memory in limits.session_octets".into()))
     }

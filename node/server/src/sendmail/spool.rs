@@ -8,6 +8,7 @@ use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _, PermissionsExt as
 use std::path::{Path, PathBuf};
 
 use rustix::fs::{CWD, Mode, OFlags, RenameFlags};
+use sterna_node_config::Config;
 use sterna_storage_kv::durable_fs;
 use sterna_storage_types::{OperationId, QueueId, Timestamp};
 
@@ -17,6 +18,11 @@ const MAGIC: &str = "sterna-sendmail 1";
 const WAITING: &str = "mail";
 /// The ending of a file that the server has given up.
 const REFUSED: &str = "refused";
+/// The file in which the server states its [`Limits`].
+const LIMITS: &str = "limits";
+/// Opens a file that any user may have replaced by a link or a pipe.
+const READ_FLAGS: OFlags =
+    OFlags::RDONLY.union(OFlags::NOFOLLOW).union(OFlags::NONBLOCK).union(OFlags::CLOEXEC);
 /// Space in a file for the arguments, beside the message, in octets.
 pub(super) const CALL_OCTETS: usize = 1 << 20;
 
@@ -52,6 +58,21 @@ impl Call {
             }
         }
         Some((call, &content[end + 2..]))
+    }
+}
+
+/// The limits of a message. They may be stored in the cluster, which `sendmail` cannot ask.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Limits {
+    /// `smtp.message_octets`.
+    pub message_octets: u64,
+    /// `smtp.recipients`.
+    pub recipients: usize,
+}
+
+impl From<&Config> for Limits {
+    fn from(config: &Config) -> Self {
+        Self { message_octets: config.smtp.message_octets, recipients: config.smtp.recipients }
     }
 }
 
@@ -101,19 +122,42 @@ pub struct Spool(pub PathBuf);
 impl Spool {
     /// Stores a message durably.
     pub fn write(&self, call: &Call, input: &[u8]) -> io::Result<()> {
+        // Others can see the first name, and could take one that follows from it.
+        let name = format!("{:016x}.{WAITING}", rand::random::<u64>());
+        // The file has the folder's group, which is the server's.
+        self.write_file(&name, 0o640, &[call.encode().as_bytes(), input])
+    }
+
+    /// States the limits for [`Self::limits`].
+    pub(super) fn write_limits(&self, limits: Limits) -> io::Result<()> {
+        self.write_file(
+            LIMITS,
+            0o644,
+            &[format!("{} {}", limits.message_octets, limits.recipients).as_bytes()],
+        )
+    }
+
+    fn write_file(&self, name: &str, mode: u32, parts: &[&[u8]]) -> io::Result<()> {
         let unfinished = self.0.join(format!("{:016x}.new", rand::random::<u64>()));
         let mut file = OpenOptions::new().write(true).create_new(true).mode(0o600).open(&unfinished)?;
         let mut finish = || {
-            // The file has the folder's group, which is the server's. The caller's umask must not apply.
-            file.set_permissions(Permissions::from_mode(0o640))?;
-            file.write_all(call.encode().as_bytes())?;
-            file.write_all(input)?;
+            // The caller's umask must not apply.
+            file.set_permissions(Permissions::from_mode(mode))?;
+            parts.iter().try_for_each(|part| file.write_all(part))?;
             file.sync_all()?;
-            // Others can see the first name, and could take one that follows from it.
-            fs::rename(&unfinished, self.0.join(format!("{:016x}.{WAITING}", rand::random::<u64>())))
+            fs::rename(&unfinished, self.0.join(name))
         };
         finish().inspect_err(|_| drop(fs::remove_file(&unfinished)))?;
         durable_fs::sync_folder(&self.0)
+    }
+
+    /// Returns the limits that the server has stated last. Ignores a file that is not from the folder's owner.
+    pub fn limits(&self) -> Option<Limits> {
+        let file = File::from(rustix::fs::open(self.0.join(LIMITS), READ_FLAGS, Mode::empty()).ok()?);
+        let is_servers = file.metadata().ok()?.uid() == fs::metadata(&self.0).ok()?.uid();
+        let text = io::read_to_string(is_servers.then_some(file)?.take(64)).ok()?;
+        let (octets, recipients) = text.split_once(' ')?;
+        Some(Limits { message_octets: octets.parse().ok()?, recipients: recipients.parse().ok()? })
     }
 
     /// Returns the complete messages, in no order.
@@ -126,11 +170,10 @@ impl Spool {
         }))
     }
 
-    /// Reads the first `octets` of a file. Fails with `InvalidData` unless it is still the plain file of `entry`, and was
-    /// created in this folder: a link or a moved file would pass for a message of another user.
-    pub(super) fn read(&self, entry: &Entry, octets: u64) -> io::Result<Vec<u8>> {
-        let flags = OFlags::RDONLY | OFlags::NOFOLLOW | OFlags::NONBLOCK | OFlags::CLOEXEC;
-        let file = match rustix::fs::open(self.0.join(&entry.name), flags, Mode::empty()) {
+    /// Reads a file. Fails with `InvalidData` unless it is still the plain file of `entry`, and was created in this
+    /// folder: a link or a moved file would pass for a message of another user.
+    pub(super) fn read(&self, entry: &Entry) -> io::Result<Vec<u8>> {
+        let file = match rustix::fs::open(self.0.join(&entry.name), READ_FLAGS, Mode::empty()) {
             Err(rustix::io::Errno::LOOP | rustix::io::Errno::NXIO | rustix::io::Errno::ACCESS) => None,
             opened => Some(File::from(opened?)),
         };
@@ -141,8 +184,8 @@ impl Spool {
         if !found.is_file() || !is_same || found.nlink() != 1 || found.gid() != fs::metadata(&self.0)?.gid() {
             return Err(foreign());
         }
-        let mut content = Vec::with_capacity(usize::try_from(octets).unwrap_or(0));
-        file.take(octets).read_to_end(&mut content)?;
+        let mut content = Vec::with_capacity(usize::try_from(entry.size_octets).unwrap_or(0));
+        file.take(entry.size_octets).read_to_end(&mut content)?;
         Ok(content)
     }
 
@@ -171,17 +214,15 @@ mod tests {
             |name: &str| Call { name: name.into(), recipients: vec!["root".into()], ..Call::default() };
         spool.write(&call("a\nto b"), b"\n\ntext").expect("written");
         let entry = spool.entries().expect("listed").next().expect("a message");
-        let content = spool.read(&entry, entry.size_octets).expect("read");
+        let content = spool.read(&entry).expect("read");
         assert_eq!(Call::decode(&content), Some((call("a to b"), &b"\n\ntext"[..])));
 
         let file = folder.path().join(&entry.name);
         std::os::unix::fs::symlink(&file, folder.path().join("soft.mail")).expect("a link");
         fs::hard_link(&file, folder.path().join("hard.mail")).expect("a link");
         fs::create_dir(folder.path().join("folder.mail")).expect("a folder");
-        let errors = spool
-            .entries()
-            .expect("listed")
-            .map(|one| spool.read(&one, one.size_octets).map_err(|error| error.kind()));
+        let errors =
+            spool.entries().expect("listed").map(|one| spool.read(&one).map_err(|error| error.kind()));
         assert_eq!(errors.collect::<Vec<_>>(), vec![Err(ErrorKind::InvalidData); 4]);
     }
 
