@@ -521,6 +521,21 @@ fn redirect_reaches_new_user_of_served_address() {
 }
 
 #[test]
+fn redirect_after_end_of_relay_reaches_present_user() {
+    let (mut old, new) = relaying();
+    let id = queue_early_mail(&mut old, &new, ["ann", "ann+x"]);
+    rename(&new, "bob", "lee");
+    new.add_account("bob");
+    for account in ["ann", "bob", "cai", "lee"].map(address) {
+        new.cli(&["account", "set", &account, "--no-on-old-server"]);
+    }
+    new.cli(&["domain", "set", DOMAIN, "--no-relay"]);
+    new.cli(&["queue", "redirect", "--all", "--to", &address("bob")]);
+    assert_eq!(release_and_count_waiting(&new, &id), 0);
+    assert_eq!([held(&new, "bob"), held(&new, "lee")], ["early", ""]);
+}
+
+#[test]
 fn redirect_to_served_account_delivers_nothing_twice() {
     let (mut old, new) = relaying();
     let bob = address("bob");

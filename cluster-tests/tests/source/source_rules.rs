@@ -220,7 +220,6 @@ const WALL_CLOCK: &[(&str, &str)] = &[
     ("node/import/src/directory_files/state.rs", "imported accounts that have expired"),
     ("storage/directory/src/configuration.rs", "the time of a revision, for display"),
     ("node/operations/src/doctor/configuration.rs", "the age of a revision, for a finding"),
-    ("gateway/delivery/src/queue/ended_forwards.rs", "compared with the times of renames"),
     ("node/api/src/moment.rs", "ages that administrators type"),
     ("node/src/cli/commands/check.rs", "certificates"),
     ("node/src/cli/commands/doctor.rs", "certificates, the age of queued messages"),
@@ -241,8 +240,6 @@ const WALL_CLOCK: &[(&str, &str)] = &[
     ("gateway/login/src/recent_logins.rs", "when a program logged in, for display"),
     ("gateway/delivery/src/deliver/envelope.rs", "when an attempt failed, for reports"),
     ("gateway/delivery/src/queue/attempt.rs", "when an attempt failed, for reports"),
-    ("gateway/delivery/src/queue/renamed_accounts.rs", "a date that is compared with those of renames"),
-    ("gateway/delivery/src/deliver/redirect.rs", "as in renamed_accounts.rs"),
     ("gateway/delivery/src/queue/bounce.rs", "the date of a report"),
     ("gateway/delivery/src/scripts/return_path.rs", "the day in a return path"),
     (

@@ -73,7 +73,6 @@ pub use accounts::old_server::Placement;
 pub use accounts::rehash::{Rehash, password_mark};
 pub use accounts::requester::Requester;
 pub use accounts::tenure::{Standing, Tenure};
-pub use addresses::addressees::Addressee;
 pub use addresses::occupants::{Holder, Occupant};
 pub use addresses::personal_alias::PersonalAlias;
 pub use addresses::prefix_search::{AddressKind, FoundAddresses};
@@ -113,8 +112,8 @@ pub use model::{
     AddressGroup, AdminRole, GroupSenders, LimitedGrant, LimitedRole, RoleParts, SendAs, SendersOrigin,
 };
 pub use model::{
-    ConfigOrigin, ConfigRevision, DetailsChange, DigestLanguage, InactiveKey, InactiveState, LanguageTag,
-    QuarantineDigest, Tenths,
+    Addressee, ConfigOrigin, ConfigRevision, DetailsChange, DigestLanguage, InactiveKey, InactiveState,
+    LanguageTag, QuarantineDigest, Tenths,
 };
 pub use records::{
     ApiToken, DkimTask, LastAccess, LeftAddress, Link, ScimId, ScimKind, ScimResource, SingleSignOn,

@@ -5,10 +5,11 @@ use std::str::FromStr;
 
 use sterna_gateway_smtp::codec::{MailDomain, SmtpAddress};
 use sterna_storage_directory::{Addressee, Directory};
-use sterna_storage_types::{DomainName, Error, Timestamp};
+use sterna_storage_types::{AccountId, DomainName, Error, Timestamp};
 
 use super::envelope::{DeliveryTarget, Envelope, Recipient, RecipientState};
 use super::failure::RecipientFailure;
+use super::sent_only;
 
 /// Failure text for a redirected recipient if its new address is already a recipient of the message.
 const DUPLICATE: &str = "redirected to an address that is a recipient already";
@@ -42,6 +43,22 @@ pub struct Redirected {
     pub from: SmtpAddress,
     /// The recipient's new address.
     pub to: SmtpAddress,
+}
+
+/// What a recipient stands for. An address alone does not tell, because it may have got another user.
+#[derive(PartialEq, Eq, Hash)]
+enum Destination {
+    Account(AccountId),
+    Address(SmtpAddress),
+}
+
+impl Destination {
+    fn of(recipient: &Recipient) -> Self {
+        match (&recipient.target, recipient.relayed_account()) {
+            (&DeliveryTarget::Local { account, .. }, _) | (_, Some(account)) => Self::Account(account),
+            (DeliveryTarget::Remote, None) => Self::Address(recipient.address.clone()),
+        }
+    }
 }
 
 impl RedirectTarget {
@@ -80,12 +97,10 @@ impl RedirectTarget {
         };
         let (replaced, kept): (Vec<usize>, Vec<usize>) =
             (0..envelope.recipients.len()).partition(is_replaced);
-        let kept = kept.into_iter().map(|at| &envelope.recipients[at]);
-        // The worker finds the duplicates of local recipients, because their addresses may have other users by now.
-        let kept =
-            kept.filter(|one| one.state != RecipientState::Failed && one.target == DeliveryTarget::Remote);
-        let destination = |one: &Recipient| (one.address.clone(), one.relayed_account());
-        let mut served: HashSet<_> = kept.map(destination).collect();
+        let sent_only = sent_only::position(envelope);
+        let kept = kept.into_iter().filter(|at| Some(*at) != sent_only).map(|at| &envelope.recipients[at]);
+        let mut served: HashSet<Destination> =
+            kept.filter(|one| one.state != RecipientState::Failed).map(Destination::of).collect();
         let mut redirected = Vec::new();
         let mut moved = HashSet::new();
         for at in replaced {
@@ -98,7 +113,7 @@ impl RedirectTarget {
             let addressee = addressees.get(&to).copied();
             let new = Recipient { addressee, ..Recipient::new(to, DeliveryTarget::Remote, now) };
             *recipient = Recipient { original: recipient.original.take(), notify: recipient.notify, ..new };
-            if !served.insert(destination(recipient)) {
+            if !served.insert(Destination::of(recipient)) {
                 // The duplicate is marked as failed. If it were `Delivered`, a later redirect would conclude
                 // that the message has already reached the address.
                 envelope.record_failure(at, RecipientFailure::permanent("5.0.0", DUPLICATE, None), now);

@@ -28,7 +28,15 @@ pub(crate) async fn is_served(
     original: QueueId,
     recipient: &Recipient,
 ) -> Result<bool> {
-    Ok(idempotency::load_result::<()>(tx, marker(original, recipient)).await?.is_some())
+    // A relayed recipient may have got its account since.
+    let without_account =
+        recipient.relayed_account().map(|_| Recipient { addressee: None, ..recipient.clone() });
+    for recipient in std::iter::once(recipient).chain(&without_account) {
+        if idempotency::load_result::<()>(tx, marker(original, recipient)).await?.is_some() {
+            return Ok(true);
+        }
+    }
+    Ok(false)
 }
 
 /// Records that the message goes to the recipient. [`is_served`] must have returned `false` in this transaction.

@@ -4,35 +4,16 @@
 use std::sync::Arc;
 
 use sterna_storage_kv::record::Record;
-use sterna_storage_types::{AccountId, Address, DomainId, Result, Timestamp, boxed};
+use sterna_storage_types::{AccountId, Address, DomainId, Result, boxed};
 
 use super::resolve::{DETAIL_SEPARATOR, ExpansionNode, ExpansionStep};
 use crate::caching::cache::CachedValue;
 use crate::caching::source::ReadSource;
 use crate::lookup::Lookup;
-use crate::model::Domain;
+use crate::model::{Addressee, Domain};
 use crate::records::{AddressRecord, CacheKey, LeftAddress};
 use crate::store::Directory;
 use crate::tables::{LEFT_ADDRESSES, folded};
-
-/// For whom mail to an address of a relay domain is meant. It stays so if the address gets another user.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Addressee {
-    /// The account that has the address, or the deleted one that had it last, until the address is released.
-    Account(AccountId),
-    /// No account has the address. The mail is for the first one that leaves it after this wall-clock time, if any does.
-    After(Timestamp),
-}
-
-impl Addressee {
-    /// Returns the account, if it is known.
-    pub fn account(self) -> Option<AccountId> {
-        match self {
-            Self::Account(account) => Some(account),
-            Self::After(_) => None,
-        }
-    }
-}
 
 /// What an address of a local domain leads to.
 enum AddressTarget {
@@ -44,7 +25,7 @@ enum AddressTarget {
 
 #[boxed]
 impl Directory {
-    /// Returns for whom new mail to an address is meant; `None` unless an account of a relay domain has or had it. The
+    /// Returns for whom new mail to an address is meant; `None` unless an account has it, or has left it while the domain relayed. The
     /// address may have a `+detail`.
     pub async fn addressee(&self, address: &Address) -> Result<Option<Addressee>> {
         self.lookup().addressee(address).await
@@ -76,8 +57,7 @@ impl Directory {
 
 impl Lookup<'_> {
     pub(super) async fn addressee(&self, address: &Address) -> Result<Option<Addressee>> {
-        let domain = self.domain(address.domain()).await?.filter(|domain| domain.relay.is_some());
-        let Some(domain) = domain else { return Ok(None) };
+        let Some(domain) = self.domain(address.domain()).await? else { return Ok(None) };
         let (left, is_owned) = match self.target(&domain, address).await? {
             AddressTarget::Account(account) => return Ok(Some(Addressee::Account(account))),
             AddressTarget::OldMailbox(left) => (Some(left.clone()), left.owner.is_some()),

@@ -6,9 +6,8 @@ use std::sync::Arc;
 
 use sterna_storage_types::{AccountId, Address, DomainId, Error, Result, boxed};
 
-use super::addressees::Addressee;
 use crate::lookup::{Lookup, cut_off};
-use crate::model::{Account, AddressGroup, Domain};
+use crate::model::{Account, AddressGroup, Addressee, Domain};
 use crate::records::AddressRecord;
 use crate::store::Directory;
 use crate::tables::folded;
@@ -46,7 +45,7 @@ pub enum Resolution {
         groups: Vec<Arc<AddressGroup>>,
         /// The addresses in `forwards` that are outside this installation's domains.
         external: ExternalForwards,
-        /// For whom the mail to `forwards` in relay domains is meant.
+        /// For whom the mail to `forwards` in local domains is meant.
         addressees: BTreeMap<Address, Addressee>,
     },
 }

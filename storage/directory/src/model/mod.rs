@@ -21,9 +21,9 @@ pub use group::{AddressGroup, GroupSenders, SendAs, SendersOrigin};
 pub use language_tag::LanguageTag;
 pub use role::{AdminRole, LimitedGrant, LimitedRole, RoleParts};
 pub use types::{
-    Alias, AliasDomain, ConfigOrigin, ConfigRevision, DeletedAccount, DigestLanguage, DkimAlgorithm, DkimKey,
-    DkimOrigin, DomainPolicy, DomainRelay, DomainScripts, ExternalIdentity, FailureAction, FilterScript,
-    FilterScriptEntry, InactiveKey, InactiveState, ListedAction, MailGroup, MaybeStale, Page, PasswordOrigin,
-    QuarantineDigest, ScramKeys, ScramVerifier, ScriptOwner, ScriptStage, Settings, StsMode,
-    TemporaryPassword, Tenths, may_drop_mail, may_send_mail_on,
+    Addressee, Alias, AliasDomain, ConfigOrigin, ConfigRevision, DeletedAccount, DigestLanguage,
+    DkimAlgorithm, DkimKey, DkimOrigin, DomainPolicy, DomainRelay, DomainScripts, ExternalIdentity,
+    FailureAction, FilterScript, FilterScriptEntry, InactiveKey, InactiveState, ListedAction, MailGroup,
+    MaybeStale, Page, PasswordOrigin, QuarantineDigest, ScramKeys, ScramVerifier, ScriptOwner, ScriptStage,
+    Settings, StsMode, TemporaryPassword, Tenths, may_drop_mail, may_send_mail_on,
 };

@@ -308,6 +308,25 @@ impl Default for ConfigRevision {
     }
 }
 
+/// For whom queued mail to an address of a local domain is meant. It stays so if the address gets another user.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Addressee {
+    /// The account that has the address, or the deleted one that had it last, until the address is released.
+    Account(AccountId),
+    /// No account has the address. The mail is for the first one that leaves it after this wall-clock time, if any does.
+    After(Timestamp),
+}
+
+impl Addressee {
+    /// Returns the account, if it is known.
+    pub fn account(self) -> Option<AccountId> {
+        match self {
+            Self::Account(account) => Some(account),
+            Self::After(_) => None,
+        }
+    }
+}
+
 /// What has made a revision of the configuration. It is stored.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ConfigOrigin {
