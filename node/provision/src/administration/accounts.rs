@@ -130,8 +130,7 @@ impl Administration {
     /// Returns whether LDAP or SQL, or its removal, keeps credentials of the account from working, and would not in
     /// the domain `to`. Fails if its directory does not answer.
     async fn would_revive_credentials(&self, account: &Account, to: &DomainName) -> AdminResult<bool> {
-        if account.password_hash.is_some() || account.shared || self.authenticator.has_external_passwords(to)
-        {
+        if account.password_hash.is_some() || self.authenticator.has_external_passwords(to) {
             return Ok(false);
         }
         if self.authenticator.has_external_password(account) {
@@ -143,7 +142,8 @@ impl Administration {
         let passwords = self.directory.app_passwords(account.id).await?;
         let tokens = self.directory.api_tokens(account.id).await?;
         let created = passwords.iter().map(|one| one.created).chain(tokens.iter().map(|one| one.created));
-        let Some(oldest) = created.min() else { return Ok(false) };
+        // A webhook or a move may be as old as the account.
+        let oldest = created.min().unwrap_or(account.created);
         Ok(self.directory.was_external_since(account.address.domain(), oldest).await?)
     }
 
