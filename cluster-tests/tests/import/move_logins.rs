@@ -557,6 +557,43 @@ fn redirected_mail_follows_no_alias_of_its_subaddress() {
     mail::wait_for_messages(&old, "bob", 1);
 }
 
+/// Starts a server without a relay, on which Ann is the only member of the group `hr`.
+fn with_group() -> TestServer {
+    let server = TestServer::start_with(&["ann", "bob", "cai"], &options());
+    server.cli(&["group", "add", &address("hr"), "--owner", &address("cai"), "--member", &address("ann")]);
+    server
+}
+
+#[test]
+fn mail_of_deleted_group_reaches_no_successor() {
+    let server = with_group();
+    let id = schedule_and_hold(&server, "hr");
+    server.cli(&["group", "delete", &address("hr")]);
+    rename(&server, "bob", "hr");
+    assert_eq!((release_and_count_waiting(&server, &id), held(&server, "hr").as_str()), (1, ""));
+}
+
+#[test]
+fn group_without_members_causes_bounce() {
+    let server = with_group();
+    server.cli(&["account", "delete", &address("ann"), "--yes"]);
+    mail::submit(&server, "cai", &[&address("hr")], "Subject: m-early\r\n\r\nHello.\r\n");
+    mail::wait_for_empty_queue(&server);
+    assert_eq!(mail::count(&server, "cai"), 1);
+    assert!(mail::wait_for_messages(&server, "cai", 1)[0].contains("5.2.4"));
+}
+
+#[test]
+fn bounce_follows_renamed_sender() {
+    let server = with_group();
+    let id = schedule_and_hold(&server, "bob");
+    rename(&server, "cai", "lee");
+    server.add_account("cai");
+    release_and_count_waiting(&server, &id);
+    mail::wait_for_empty_queue(&server);
+    assert_eq!(["lee", "cai"].map(|name| mail::count(&server, name)), [1, 0]);
+}
+
 #[test]
 fn scheduled_mail_to_alias_keeps_relayed_user() {
     let (old, new) = relaying();

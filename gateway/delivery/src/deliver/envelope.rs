@@ -5,7 +5,7 @@
 //! them is safe; inserting or reordering them is not.
 
 use std::borrow::Cow;
-use std::collections::{BTreeMap, HashMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::net::IpAddr;
 
 use bytes::Bytes;
@@ -151,6 +151,13 @@ pub struct Envelope {
     /// Only in the stored form: each [`Addressee::Account`], by the position of its recipient.
     #[serde(default)]
     pub stored_accounts: BTreeMap<usize, AccountId>,
+    /// Only in the stored form: the positions of the recipients with [`Addressee::Group`].
+    #[serde(default)]
+    pub stored_groups: BTreeSet<usize>,
+    /// The account to which `sender` led when the message was submitted. If the address no longer does, DSNs go to
+    /// that account's present address.
+    #[serde(default)]
+    pub sender_account: Option<AccountId>,
 }
 
 /// Whether the address in From is authenticated.
@@ -328,6 +335,7 @@ impl Record for Envelope {
             match recipient.addressee {
                 Some(Addressee::After(time)) => _ = stored.to_mut().stored_times.insert(at, time),
                 Some(Addressee::Account(id)) => _ = stored.to_mut().stored_accounts.insert(at, id),
+                Some(Addressee::Group) => _ = stored.to_mut().stored_groups.insert(at),
                 None => {}
             }
         }
@@ -338,9 +346,11 @@ impl Record for Envelope {
         let mut envelope = StoredEnvelope::decode(value)?.0.into_owned();
         let times = std::mem::take(&mut envelope.stored_times);
         let accounts = std::mem::take(&mut envelope.stored_accounts);
+        let groups = std::mem::take(&mut envelope.stored_groups);
         for (at, recipient) in envelope.recipients.iter_mut().enumerate() {
             let account = accounts.get(&at).copied().map(Addressee::Account);
-            recipient.addressee = account.or(times.get(&at).copied().map(Addressee::After));
+            let group = groups.contains(&at).then_some(Addressee::Group);
+            recipient.addressee = account.or(group).or(times.get(&at).copied().map(Addressee::After));
         }
         Ok(envelope)
     }
@@ -392,6 +402,8 @@ impl Envelope {
             accepted: None,
             stored_times: BTreeMap::new(),
             stored_accounts: BTreeMap::new(),
+            stored_groups: BTreeSet::new(),
+            sender_account: None,
         }
     }
 
@@ -762,6 +774,8 @@ mod tests {
             accepted: None,
             stored_times: BTreeMap::new(),
             stored_accounts: BTreeMap::new(),
+            stored_groups: BTreeSet::new(),
+            sender_account: None,
         }
     }
 
@@ -786,11 +800,10 @@ mod tests {
         recipient.notify = Some(Notify::NEVER);
         recipient.last_failure =
             Some(LastFailure { at: now, status: "4.2.2".into(), text: "full".into(), host: None });
-        let relayed = [Addressee::After(now), Addressee::Account(AccountId(8))].map(|addressee| Recipient {
-            target: DeliveryTarget::Remote,
-            addressee: Some(addressee),
-            ..recipient.clone()
-        });
+        let relayed =
+            [Addressee::After(now), Addressee::Account(AccountId(8)), Addressee::Group].map(|addressee| {
+                Recipient { target: DeliveryTarget::Remote, addressee: Some(addressee), ..recipient.clone() }
+            });
         let envelope = envelope([&[recipient][..], &relayed].concat());
         assert_eq!(Envelope::decode(&envelope.encode()).expect("own record"), envelope);
         assert!(!envelope.is_done() && !envelope.recipients[0].is_final());

@@ -17,7 +17,7 @@ use sterna_gateway_smtp::Peer;
 use sterna_gateway_smtp::codec::parameter::{BodyKind, DsnReturn, MailParameters, SenderTls};
 use sterna_gateway_smtp::codec::{EnhancedCode, Reply, ReversePath, SmtpAddress};
 use sterna_gateway_smtp::session::{ReceivedMessage, Transaction};
-use sterna_storage_directory::Account;
+use sterna_storage_directory::{Account, Addressee, Directory};
 use sterna_storage_mail::queue::SentRecipients;
 use sterna_storage_types::{AccountId, Address, DomainId, Error, QueueId, Timestamp, boxed, spans};
 
@@ -319,6 +319,7 @@ impl PendingMessage {
         let mut routes = routing::routes(directory, path, &envelope).await.map_err(failed)?;
         routes.authors = self.authors;
         envelope.routes = Some(routes);
+        envelope.sender_account = sender_account(directory, &envelope).boxed().await.map_err(failed)?;
         let mut sent = None;
         if let (Counted::Sender, Some(Submitter { account, domain, recipients_per_day })) =
             (path.counted(), self.submitter)
@@ -621,6 +622,17 @@ fn has_plain_headers(message: &[u8]) -> bool {
 /// Returns the reply to an accepted message, with its queue id.
 pub fn queued_reply(id: QueueId) -> Reply {
     Reply::with_text(250, EnhancedCode(2, 0, 0), format!("OK, queued as {id}"))
+}
+
+/// Returns [`Envelope::sender_account`].
+async fn sender_account(directory: &Directory, envelope: &Envelope) -> Result<Option<AccountId>, Error> {
+    let address = envelope.sender.as_ref().and_then(SmtpAddress::address);
+    let Some((submitter, address)) = envelope.origin.account.zip(address) else { return Ok(None) };
+    Ok(match directory.addressee(&address).await?.and_then(Addressee::account) {
+        // A node that is cut off cannot confirm that the address is none of the submitter's aliases.
+        None => directory.may_send_as(submitter, &address).await.unwrap_or(false).then_some(submitter),
+        holder => holder,
+    })
 }
 
 #[cfg(test)]

@@ -160,16 +160,24 @@ impl Worker {
     }
 
     async fn report_recipient(&self, envelope: &Envelope) -> Result<Option<expand::ResolvedRecipient>> {
-        let Some(sender) = &envelope.sender else { return Ok(None) };
-        let Some(address) = sender.address() else {
-            return Ok(Some(expand::ResolvedRecipient::remote(sender.clone())));
+        let directory = &self.inner.parts.directory;
+        let Some(mut sender) = envelope.sender.clone() else { return Ok(None) };
+        let Some(mut address) = sender.address() else {
+            return Ok(Some(expand::ResolvedRecipient::remote(sender)));
         };
-        Ok(match self.inner.parts.directory.resolve(&address).await? {
-            Resolution::NotLocal { .. } => Some(expand::ResolvedRecipient::remote(sender.clone())),
+        // A DSN quotes the message, so it must not reach a later user of the sender's address.
+        if let Some(id) = envelope.sender_account
+            && directory.is_reassigned(&address, id).await?
+            && !directory.may_send_as(id, &address).await?
+        {
+            let Some(account) = directory.account(id).await? else { return Ok(None) };
+            (sender, address) = ((&account.address).into(), account.address.clone());
+        }
+        Ok(match directory.resolve(&address).await? {
+            Resolution::NotLocal { .. } => Some(expand::ResolvedRecipient::remote(sender)),
             Resolution::Unknown => None,
             Resolution::Deliver { accounts, forwards, groups, addressees, .. } => {
-                let wanted =
-                    expand::ResolvedRecipient::local(sender.clone(), accounts, &forwards, addressees);
+                let wanted = expand::ResolvedRecipient::local(sender, accounts, &forwards, addressees);
                 Some(expand::ResolvedRecipient { groups, ..wanted })
             }
         })

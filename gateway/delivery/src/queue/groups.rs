@@ -21,6 +21,7 @@ use sterna_storage_mail::queue::{Claim, Entry, QUEUE_PAYLOAD_OCTETS};
 use sterna_storage_transfer::standby::{BodyText, record_derived};
 use sterna_storage_types::{Address, DomainId, Error, OperationId, QueueId, Result, Secret, Timestamp};
 
+use super::group_access::without_members;
 use super::mailbox_servers::MailboxServers;
 use super::members::{ALL_MEMBERS, Distribution, GROUP_PAGE, MemberPage};
 use super::served::{self, ServedKey};
@@ -159,7 +160,8 @@ impl Worker {
             {
                 return Ok(Ok(0));
             }
-            if let Some(refusal) = self.group_refusal(envelope, at, group).await? {
+            let refusal = self.group_refusal(envelope, at, group).await?;
+            if let Some(refusal) = refusal.or_else(|| without_members(envelope, group)) {
                 return Ok(Err(refusal));
             }
         }
@@ -486,6 +488,7 @@ fn member_envelope(
     let forwards = member_forwards(&recipients, &members);
     Envelope {
         sender: Some(SmtpAddress::from(&list.owners)),
+        sender_account: None,
         added_header: format!("{}{}", list.header, original.added_header),
         recipients,
         forwards,

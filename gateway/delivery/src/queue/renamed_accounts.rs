@@ -1,5 +1,5 @@
-//! Keeps relayed mail with its addressee when an address of a relay domain gets another user. Queued mail follows a
-//! renamed account. It waits if its address, here or on the old server, may lead to somebody else.
+//! Keeps mail for a group or a relayed account with its addressee when the address gets another user. Queued mail follows
+//! a renamed account. It waits if its address, here or on the old server, may lead to somebody else.
 
 use sterna_gateway_smtp::codec::SmtpAddress;
 use sterna_storage_auxiliary::domain_moves::is_mailbox_of_another;
@@ -15,8 +15,8 @@ use crate::deliver::envelope::{Envelope, Recipient};
 const STATUS: &str = "4.2.1";
 const TAKEN: &str = "the old server has this address for another user: rename or delete that user there too, then \
                      run `sterna domain delete-recipient` for the address";
-const REPLACED: &str = "the message is for a deleted account, and its address may lead to another user: redirect \
-                        or cancel the message";
+const REPLACED: &str = "the message is for a deleted account or group, and its address may lead to another user: \
+                        redirect or cancel the message";
 
 impl Worker {
     /// Gives the pending recipients the present addresses of their addressees. Returns the recipients that are still
@@ -49,6 +49,7 @@ impl Worker {
         let Some(domain) = directory.domain(address.domain()).await? else { return Ok(()) };
         let left = directory.left_address(domain.id, &address).await?.unwrap_or_default();
         let meant = match recipient.addressee {
+            Some(Addressee::Group) => return Ok(()),
             Some(Addressee::Account(id)) => Some(id),
             Some(Addressee::After(time)) => left.holder_at(time),
             None => left.holder_at(envelope.accepted.unwrap_or(envelope.origin.received)),
@@ -81,6 +82,11 @@ impl Worker {
         let parts = &self.inner.parts;
         let directory = &parts.directory;
         let Some(address) = recipient.remote_address() else { return Ok(None) };
+        if recipient.addressee == Some(Addressee::Group) {
+            let is_replaced = directory.domain(address.domain()).await?.is_some()
+                && directory.addressee(&address).await? != recipient.addressee;
+            return Ok(is_replaced.then(|| RecipientFailure::temporary(STATUS, REPLACED, None)));
+        }
         let addressee = recipient.relayed_account();
         if let Some(id) = addressee
             && directory.is_reassigned(&address, id).await?

@@ -1,4 +1,4 @@
-//! Finds the account for which mail to an address of a relay domain is meant, and whether the address still leads there.
+//! Finds the account for which mail to a local address is meant, and whether the address still leads there.
 //! While the database is unavailable, the answers come from the local replica.
 
 use std::sync::Arc;
@@ -18,6 +18,7 @@ use crate::tables::{LEFT_ADDRESSES, folded};
 /// What an address of a local domain leads to.
 enum AddressTarget {
     Account(AccountId),
+    Group,
     /// The old server's mailbox at an address that accounts have left.
     OldMailbox(Arc<LeftAddress>),
     Other,
@@ -25,7 +26,7 @@ enum AddressTarget {
 
 #[boxed]
 impl Directory {
-    /// Returns for whom new mail to an address is meant; `None` unless an account has it, or has left it while the domain relayed. The
+    /// Returns for whom new mail to an address is meant; `None` unless an account or a group has it, or an account has left it while the domain relayed. The
     /// address may have a `+detail`.
     pub async fn addressee(&self, address: &Address) -> Result<Option<Addressee>> {
         self.lookup().addressee(address).await
@@ -41,7 +42,7 @@ impl Directory {
             AddressTarget::OldMailbox(left) => {
                 left.owner != Some(account) || lookup.account(account).await?.is_some()
             }
-            AddressTarget::Other => true,
+            AddressTarget::Group | AddressTarget::Other => true,
         })
     }
 
@@ -60,6 +61,7 @@ impl Lookup<'_> {
         let Some(domain) = self.domain(address.domain()).await? else { return Ok(None) };
         let (left, is_owned) = match self.target(&domain, address).await? {
             AddressTarget::Account(account) => return Ok(Some(Addressee::Account(account))),
+            AddressTarget::Group => return Ok(Some(Addressee::Group)),
             AddressTarget::OldMailbox(left) => (Some(left.clone()), left.owner.is_some()),
             AddressTarget::Other => (self.left(domain.id, address).await?, false),
         };
@@ -76,6 +78,7 @@ impl Lookup<'_> {
         }
         match record.as_deref() {
             Some(AddressRecord::Account(id)) => return Ok(AddressTarget::Account(AccountId(*id))),
+            Some(AddressRecord::Group(_)) => return Ok(AddressTarget::Group),
             Some(AddressRecord::Relayed) | None if domain.relay.is_some() => {}
             _ => return Ok(AddressTarget::Other),
         }

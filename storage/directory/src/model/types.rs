@@ -315,6 +315,8 @@ pub enum Addressee {
     Account(AccountId),
     /// No account has the address. The mail is for the first one that leaves it after this wall-clock time, if any does.
     After(Timestamp),
+    /// The members of a group at the address, whoever they are at the delivery.
+    Group,
 }
 
 impl Addressee {
@@ -322,7 +324,7 @@ impl Addressee {
     pub fn account(self) -> Option<AccountId> {
         match self {
             Self::Account(account) => Some(account),
-            Self::After(_) => None,
+            Self::After(_) | Self::Group => None,
         }
     }
 }
