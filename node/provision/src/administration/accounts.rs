@@ -139,12 +139,7 @@ impl Administration {
                 checked => Ok(checked.is_err()),
             };
         }
-        let passwords = self.directory.app_passwords(account.id).await?;
-        let tokens = self.directory.api_tokens(account.id).await?;
-        let created = passwords.iter().map(|one| one.created).chain(tokens.iter().map(|one| one.created));
-        // A webhook or a move may be as old as the account.
-        let oldest = created.min().unwrap_or(account.created);
-        Ok(self.directory.was_external_since(account.address.domain(), oldest).await?)
+        Ok(self.directory.was_external_since(account.address.domain(), account.created).await?)
     }
 
     /// Returns the places in groups that end if the account moves to this domain.
