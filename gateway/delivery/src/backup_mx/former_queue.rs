@@ -186,6 +186,12 @@ async fn merge_entry(
     {
         theirs.forget_submitter();
     }
+    // An account of the gap gets another id when it is created here.
+    if let Some(account) = envelope.sender_account
+        && mail.retained_domain(account).await?.is_none()
+    {
+        envelope.sender_account = None;
+    }
     let staged = former.copy_body(theirs.entry.body, bodies, envelope.body_domain).await?;
     let now = queue.now();
     let due = reschedule(&mut envelope, now);

@@ -154,7 +154,7 @@ pub struct Envelope {
     /// Only in the stored form: the positions of the recipients with [`Addressee::Group`].
     #[serde(default)]
     pub stored_groups: BTreeSet<usize>,
-    /// The account to which `sender` led when the message was submitted. If the address no longer does, DSNs go to
+    /// The only account to which `sender` led when the message was submitted. If the address no longer does, DSNs go to
     /// that account's present address.
     #[serde(default)]
     pub sender_account: Option<AccountId>,

@@ -628,11 +628,13 @@ pub fn queued_reply(id: QueueId) -> Reply {
 async fn sender_account(directory: &Directory, envelope: &Envelope) -> Result<Option<AccountId>, Error> {
     let address = envelope.sender.as_ref().and_then(SmtpAddress::address);
     let Some((submitter, address)) = envelope.origin.account.zip(address) else { return Ok(None) };
-    Ok(match directory.addressee(&address).await?.and_then(Addressee::account) {
-        // A node that is cut off cannot confirm that the address is none of the submitter's aliases.
-        None => directory.may_send_as(submitter, &address).await.unwrap_or(false).then_some(submitter),
-        holder => holder,
-    })
+    if let Some(holder) = directory.addressee(&address).await?.and_then(Addressee::account) {
+        return Ok(Some(holder));
+    }
+    // A node that is cut off cannot confirm that there is no such alias.
+    let is_own = directory.alias(&address).await.ok().flatten().is_some_and(|alias| alias.targets.len() == 1)
+        && directory.may_send_as(submitter, &address).await.unwrap_or(false);
+    Ok(is_own.then_some(submitter))
 }
 
 #[cfg(test)]

@@ -85,10 +85,9 @@ impl Worker {
 }
 
 /// Returns the failure for a group that would pass the message to nobody. Other members of an outer group may get it,
-/// and the owners of a list get its junk.
+/// and the sender of junk may be forged.
 pub(super) fn without_members(envelope: &Envelope, group: &AddressGroup) -> Option<RecipientFailure> {
     let is_nested = envelope.groups.as_ref().is_some_and(|groups| !groups.passed.is_empty());
-    let is_for_owners = group.is_list && envelope.is_junk(group.domain);
-    (group.members == 0 && !is_nested && !is_for_owners)
+    (group.members == 0 && !is_nested && !envelope.is_junk(group.domain))
         .then(|| RecipientFailure::permanent("5.2.4", "the group has no members", None))
 }
