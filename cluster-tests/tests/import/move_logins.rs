@@ -584,6 +584,24 @@ fn group_without_members_causes_bounce() {
 }
 
 #[test]
+fn bounce_reaches_writer_who_has_left_alias() {
+    let server = with_group();
+    let [ann, bob, cai, sales] = ["ann", "bob", "cai", "sales"].map(address);
+    server.cli(&["alias", "add", &sales, &format!("{bob},{cai}")]);
+    let mut wire = mail::log_in_to_submit(&server, "cai");
+    wire.ask(&format!("MAIL FROM:<{sales}> HOLDFOR=6"), "250");
+    wire.ask(&format!("RCPT TO:<{ann}>"), "250");
+    wire.ask("DATA", "354");
+    wire.ask(&format!("From: {sales}\r\n\r\nHello.\r\n."), "250");
+    let id = mail::queue(&server).remove(0);
+    server.cli(&["queue", "hold", &id]);
+    server.cli(&["alias", "set", &sales, &bob]);
+    release_and_count_waiting(&server, &id);
+    mail::wait_for_empty_queue(&server);
+    assert_eq!(["cai", "bob"].map(|name| mail::count(&server, name)), [1, 0]);
+}
+
+#[test]
 fn bounce_follows_renamed_sender() {
     let server = with_group();
     let id = schedule_and_hold(&server, "bob");

@@ -154,10 +154,13 @@ pub struct Envelope {
     /// Only in the stored form: the positions of the recipients with [`Addressee::Group`].
     #[serde(default)]
     pub stored_groups: BTreeSet<usize>,
-    /// The only account to which `sender` led when the message was submitted. If the address no longer does, DSNs go to
+    /// The account to which `sender` led when the message was submitted. If the address no longer does, DSNs go to
     /// that account's present address.
     #[serde(default)]
     pub sender_account: Option<AccountId>,
+    /// Whether `sender` was an alias of others too. They get the DSNs if `sender_account` is deleted.
+    #[serde(default)]
+    pub is_sender_shared: bool,
 }
 
 /// Whether the address in From is authenticated.
@@ -404,6 +407,7 @@ impl Envelope {
             stored_accounts: BTreeMap::new(),
             stored_groups: BTreeSet::new(),
             sender_account: None,
+            is_sender_shared: false,
         }
     }
 
@@ -776,6 +780,7 @@ mod tests {
             stored_accounts: BTreeMap::new(),
             stored_groups: BTreeSet::new(),
             sender_account: None,
+            is_sender_shared: false,
         }
     }
 

@@ -319,7 +319,7 @@ impl PendingMessage {
         let mut routes = routing::routes(directory, path, &envelope).await.map_err(failed)?;
         routes.authors = self.authors;
         envelope.routes = Some(routes);
-        envelope.sender_account = sender_account(directory, &envelope).boxed().await.map_err(failed)?;
+        record_sender(directory, &mut envelope).boxed().await.map_err(failed)?;
         let mut sent = None;
         if let (Counted::Sender, Some(Submitter { account, domain, recipients_per_day })) =
             (path.counted(), self.submitter)
@@ -624,17 +624,19 @@ pub fn queued_reply(id: QueueId) -> Reply {
     Reply::with_text(250, EnhancedCode(2, 0, 0), format!("OK, queued as {id}"))
 }
 
-/// Returns [`Envelope::sender_account`].
-async fn sender_account(directory: &Directory, envelope: &Envelope) -> Result<Option<AccountId>, Error> {
+/// Sets [`Envelope::sender_account`] and [`Envelope::is_sender_shared`].
+async fn record_sender(directory: &Directory, envelope: &mut Envelope) -> Result<(), Error> {
     let address = envelope.sender.as_ref().and_then(SmtpAddress::address);
-    let Some((submitter, address)) = envelope.origin.account.zip(address) else { return Ok(None) };
-    if let Some(holder) = directory.addressee(&address).await?.and_then(Addressee::account) {
-        return Ok(Some(holder));
+    let Some((submitter, address)) = envelope.origin.account.zip(address) else { return Ok(()) };
+    envelope.sender_account = directory.addressee(&address).await?.and_then(Addressee::account);
+    // These lookups fail on a node that is cut off, if they find nothing.
+    if envelope.sender_account.is_none() && directory.may_send_as(submitter, &address).await.unwrap_or(false)
+    {
+        let alias = directory.alias(&address).await.ok().flatten();
+        envelope.sender_account = Some(submitter);
+        envelope.is_sender_shared = alias.is_some_and(|alias| alias.targets.len() > 1);
     }
-    // A node that is cut off cannot confirm that there is no such alias.
-    let is_own = directory.alias(&address).await.ok().flatten().is_some_and(|alias| alias.targets.len() == 1)
-        && directory.may_send_as(submitter, &address).await.unwrap_or(false);
-    Ok(is_own.then_some(submitter))
+    Ok(())
 }
 
 #[cfg(test)]

@@ -170,8 +170,11 @@ impl Worker {
             && directory.is_reassigned(&address, id).await?
             && !directory.may_send_as(id, &address).await?
         {
-            let Some(account) = directory.account(id).await? else { return Ok(None) };
-            (sender, address) = ((&account.address).into(), account.address.clone());
+            match directory.account(id).await? {
+                Some(account) => (sender, address) = ((&account.address).into(), account.address.clone()),
+                None if envelope.is_sender_shared => {}
+                None => return Ok(None),
+            }
         }
         Ok(match directory.resolve(&address).await? {
             Resolution::NotLocal { .. } => Some(expand::ResolvedRecipient::remote(sender)),
