@@ -263,7 +263,7 @@ pub struct Recipient {
     /// Whether reporting is complete: either the DSN for the final state has been queued, or no such DSN is
     /// required.
     pub reported: bool,
-    /// For whom a remote recipient in a local domain stands. `None` means [`Addressee::After`] the message's acceptance.
+    /// The addressee of a remote recipient in a local domain. `None` means [`Addressee::After`] the message's acceptance.
     /// The envelope stores it, because this record cannot get further fields.
     #[serde(skip)]
     pub addressee: Option<Addressee>,

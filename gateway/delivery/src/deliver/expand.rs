@@ -27,7 +27,7 @@ pub struct ResolvedRecipient {
     pub groups: Vec<Arc<AddressGroup>>,
     /// The entries of `remote_addresses` that are forwards to other systems.
     pub external: ExternalForwards,
-    /// For whom the entries of `remote_addresses` in local domains stand.
+    /// The addressees of the entries of `remote_addresses` in local domains.
     pub addressees: BTreeMap<Address, Addressee>,
     /// Set to the domain of the address if the sender must not learn where it forwards to. Its external targets
     /// then stay apart from equal addresses that the sender has named, whose status would otherwise confirm a guess.

@@ -62,7 +62,7 @@ impl Destination {
 }
 
 impl RedirectTarget {
-    /// Returns for whom the new addresses of a message's recipients stand now.
+    /// Returns the present addressees of the addresses to which a message's recipients would be redirected.
     pub async fn addressees(
         &self,
         directory: &Directory,

@@ -84,8 +84,8 @@ impl Worker {
     }
 }
 
-/// Returns the failure for a group that would pass the message to nobody. Other members of an outer group may get it,
-/// and the sender of junk may be forged.
+/// Returns the failure for a group without members. There is none for a nested group, because other members of the
+/// outer group may get the message, or for junk, because its sender may be forged.
 pub(super) fn without_members(envelope: &Envelope, group: &AddressGroup) -> Option<RecipientFailure> {
     let is_nested = envelope.groups.as_ref().is_some_and(|groups| !groups.passed.is_empty());
     (group.members == 0 && !is_nested && !envelope.is_junk(group.domain))

@@ -1,5 +1,5 @@
 //! Keeps mail for a group or a relayed account with its addressee when the address gets another user. Queued mail follows
-//! a renamed account. It waits if its address, here or on the old server, may lead to somebody else.
+//! a renamed account. It waits if its address, here or on the old server, may lead to another user.
 
 use sterna_gateway_smtp::codec::SmtpAddress;
 use sterna_storage_auxiliary::domain_moves::is_mailbox_of_another;

@@ -1,4 +1,4 @@
-//! Remembers for which domains LDAP or SQL has checked passwords. Once it no longer does, nobody can tell which users had
+//! Remembers for which domains LDAP or SQL has checked passwords. Once it no longer does, it is unknown which users had
 //! left, so what they created until then must not work again (invariant I13).
 
 use std::collections::BTreeSet;

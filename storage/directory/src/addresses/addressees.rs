@@ -26,8 +26,8 @@ enum AddressTarget {
 
 #[boxed]
 impl Directory {
-    /// Returns for whom new mail to an address is meant; `None` unless an account or a group has it, or an account has left it while the domain relayed. The
-    /// address may have a `+detail`.
+    /// Returns the addressee of new mail to an address, which may have a `+detail`. Returns `None` unless an account or a
+    /// group has the address, or an account has left it while the domain relayed.
     pub async fn addressee(&self, address: &Address) -> Result<Option<Addressee>> {
         self.lookup().addressee(address).await
     }

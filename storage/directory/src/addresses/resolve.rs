@@ -45,7 +45,7 @@ pub enum Resolution {
         groups: Vec<Arc<AddressGroup>>,
         /// The addresses in `forwards` that are outside this installation's domains.
         external: ExternalForwards,
-        /// For whom the mail to `forwards` in local domains is meant.
+        /// The addressees of the `forwards` in local domains.
         addressees: BTreeMap<Address, Addressee>,
     },
 }

@@ -308,7 +308,7 @@ impl Default for ConfigRevision {
     }
 }
 
-/// For whom queued mail to an address of a local domain is meant. It stays so if the address gets another user.
+/// The account or group for which queued mail to a local address is meant. It stays the same if the address gets another user.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Addressee {
     /// The account that has the address, or the deleted one that had it last, until the address is released.
