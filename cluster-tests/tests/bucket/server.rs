@@ -228,8 +228,8 @@ fn kill_during_packing_keeps_each_message_once() {
 fn small_messages_share_bucket_writes() {
     let s3 = S3Server::start(&[BUCKET]);
     // With a longer segment age the server writes only full segments, plus one last segment for the remaining
-    // bodies.
-    let mut options = options(&s3, "");
+    // bodies. The index writes more objects the longer the deliveries take.
+    let mut options = options(&s3, "[search]\nindex = false\n");
     options.settings = options.settings.replace("segment_age_seconds = 1", "segment_age_seconds = 20");
     let server = TestServer::start_with(&["ann"], &options);
     let writes = || {
@@ -241,7 +241,7 @@ fn small_messages_share_bucket_writes() {
     wait_until_packed(&server);
     let puts = writes() - before;
     print_uncaptured(&format!("1,000 messages of 20 kB: {puts} PUTs; {}", status(&server)));
-    assert!(puts <= 20, "{puts} PUTs");
+    assert!(puts <= 10, "{puts} PUTs");
 }
 
 #[test]
