@@ -574,16 +574,6 @@ fn mail_of_deleted_group_reaches_no_successor() {
 }
 
 #[test]
-fn group_without_members_causes_bounce() {
-    let server = with_group();
-    server.cli(&["account", "delete", &address("ann"), "--yes"]);
-    mail::submit(&server, "cai", &[&address("hr")], "Subject: m-early\r\n\r\nHello.\r\n");
-    mail::wait_for_empty_queue(&server);
-    assert_eq!(mail::count(&server, "cai"), 1);
-    assert!(mail::wait_for_messages(&server, "cai", 1)[0].contains("5.2.4"));
-}
-
-#[test]
 fn bounce_reaches_writer_who_has_left_alias() {
     let server = with_group();
     let [ann, bob, cai, sales] = ["ann", "bob", "cai", "sales"].map(address);

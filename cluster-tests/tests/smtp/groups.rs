@@ -192,3 +192,62 @@ fn restricted_group_checks_resender_instead_of_from() {
         wire.ask(&format!("Resent-From: {resender}\r\nFrom: {author}\r\n\r\nHi\r\n."), code);
     }
 }
+
+#[test]
+fn group_without_recipients_causes_bounce() {
+    let server = TestServer::start(&["ann", "bob", "cai"]);
+    let cai = address("cai");
+    let add = |name: &str, members: &[&str]| {
+        let members: Vec<String> = members.iter().map(|member| address(member)).collect();
+        server.cli(&["group", "add", &address(name), "--owner", &cai, "--member", &members.join(",")]);
+    };
+    add("empty", &["ann"]);
+    add("outer", &["empty"]);
+    add("ring", &["outer"]);
+    add("team", &["bob"]);
+    add("mixed", &["empty", "outer", "team"]);
+    server.cli(&["group", "add-member", &address("outer"), &address("ring")]);
+    server.cli(&["account", "delete", &address("ann"), "--yes"]);
+    for group in ["empty", "outer", "ring", "mixed"] {
+        mail::submit(&server, "cai", &[&address(group)], "Subject: hello\r\n\r\nHello.\r\n");
+    }
+    mail::wait_for_empty_queue(&server);
+    assert_eq!(["bob", "cai"].map(|name| mail::count(&server, name)), [1, 3]);
+    for bounce in mail::messages(&server, "cai") {
+        assert!(bounce.contains("5.2.4") && !bounce.contains("mixed"), "{bounce}");
+    }
+}
+
+#[test]
+fn junk_for_empty_group_causes_no_bounce() {
+    let names = NameServer::start();
+    let settings = "[policy]\nunchecked_networks = []\nunknown_sender_score = 0\n".to_owned();
+    let options = Options { name_server: Some(names.address()), settings, ..Options::default() };
+    names.add_text("far.test", "v=spf1 ip4:127.0.0.1 -all");
+    names.add_text("_dmarc.near.test", "v=DMARC1; p=quarantine");
+    let server = TestServer::start_with(&["ann"], &options);
+    let group = address("empty");
+    server.cli(&["group", "add", &group, "--owner", &address("ann"), "--senders", "anyone"]);
+    for author in ["x@near.test", "x@far.test"] {
+        assert!(send(&server, "x@far.test", &group, &format!("From: {author}\r\n\r\nHi")).starts_with("250"));
+    }
+    let count = |line: &str| server.log().matches(line).count();
+    wait_for("both attempts", || {
+        (count("distributed to group members") + count("DSN created") == 2).then_some(())
+    });
+    assert_eq!(count("DSN created"), 1, "only the genuine message bounces");
+}
+
+#[test]
+fn rejection_by_all_members_causes_bounce() {
+    let server = TestServer::start(&["ann", "cai"]);
+    let [ann, cai, team] = ["ann", "cai", "team"].map(address);
+    server.cli(&["group", "add", &team, "--owner", &cai, "--member", &ann]);
+    let script = tempfile::NamedTempFile::new().expect("a file");
+    std::fs::write(script.path(), "require \"reject\"; reject \"not today\";").expect("written");
+    server.cli(&["sieve", "put", &ann, "main", script.path().to_str().expect("a path"), "--activate"]);
+    mail::submit(&server, "cai", &[&team], "Subject: hello\r\n\r\nHello.\r\n");
+    mail::wait_for_empty_queue(&server);
+    assert_eq!(["ann", "cai"].map(|name| mail::count(&server, name)), [0, 1]);
+    assert!(mail::messages(&server, "cai")[0].contains("not today"));
+}

@@ -83,11 +83,3 @@ impl Worker {
         Ok(routes)
     }
 }
-
-/// Returns the failure for a group without members. There is none for a nested group, because other members of the
-/// outer group may get the message, or for junk, because its sender may be forged.
-pub(super) fn without_members(envelope: &Envelope, group: &AddressGroup) -> Option<RecipientFailure> {
-    let is_nested = envelope.groups.as_ref().is_some_and(|groups| !groups.passed.is_empty());
-    (group.members == 0 && !is_nested && !envelope.is_junk(group.domain))
-        .then(|| RecipientFailure::permanent("5.2.4", "the group has no members", None))
-}

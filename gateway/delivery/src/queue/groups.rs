@@ -21,7 +21,6 @@ use sterna_storage_mail::queue::{Claim, Entry, QUEUE_PAYLOAD_OCTETS};
 use sterna_storage_transfer::standby::{BodyText, record_derived};
 use sterna_storage_types::{Address, DomainId, Error, OperationId, QueueId, Result, Secret, Timestamp};
 
-use super::group_access::without_members;
 use super::mailbox_servers::MailboxServers;
 use super::members::{ALL_MEMBERS, Distribution, GROUP_PAGE, MemberPage};
 use super::served::{self, ServedKey};
@@ -160,9 +159,19 @@ impl Worker {
             {
                 return Ok(Ok(0));
             }
-            let refusal = self.group_refusal(envelope, at, group).await?;
-            if let Some(refusal) = refusal.or_else(|| without_members(envelope, group)) {
+            if let Some(refusal) = self.group_refusal(envelope, at, group).await? {
                 return Ok(Err(refusal));
+            }
+            // Other members of an outer group may get the message, and the sender of junk may be forged.
+            if state.passed.is_empty()
+                && !envelope.is_junk(group.domain)
+                && !self.has_recipient(group).await?
+            {
+                return Ok(Err(RecipientFailure::permanent(
+                    "5.2.4",
+                    "the group has no active members",
+                    None,
+                )));
             }
         }
         let distribution = Distribution { group, original, addressed: addressed(envelope, group, original) };
@@ -247,7 +256,7 @@ impl Worker {
             // All entries of a page must fit into one transaction.
             let has_space =
                 entries.iter().map(|one| one.entry.payload.len()).sum::<usize>() < QUEUE_PAYLOAD_OCTETS;
-            entries.extend(self.member_entry(claim, mailing, of_members, has_space).await?);
+            entries.push(self.member_entry(claim, mailing, of_members, has_space).await?);
         }
         Ok(entries)
     }
@@ -334,14 +343,14 @@ impl Worker {
     }
 
     /// Creates a queue entry for some members. Runs their scripts if `runs_scripts` is set, and otherwise
-    /// leaves them to the new entry. Returns `None` if all of these members reject the message.
+    /// leaves them to the new entry.
     async fn member_entry(
         &self,
         claim: &Claim,
         mailing: &Mailing<'_>,
         envelope: Envelope,
         runs_scripts: bool,
-    ) -> Result<Option<MemberEntry>> {
+    ) -> Result<MemberEntry> {
         let parts = &self.inner.parts;
         let id = QueueId::new(Timestamp::now());
         let octets = mailing.message.clone();
@@ -355,17 +364,10 @@ impl Worker {
             submission: None,
         };
         journal::note_redirects(&mut message.envelope);
-        let filtered = match runs_scripts {
-            true => Box::pin(parts.filter.apply(&mut message)).await,
-            false => Ok(Box::pin(parts.filter.postpone(&mut message.envelope)).await.map(|()| Vec::new())?),
-        };
-        let follow_ups = match filtered {
-            Ok(follow_ups) => follow_ups,
-            Err(refusal) if refusal.code() >= 500 => {
-                tracing::info!(%id, reply = %refusal, "message to a group refused by its recipients");
-                return Ok(None);
-            }
-            Err(refusal) => return Err(Error::Unavailable(refusal.to_string().into())),
+        let all: Vec<usize> = (0..message.envelope.recipients.len()).collect();
+        let follow_ups = match runs_scripts {
+            true => Box::pin(parts.filter.apply_later(&mut message, &all)).await?,
+            false => Box::pin(parts.filter.postpone(&mut message.envelope)).await.map(|()| Vec::new())?,
         };
         let redirects = journal::take_redirects(&mut message.envelope);
         let (body, body_size) = match &mailing.staged {
@@ -373,7 +375,7 @@ impl Worker {
             None => (claim.entry.body, claim.entry.body_size),
         };
         let entry = Entry::new(id, parts.queue.now(), body, body_size, message.envelope.new_payload()?);
-        Ok(Some(MemberEntry { entry, envelope: message.envelope, follow_ups, redirects }))
+        Ok(MemberEntry { entry, envelope: message.envelope, follow_ups, redirects })
     }
 
     /// Queues the member entries and saves the progress of the original entry, in one transaction. An

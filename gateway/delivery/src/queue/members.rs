@@ -1,6 +1,7 @@
 //! Reads the members of a group page by page, and resolves them to the recipients that lack the message.
 
 use std::collections::HashSet;
+use std::sync::Arc;
 
 use sterna_gateway_smtp::codec::SmtpAddress;
 use sterna_storage_directory::{AddressGroup, ExternalForwards, MemberCursor, Resolution};
@@ -112,6 +113,33 @@ impl Worker {
             }
         }
         Ok(page)
+    }
+
+    /// Returns whether a group leads to any recipient, itself or through the groups in it.
+    pub(super) async fn has_recipient(&self, group: &AddressGroup) -> Result<bool> {
+        let directory = &self.inner.parts.directory;
+        let mut seen = HashSet::from([group.id]);
+        let mut waiting: Vec<(_, Option<MemberCursor>)> = vec![(Arc::new(group.clone()), None)];
+        while let Some((group, after)) = waiting.pop() {
+            // The first member usually decides.
+            let limit = if after.is_none() { 1 } else { GROUP_PAGE };
+            let page = directory.group_members(&group, after.as_deref(), limit).await?;
+            for member in page.items.iter().filter(|member| !member.is_suspended) {
+                match directory.resolve(&member.address).await? {
+                    Resolution::Unknown => {}
+                    Resolution::Deliver { accounts, forwards, groups, .. }
+                        if accounts.is_empty()
+                            && forwards.iter().all(|to| groups.iter().any(|inner| inner.address == *to)) =>
+                    {
+                        let new = groups.into_iter().filter(|inner| seen.insert(inner.id));
+                        waiting.extend(new.map(|inner| (inner, None)));
+                    }
+                    Resolution::Deliver { .. } | Resolution::NotLocal { .. } => return Ok(true),
+                }
+            }
+            waiting.extend(page.next.map(|next| (group, Some(next))));
+        }
+        Ok(false)
     }
 
     /// Returns the next members that get the message, sorted by their lookup keys, and the cursor after them.
