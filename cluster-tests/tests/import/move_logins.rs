@@ -7,6 +7,7 @@ use sterna_cluster_tests::host::wait_for;
 use sterna_cluster_tests::programs::{Run, run, run_with};
 use sterna_cluster_tests::server::{DOMAIN, Options, PASSWORD, Service, TestServer, address};
 use sterna_cluster_tests::{binary, needs, require};
+use tempfile::TempDir;
 
 use super::folder_contents::{append, contents};
 use crate::support::mail::{self, command};
@@ -654,21 +655,57 @@ fn old_mailbox_keeps_first_of_two_deleted_holders() {
     assert_eq!(held(&old, "ann"), "early");
 }
 
-#[test]
-fn queued_mail_follows_restored_account() {
-    let folder = tempfile::tempdir().expect("a folder");
+fn with_backups(folder: &TempDir) -> Options {
     let mut options = options();
     options.settings +=
         &format!("[backup]\nstore = \"folder\"\nfolder = {:?}\ninterval_seconds = 0\n", folder.path());
-    let (mut old, new) = relaying_with(&options);
+    options
+}
+
+/// Deletes each of these accounts for good, and restores it from the backup with another id.
+fn purge_and_restore(server: &TestServer, accounts: &[&str]) {
+    for account in accounts.iter().map(|name| address(name)) {
+        server.cli(&["account", "delete", &account, "--yes"]);
+        server.cli(&["account", "purge", &account, "--yes"]);
+        server.cli(&["backup", "restore", "--account", &account]);
+    }
+}
+
+#[test]
+fn scheduled_mail_follows_restored_local_account() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let server = TestServer::start_with(&["ann", "cai"], &with_backups(&folder));
+    server.cli(&["backup", "run"]);
+    let id = schedule_and_hold(&server, "ann");
+    purge_and_restore(&server, &["ann", "ann"]);
+    rename(&server, "ann", "lee");
+    server.add_account("ann");
+    release_and_count_waiting(&server, &id);
+    mail::wait_for_empty_queue(&server);
+    assert_eq!(["lee", "ann", "cai"].map(|name| mail::count(&server, name)), [1, 0, 0]);
+}
+
+#[test]
+fn bounce_follows_restored_sender() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let (mut old, new) = relaying_with(&with_backups(&folder));
+    new.cli(&["account", "set", &address("cai"), "--no-on-old-server"]);
     new.cli(&["backup", "run"]);
     let id = queue_early_mail(&mut old, &new, ["ann", "bob"]);
-    // Each restore gives Ann another id.
-    for account in ["ann", "ann", "bob"].map(address) {
-        new.cli(&["account", "delete", &account, "--yes"]);
-        new.cli(&["account", "purge", &account, "--yes"]);
-        new.cli(&["backup", "restore", "--account", &account]);
-    }
+    old.cli(&["account", "delete", &address("ann"), "--yes"]);
+    purge_and_restore(&new, &["cai"]);
+    release_and_count_waiting(&new, &id);
+    mail::wait_for_empty_queue(&new);
+    assert_eq!(mail::count(&new, "cai"), 1);
+}
+
+#[test]
+fn queued_mail_follows_restored_account() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let (mut old, new) = relaying_with(&with_backups(&folder));
+    new.cli(&["backup", "run"]);
+    let id = queue_early_mail(&mut old, &new, ["ann", "bob"]);
+    purge_and_restore(&new, &["ann", "ann", "bob"]);
     new.cli(&["account", "set", &address("bob"), "--no-on-old-server"]);
     assert_eq!(release_and_count_waiting(&new, &id), 0);
     mail::wait_for_messages(&old, "ann", 1);

@@ -167,6 +167,7 @@ impl Worker {
         };
         // A DSN quotes the message, so it must not reach a later user of the sender's address.
         if let Some(id) = envelope.sender_account
+            && let id = directory.restored_id(id).await?
             && directory.is_reassigned(&address, id).await?
             && !directory.may_send_as(id, &address).await?
         {

@@ -1,15 +1,15 @@
 //! Keeps mail for a group or a relayed account with its addressee when the address gets another user. Queued mail follows
-//! a renamed account. It waits if its address, here or on the old server, may lead to another user.
+//! a renamed or restored account. It waits if its address, here or on the old server, may lead to another user.
 
 use sterna_gateway_smtp::codec::SmtpAddress;
 use sterna_storage_auxiliary::domain_moves::is_mailbox_of_another;
 use sterna_storage_directory::Addressee;
 use sterna_storage_mail::queue::Entry;
-use sterna_storage_types::{DomainId, Error, Result};
+use sterna_storage_types::{AccountId, DomainId, Error, Result};
 
 use super::worker::Worker;
-use crate::deliver::RecipientFailure;
-use crate::deliver::envelope::{Envelope, Recipient};
+use crate::deliver::envelope::{DeliveryTarget, Envelope, Recipient};
+use crate::deliver::{RecipientFailure, sent_only};
 
 /// The mailbox accepts no messages (RFC 3463 §3.3).
 const STATUS: &str = "4.2.1";
@@ -45,6 +45,11 @@ impl Worker {
     async fn follow_addressee(&self, envelope: &mut Envelope, at: usize) -> Result<()> {
         let directory = &self.inner.parts.directory;
         let recipient = &mut envelope.recipients[at];
+        if let DeliveryTarget::Local { account, .. } = recipient.target
+            && !recipient.is_final()
+        {
+            return self.follow_restore(envelope, at, account).await;
+        }
         let Some(address) = recipient.remote_address() else { return Ok(()) };
         let Some(domain) = directory.domain(address.domain()).await? else { return Ok(()) };
         let left = directory.left_address(domain.id, &address).await?.unwrap_or_default();
@@ -54,13 +59,11 @@ impl Worker {
             Some(Addressee::After(time)) => left.holder_at(time),
             None => left.holder_at(envelope.accepted.unwrap_or(envelope.origin.received)),
         };
-        let Some(mut id) = meant else {
+        let Some(id) = meant else {
             recipient.addressee = directory.addressee(&address).await?.or(recipient.addressee);
             return Ok(());
         };
-        if directory.account(id).await?.is_none() {
-            id = left.heir_of(id);
-        }
+        let id = directory.restored_id(id).await?;
         if let Some(account) = directory.account(id).await?
             && directory.is_reassigned(&address, id).await?
         {
@@ -68,6 +71,23 @@ impl Worker {
             envelope.smtp_utf8 |= !recipient.address.is_ascii();
         }
         recipient.addressee = Some(Addressee::Account(id));
+        Ok(())
+    }
+
+    /// Gives a local recipient the account that a restore has created in place of its own. The results of scripts do
+    /// not follow, because they name the former account's mailboxes.
+    async fn follow_restore(&self, envelope: &mut Envelope, at: usize, former: AccountId) -> Result<()> {
+        let directory = &self.inner.parts.directory;
+        let id = directory.restored_id(former).await?;
+        // A copy for the folder Sent would arrive as new mail.
+        if id != former
+            && sent_only::position(envelope) != Some(at)
+            && let Some(account) = directory.account(id).await?
+        {
+            envelope.recipients[at].target = DeliveryTarget::Local { account: id, domain: account.domain };
+            let judged = envelope.account_verdicts.iter_mut().flat_map(|verdict| &mut verdict.accounts);
+            judged.filter(|one| **one == former).for_each(|one| *one = id);
+        }
         Ok(())
     }
 

@@ -55,7 +55,7 @@ impl CachedValue {
                 AddressRecord::Account(_) | AddressRecord::Relayed | AddressRecord::Group(_) => 16,
                 AddressRecord::Alias(_, targets) => 128 + addresses(targets.len()),
             },
-            Self::LeftAddress(left) => 96 + 16 * (left.holders.len() + left.heirs.len()),
+            Self::LeftAddress(left) => 96 + 16 * left.holders.len(),
             Self::Settings(_) => 256,
             Self::Configuration(revision) => {
                 256 + revision.text.as_ref().map_or(0, |text| text.expose().len())

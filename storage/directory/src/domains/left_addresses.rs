@@ -53,13 +53,11 @@ pub(crate) async fn release(
 
 /// Gives a restored account the old mailbox of the deleted account whose place it takes.
 pub(crate) async fn inherit(tx: &mut Transaction, account: &Account, deleted: AccountId) -> Result<()> {
-    if let Some(mut left) = left_address(account.domain, &account.address).get(tx).await? {
-        if left.heirs.len() >= LEFT_ADDRESS_HOLDERS {
-            left.heirs.remove(0);
-        }
-        left.heirs.push((deleted, account.id));
-        left.owner = left.owner.map(|owner| if owner == deleted { account.id } else { owner });
-        left_address(account.domain, &account.address).set(tx, &left);
+    if let Some(left) = left_address(account.domain, &account.address).get(tx).await?
+        && left.owner == Some(deleted)
+    {
+        left_address(account.domain, &account.address)
+            .set(tx, &LeftAddress { owner: Some(account.id), ..left });
     }
     Ok(())
 }

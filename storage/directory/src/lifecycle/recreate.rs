@@ -17,7 +17,8 @@ use crate::model::Account;
 use crate::records::{AccountRecord, CacheKey, Fate, LastAccess};
 use crate::store::Directory;
 use crate::tables::{
-    LAST_ACCESSES, RESTORABLE_ACCOUNTS_BY_TIME, RESTORED_FROM, UNFINISHED_RESTORES, restorable_at,
+    LAST_ACCESSES, RESTORABLE_ACCOUNTS_BY_TIME, RESTORED_AS, RESTORED_FROM, UNFINISHED_RESTORES,
+    restorable_at,
 };
 use crate::{change_log, links, scim};
 
@@ -91,6 +92,16 @@ impl Directory {
     pub async fn predecessor_of(&self, id: AccountId) -> Result<Option<AccountId>> {
         let value = UNFINISHED_RESTORES.at(id).get_snapshot(&mut self.shared.database.begin()).await?;
         Ok(value.and_then(|value| u64::from_value(&value).ok()).map(AccountId))
+    }
+
+    /// Returns the id that an account has after all its restores from backups. That account may be deleted too.
+    pub async fn restored_id(&self, mut id: AccountId) -> Result<AccountId> {
+        while self.account(id).await?.is_none()
+            && let Some(next) = RESTORED_AS.at(id).get_snapshot(&mut self.shared.database.begin()).await?
+        {
+            id = AccountId(next);
+        }
+        Ok(id)
     }
 
     /// Returns what an account of a backup could do when it was last deleted, if that is known.
@@ -187,7 +198,10 @@ impl Predecessor {
             links::suspend_if_inactive(tx, account).await?;
             suspend_closed(tx, closed).await?;
         }
-        left_addresses::inherit(tx, account, last.account).await?;
+        if last.account != account.id {
+            RESTORED_AS.at(last.account).set(tx, &account.id.0);
+            left_addresses::inherit(tx, account, last.account).await?;
+        }
         last.account = account.id;
         last.fate = Fate::Restored;
         tx.set(self.key.clone(), last.encode());

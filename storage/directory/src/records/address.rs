@@ -63,20 +63,12 @@ pub struct LeftAddress {
     pub owner: Option<AccountId>,
     /// The accounts that have left it, oldest first, each with the time by the wall clock.
     pub holders: Vec<(AccountId, Timestamp)>,
-    /// The deleted holders that were restored from a backup, oldest first, each with the id that it got.
-    #[serde(default)]
-    pub heirs: Vec<(AccountId, AccountId)>,
 }
 
 impl LeftAddress {
     /// Returns the account that had the address at `time`, if it has left since.
     pub fn holder_at(&self, time: Timestamp) -> Option<AccountId> {
         self.holders.iter().find(|(_, left)| *left > time).map(|(account, _)| *account)
-    }
-
-    /// Returns the id that a holder has after all its restores.
-    pub fn heir_of(&self, holder: AccountId) -> AccountId {
-        self.heirs.iter().fold(holder, |id, (deleted, heir)| if id == *deleted { *heir } else { id })
     }
 }
 

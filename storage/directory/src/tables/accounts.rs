@@ -109,6 +109,14 @@ tables! {
         deletion: Kept("it restricts a restore from any backup, and has only ids"),
         ..presets::INTERNAL
     }
+    /// For a deleted account: the id of the account that a restore has created in its place.
+    pub(crate) RESTORED_AS: u64 {
+        key: [b"d8\x02", account: AccountId],
+        database: Config, stripe: Subspace, owner: Account,
+        restore: By("Directory::recreate_account"), merge: Dropped("a merge creates no account"),
+        deletion: Kept("queued mail follows it, and it has only ids"),
+        ..presets::INTERNAL
+    }
 }
 
 /// Returns whether this is the key of an account's record.
