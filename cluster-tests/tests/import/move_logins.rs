@@ -574,18 +574,63 @@ fn mail_of_deleted_group_reaches_no_successor() {
     assert_eq!((release_and_count_waiting(&server, &id), held(&server, "hr").as_str()), (1, ""));
 }
 
+/// Cai writes to Ann from another address. Returns the id of the message, which is then on hold.
+fn send_as_and_hold(server: &TestServer, from: &str, parameters: &str) -> String {
+    let from = address(from);
+    let mut wire = mail::log_in_to_submit(server, "cai");
+    wire.ask(format!("MAIL FROM:<{from}> {parameters}").trim_end(), "250");
+    wire.ask(&format!("RCPT TO:<{}>", address("ann")), "250");
+    wire.ask("DATA", "354");
+    let reply = wire.ask(&format!("From: {from}\r\n\r\nHello.\r\n."), "250");
+    let id = mail::queue(server).into_iter().find(|id| reply[0].contains(id)).expect("it is queued");
+    server.cli(&["queue", "hold", &id]);
+    id
+}
+
+#[test]
+fn bounce_of_deleted_group_reaches_its_writer() {
+    let server = with_group();
+    server.cli(&["group", "set", &address("hr"), "--send-as", "owners"]);
+    let id = send_as_and_hold(&server, "hr", "HOLDFOR=6");
+    server.cli(&["group", "delete", &address("hr")]);
+    server.add_account("hr");
+    release_and_count_waiting(&server, &id);
+    mail::wait_for_empty_queue(&server);
+    assert_eq!(["cai", "hr"].map(|name| mail::count(&server, name)), [1, 0]);
+}
+
+#[test]
+fn bounce_of_deleted_writer_stays_with_shared_alias() {
+    let (mut old, new) = relaying();
+    let [bob, cai] = ["bob", "cai"].map(address);
+    for account in [&bob, &cai] {
+        new.cli(&["account", "set", account, "--no-on-old-server"]);
+    }
+    old.cli(&["account", "delete", &address("ann"), "--yes"]);
+    old.stop();
+    let ids = [("sales", "sales+shop"), ("help", "help")].map(|(alias, from)| {
+        new.cli(&["alias", "add", &address(alias), &format!("{bob},{cai}")]);
+        send_as_and_hold(&new, from, "")
+    });
+    new.cli(&["account", "delete", &cai, "--yes"]);
+    new.cli(&["alias", "delete", &address("help")]);
+    new.add_account("help");
+    new.cli(&["account", "set", &address("help"), "--no-on-old-server"]);
+    old.run();
+    for id in ids {
+        release_and_count_waiting(&new, &id);
+    }
+    mail::wait_for_empty_queue(&new);
+    assert_eq!(["bob", "help"].map(|name| mail::count(&new, name)), [1, 0]);
+    assert!(mail::messages(&new, "bob")[0].contains("sales+shop"));
+}
+
 #[test]
 fn bounce_reaches_writer_who_has_left_alias() {
     let server = with_group();
-    let [ann, bob, cai, sales] = ["ann", "bob", "cai", "sales"].map(address);
+    let [bob, cai, sales] = ["bob", "cai", "sales"].map(address);
     server.cli(&["alias", "add", &sales, &format!("{bob},{cai}")]);
-    let mut wire = mail::log_in_to_submit(&server, "cai");
-    wire.ask(&format!("MAIL FROM:<{sales}> HOLDFOR=6"), "250");
-    wire.ask(&format!("RCPT TO:<{ann}>"), "250");
-    wire.ask("DATA", "354");
-    wire.ask(&format!("From: {sales}\r\n\r\nHello.\r\n."), "250");
-    let id = mail::queue(&server).remove(0);
-    server.cli(&["queue", "hold", &id]);
+    let id = send_as_and_hold(&server, "sales", "HOLDFOR=6");
     server.cli(&["alias", "set", &sales, &bob]);
     release_and_count_waiting(&server, &id);
     mail::wait_for_empty_queue(&server);

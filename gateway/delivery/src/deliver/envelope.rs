@@ -154,13 +154,25 @@ pub struct Envelope {
     /// Only in the stored form: the positions of the recipients with [`Addressee::Group`].
     #[serde(default)]
     pub stored_groups: BTreeSet<usize>,
-    /// The account to which `sender` led when the message was submitted. If the address no longer does, DSNs go to
-    /// that account's present address.
+    /// An account to which `sender` led when the message was submitted; for a group's address, the one that has
+    /// submitted it. If the address gets another user, DSNs go to that account's present address.
     #[serde(default)]
     pub sender_account: Option<AccountId>,
-    /// Whether `sender` was an alias of others too. They get the DSNs if `sender_account` is deleted.
+    /// Whose address `sender` was then.
     #[serde(default)]
-    pub is_sender_shared: bool,
+    pub sender_kind: SenderKind,
+}
+
+/// Whose address the sender of a submitted message is.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum SenderKind {
+    /// It leads to [`Envelope::sender_account`] alone.
+    #[default]
+    Account,
+    /// It is an alias of others too. They get the DSNs if that account is deleted.
+    SharedAlias,
+    /// It is a group's.
+    Group,
 }
 
 /// Whether the address in From is authenticated.
@@ -407,7 +419,7 @@ impl Envelope {
             stored_accounts: BTreeMap::new(),
             stored_groups: BTreeSet::new(),
             sender_account: None,
-            is_sender_shared: false,
+            sender_kind: SenderKind::Account,
         }
     }
 
@@ -780,7 +792,7 @@ mod tests {
             stored_accounts: BTreeMap::new(),
             stored_groups: BTreeSet::new(),
             sender_account: None,
-            is_sender_shared: false,
+            sender_kind: SenderKind::Account,
         }
     }
 

@@ -17,7 +17,7 @@ use sterna_gateway_smtp::Peer;
 use sterna_gateway_smtp::codec::parameter::{BodyKind, DsnReturn, MailParameters, SenderTls};
 use sterna_gateway_smtp::codec::{EnhancedCode, Reply, ReversePath, SmtpAddress};
 use sterna_gateway_smtp::session::{ReceivedMessage, Transaction};
-use sterna_storage_directory::{Account, Addressee, Directory};
+use sterna_storage_directory::{Account, Addressee, Directory, Resolution};
 use sterna_storage_mail::queue::SentRecipients;
 use sterna_storage_types::{AccountId, Address, DomainId, Error, QueueId, Timestamp, boxed, spans};
 
@@ -25,7 +25,7 @@ use super::acceptor::Acceptor;
 use super::recipients::{Admission, RecipientResolver, recipient_domains};
 use super::submission_options::SubmissionOptions;
 use super::{routing, sent_copy};
-use crate::deliver::envelope::{AuthorCheck, Envelope, Journal, Origin, Recipient};
+use crate::deliver::envelope::{AuthorCheck, Envelope, Journal, Origin, Recipient, SenderKind};
 use crate::deliver::forwarding::{RestrictedForwards, Restriction, TRACE_RECIPIENTS};
 use crate::deliver::metrics;
 use crate::deliver::paths::{Counted, DeliveryPath};
@@ -624,17 +624,32 @@ pub fn queued_reply(id: QueueId) -> Reply {
     Reply::with_text(250, EnhancedCode(2, 0, 0), format!("OK, queued as {id}"))
 }
 
-/// Sets [`Envelope::sender_account`] and [`Envelope::is_sender_shared`].
+/// Sets [`Envelope::sender_account`] and [`Envelope::sender_kind`].
 async fn record_sender(directory: &Directory, envelope: &mut Envelope) -> Result<(), Error> {
     let address = envelope.sender.as_ref().and_then(SmtpAddress::address);
     let Some((submitter, address)) = envelope.origin.account.zip(address) else { return Ok(()) };
-    envelope.sender_account = directory.addressee(&address).await?.and_then(Addressee::account);
-    // These lookups fail on a node that is cut off, if they find nothing.
-    if envelope.sender_account.is_none() && directory.may_send_as(submitter, &address).await.unwrap_or(false)
-    {
-        let alias = directory.alias(&address).await.ok().flatten();
-        envelope.sender_account = Some(submitter);
-        envelope.is_sender_shared = alias.is_some_and(|alias| alias.targets.len() > 1);
+    match directory.addressee(&address).await? {
+        Some(Addressee::Account(id)) => envelope.sender_account = Some(id),
+        Some(Addressee::Group) => {
+            (envelope.sender_account, envelope.sender_kind) = (Some(submitter), SenderKind::Group);
+        }
+        // These lookups fail on a node that is cut off, if they find nothing.
+        Some(Addressee::After(_)) | None => {
+            let resolved = directory.resolve(&address).await;
+            let Ok(Resolution::Deliver { accounts, forwards, .. }) = resolved else { return Ok(()) };
+            if accounts.len() + forwards.len() > 1 {
+                envelope.sender_kind = SenderKind::SharedAlias;
+            }
+            // The submitter may also use the alias of a shared mailbox.
+            let candidates: Vec<_> =
+                std::iter::once(submitter).chain(accounts.iter().map(|one| one.id)).collect();
+            for id in candidates {
+                if directory.may_send_as(id, &address).await.unwrap_or(false) {
+                    envelope.sender_account = Some(id);
+                    break;
+                }
+            }
+        }
     }
     Ok(())
 }

@@ -10,14 +10,14 @@ use sterna_gateway_message::header::HEADER_OCTETS;
 use sterna_gateway_smtp::codec::parameter::{BodyKind, DsnReturn, Notify};
 use sterna_storage_auxiliary::trace::Term;
 use sterna_storage_bodies::StagedBody;
-use sterna_storage_directory::Resolution;
+use sterna_storage_directory::{Addressee, Resolution};
 use sterna_storage_kv::record::Record;
 use sterna_storage_mail::queue::Entry;
 use sterna_storage_types::{BodyId, DomainName, QueueId, Result, Timestamp};
 
 use super::schedule::RetrySchedule;
 use super::worker::Worker;
-use crate::deliver::envelope::{Envelope, Origin, Recipient, RecipientState};
+use crate::deliver::envelope::{Envelope, Origin, Recipient, RecipientState, SenderKind};
 use crate::deliver::paths::DeliveryPath;
 use crate::deliver::routes::{Route, Routes};
 use crate::deliver::{expand, journal, signatures};
@@ -166,15 +166,23 @@ impl Worker {
             return Ok(Some(expand::ResolvedRecipient::remote(sender)));
         };
         // A DSN quotes the message, so it must not reach a later user of the sender's address.
-        if let Some(id) = envelope.sender_account
-            && let id = directory.restored_id(id).await?
-            && directory.is_reassigned(&address, id).await?
-            && !directory.may_send_as(id, &address).await?
-        {
-            match directory.account(id).await? {
-                Some(account) => (sender, address) = ((&account.address).into(), account.address.clone()),
-                None if envelope.is_sender_shared => {}
-                None => return Ok(None),
+        if let Some(id) = envelope.sender_account {
+            let id = directory.restored_id(id).await?;
+            let account = directory.account(id).await?;
+            let addressee = directory.addressee(&address).await?;
+            let has_other_user = match envelope.sender_kind {
+                SenderKind::Group => addressee != Some(Addressee::Group),
+                SenderKind::SharedAlias if account.is_none() => {
+                    matches!(addressee, Some(Addressee::Account(_) | Addressee::Group))
+                }
+                SenderKind::Account | SenderKind::SharedAlias => {
+                    directory.is_reassigned(&address, id).await?
+                        && !directory.may_send_as(id, &address).await?
+                }
+            };
+            if has_other_user {
+                let Some(account) = account else { return Ok(None) };
+                (sender, address) = ((&account.address).into(), account.address.clone());
             }
         }
         Ok(match directory.resolve(&address).await? {
