@@ -114,6 +114,27 @@ fn reply_confirms_no_guess_of_secret() {
 }
 
 #[test]
+fn first_apply_sets_secret_and_confirms_no_guess() {
+    let server = TestServer::start(&[]);
+    let folder = tempfile::tempdir().expect("a folder");
+    let file = folder.path().join("server.toml");
+    let apply = |password: &str, options: &[&str]| {
+        fs::write(&file, format!("[config]\n{}", route(password))).expect("written");
+        server.cli(&[&["apply", "-f", file.to_str().expect("UTF-8")], options].concat()).all()
+    };
+    config(&server, "set --file -", &route("old")).succeeded();
+    assert_eq!(apply("old", &["--dry-run"]), apply("wrong", &["--dry-run"]));
+    assert_has(&apply("new", &[]), "1 of 1 changes are applied");
+    assert_has(&config(&server, "diff 1 2", "").succeeded().stdout, "outbound.route: another secret");
+
+    config(&server, "set --file -", &route("other")).succeeded();
+    assert_eq!(apply("other", &["--dry-run"]), apply("wrong", &["--dry-run"]));
+    assert_has(&apply("new", &[]), "have drift");
+    config(&server, "rollback", "").succeeded();
+    assert_has(&apply("new", &[]), "Nothing to change.");
+}
+
+#[test]
 fn unreadable_revision_is_skipped_and_rolled_back() {
     let mut server = TestServer::start(&[]);
     config(&server, "set smtp.message_octets 2MB", "").succeeded();
@@ -183,17 +204,19 @@ fn apply_changes_only_settings_edited_in_file() {
     // A secret that was replaced on the server stays.
     config(&server, "set --file -", &route("three")).succeeded();
     let before = revision();
-    assert_eq!(apply(&table(300, "two"), &[]), ["", ""]);
+    assert_eq!(apply(&table(300, "two"), &[]), ["", "outbound.route"]);
+    assert_has(&command(&table(300, "two"), &[]).succeeded().stdout, "outbound.route: another secret");
     assert_eq!(revision(), before);
 
     // A setting that leaves the file is unset only if it still has the file's value.
     config(&server, "set smtp.recipients 400", "").succeeded();
-    assert_eq!(apply(&route("two"), &[]), ["smtp.message_octets", ""]);
+    assert_eq!(apply(&route("two"), &[]), ["smtp.message_octets", "outbound.route"]);
     assert_eq!(stored(&server)["smtp"], json!({ "recipients": 400, "recipients_per_day": 9 }));
 
     let forced = apply(&route("two"), &["--force"]);
     assert_eq!(forced, ["outbound.route", ""]);
     assert_eq!(apply(&route("two"), &[]), ["", ""]);
+    assert_eq!(apply(&route("two"), &["--force"]), ["", ""]);
 
     fs::write(&file, "").expect("written");
     server.cli(&["apply", "-f", file.to_str().expect("UTF-8")]);

@@ -1,7 +1,8 @@
 //! Decides for the table `[config]`: one entry, whose fields are the cluster's settings.
 //!
 //! A value has the fingerprint of its masked form. If it contains a secret, it has a second one, of a salted and slow
-//! hash, so that the record allows no fast guessing.
+//! hash, so that the record allows no fast guessing. The server compares no secret with a stored one, so the record also
+//! has the last revision that is known to contain such a value.
 
 use std::collections::BTreeMap;
 
@@ -9,7 +10,9 @@ use anyhow::anyhow;
 use argon2::Argon2;
 use serde_json::Value;
 
-use super::fingerprints::{Fingerprints, KNOWN, SALT, entry_prefix, field_prefix, file_suffix, value_prefix};
+use super::fingerprints::{
+    Fingerprints, KNOWN, REVISION, SALT, entry_prefix, field_prefix, file_suffix, value_prefix,
+};
 use crate::plan::{Difference, Kind};
 
 /// A value in the table.
@@ -18,8 +21,15 @@ pub struct StatedValue {
     pub value: Value,
     /// The value as the server shows it.
     pub masked: Value,
-    /// Whether the cluster has another masked value. The server compares no secrets.
+    /// Whether the cluster has another value, or is not known to have the same secret.
     pub differs: bool,
+}
+
+impl StatedValue {
+    /// Returns whether the value contains a secret.
+    pub fn has_secret(&self) -> bool {
+        self.value != self.masked
+    }
 }
 
 /// What a run knows about the settings.
@@ -55,6 +65,19 @@ impl ConfigRun<'_> {
         last.with_prefix(&entry_prefix(Kind::Config, "")).any(|text| text.ends_with(&suffix))
     }
 
+    /// Returns the last revision that is known to have the applied value of a setting with a secret.
+    pub fn matching_revision(last: &Fingerprints, key: &str) -> Option<u64> {
+        let prefix = revision_prefix(key);
+        last.with_prefix(&prefix).find_map(|text| text[prefix.len()..].parse().ok())
+    }
+
+    /// Records the result of [`Self::matching_revision`].
+    pub fn set_matching_revision(record: &mut Fingerprints, key: &str, revision: u64) {
+        let prefix = revision_prefix(key);
+        record.remove(&prefix, &|_| true);
+        record.insert(format!("{prefix}{revision}"));
+    }
+
     /// Decides what to change.
     pub fn decide(&self) -> anyhow::Result<ConfigDecision> {
         let Self { stated, stored, last, force, .. } = *self;
@@ -68,19 +91,20 @@ impl ConfigRun<'_> {
         after.remove(&entry, &|text| text.ends_with(&suffix));
         let mut changes = Vec::new();
         let mut drift = Vec::new();
-        for (key, StatedValue { value, masked, differs }) in stated {
+        for (key, one @ StatedValue { value, masked, differs }) in stated {
             let field = field_prefix(&entry, key);
             let mut prefixes = vec![value_prefix(&field, &canonical(masked))];
-            if value != masked {
+            if one.has_secret() {
                 prefixes.push(value_prefix(&field, &slow_hash(value, &salt)?));
             }
             let is_new = match last.has_prefix(&known) {
                 true => !prefixes.iter().all(|prefix| last.has_prefix(prefix)),
-                false => !stored.contains_key(key),
+                // If only the secret can differ, setting it is the only way to know that the cluster has it.
+                false => stored.get(key).is_none_or(|old| one.has_secret() && old == masked),
             };
             after.remove(&field, &|_| true);
             prefixes.iter().for_each(|prefix| after.insert(format!("{prefix}{suffix}")));
-            if *differs || value != masked && (force || is_new) {
+            if *differs || one.has_secret() && is_new {
                 let old = stored.get(key).cloned().unwrap_or_default();
                 let list = if force || is_new { &mut changes } else { &mut drift };
                 list.push(Difference { name: key.clone(), old, new: masked.clone() });
@@ -97,6 +121,10 @@ impl ConfigRun<'_> {
         after.insert(salt);
         Ok(ConfigDecision { changes, drift, after })
     }
+}
+
+fn revision_prefix(key: &str) -> String {
+    field_prefix(&format!("{}{REVISION}.", entry_prefix(Kind::Config, "")), key)
 }
 
 /// Returns a text that does not depend on the order of a table's keys.

@@ -6,6 +6,7 @@
 //! | fingerprint | meaning |
 //! | --- | --- |
 //! | `ENTRY.FIELD.VALUE.FILE` | the file with this name has stated the value, or this element of a list of addresses |
+//! | `ENTRY.~revision.FIELD.NUMBER` | this revision of the settings had the file's value, which contains a secret |
 //! | `ENTRY.~salt.NUMBER` | the salt for the values of `[config]` that contain a secret |
 //! | `ENTRY.~known` | the entry has been applied, so a value without a fingerprint is new in the file |
 //! | `ENTRY.~existed` | the object has existed, so it was deleted or renamed if it is missing |
@@ -20,6 +21,7 @@ use crate::model::DirectoryState;
 use crate::plan::{Kind, domains};
 
 pub(super) const KNOWN: &str = "~known";
+pub(super) const REVISION: &str = "~revision";
 pub(super) const SALT: &str = "~salt";
 pub(super) const EXISTED: &str = "~existed";
 pub(super) const WAS_ACCOUNT: &str = "~account";
