@@ -1,9 +1,11 @@
 //! Nodes join, leave and return. Nodes without a valid token, or with another cluster's data, are rejected.
 
+use serde_json::{Value, json};
+use sterna_cluster_tests::admin_api::ApiCaller;
 use sterna_cluster_tests::cluster::{TestCluster, add, join_command, node, refused};
 use sterna_cluster_tests::host::wait_for;
 use sterna_cluster_tests::programs;
-use sterna_cluster_tests::server::{Options, TestServer};
+use sterna_cluster_tests::server::{Options, TestServer, address};
 use tempfile::TempDir;
 
 use super::support::{assert_has, deliver, shared_bodies};
@@ -46,6 +48,43 @@ fn join_token_admits_only_one_node() {
     };
     programs::run_with(&mut late.command(&[command, subcommand, at, "-", authority]), token.as_bytes())
         .succeeded();
+}
+
+#[test]
+fn join_token_ends_with_right_of_creator() {
+    let cluster = TestCluster::start(&["ann"]);
+    let server = &cluster.nodes[0];
+    let admin = ApiCaller::token(server);
+    let ann = format!("/accounts/{}", address("ann"));
+    let set_role = |role: Value| admin.ok("PUT", &format!("{ann}/role"), &role);
+    let whole = || json!({ "server": true, "mail_access": true });
+    let text = |made: &Value, field: &str| made[field].as_str().expect("a text").to_owned();
+    let invite =
+        |by: &ApiCaller| by.ok("POST", "/cluster/tokens", &json!({ "uses": 9, "lifetime_seconds": 3600 }));
+    let join = |invitation: &Value| {
+        let new =
+            node(&Options { settings: "[bodies]\nfolder = \"/nowhere\"\n".into(), ..Options::default() });
+        let [at, token, authority] = ["address", "token", "authority"].map(|field| text(invitation, field));
+        programs::run(&mut new.command(&["cluster", "join", &at, &token, &authority]))
+    };
+    let assert_ended = |invitation: &Value| {
+        let told = join(invitation).failed().all();
+        assert!(told.contains("may no longer add nodes"), "{told}");
+    };
+    set_role(whole());
+    let made = admin.ok("POST", &format!("{ann}/tokens"), &json!({ "name": "Tool", "mail_access": true }));
+    let bearer = format!("Authorization: Bearer {}\r\n", text(&made, "token"));
+    let of_token = invite(&ApiCaller::with_credentials(server, bearer));
+    let of_session = invite(&ApiCaller::log_in_by_link(server, &address("ann")));
+    join(&of_token).succeeded();
+
+    admin.ok("DELETE", &format!("{ann}/tokens/{}", text(&made, "id")), &Value::Null);
+    assert_ended(&of_token);
+    join(&of_session).succeeded();
+    for role in [json!({ "server": true, "mail_access": false }), json!({}), whole()] {
+        set_role(role);
+        assert_ended(&of_session);
+    }
 }
 
 #[test]

@@ -1,5 +1,5 @@
 //! Creates the node's authenticator, keeps it in step with the settings, and connects it with the other nodes, so
-//! that they share verified passwords.
+//! that they share verified passwords. It also judges the owners of join tokens.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -8,9 +8,11 @@ use bytes::Bytes;
 use sterna_gateway_login::{Authenticator, LoginPeers, SharedLoginCache};
 use sterna_gateway_net::Drain;
 use sterna_node_cluster::ClusterNode;
+use sterna_node_cluster::join::admission::TokenOwner;
 use sterna_node_cluster::login_calls::LoginCalls;
 use sterna_node_cluster::stores::Stores;
 use sterna_node_config::LiveConfig;
+use sterna_node_operations::webhooks::Owners;
 use sterna_storage_types::boxed;
 
 /// Creates the authenticator, and starts its background tasks.
@@ -28,6 +30,15 @@ pub(crate) fn authenticator(
         let cache = SharedLoginCache::new(peers, stores.cluster_key.clone(), settings.cache_idle);
         authenticator.set_shared_cache(cache.clone());
         cluster.answer_login_calls(Box::new(move |from, request| cache.answer(from, request)));
+    }
+    if let Some(cluster) = cluster {
+        let owners = Owners { directory: stores.directory.clone(), authenticator: authenticator.clone() };
+        cluster.registrar().check_owners_with(Box::new(move |TokenOwner { account, ownership, created }| {
+            let owners = owners.clone();
+            Box::pin(async move {
+                Ok(owners.role(account, &ownership, None, created).await?.is_ok_and(|role| role.mail_access))
+            })
+        }));
     }
     let running = authenticator.clone();
     config.follow(

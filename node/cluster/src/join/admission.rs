@@ -2,16 +2,21 @@
 //! the new node needs in order to start.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use futures::future::BoxFuture;
 use serde::{Deserialize, Serialize};
+use sterna_storage_auxiliary::webhooks::Ownership;
 use sterna_storage_kv::DataFormat;
 use sterna_storage_kv::key_arrival::wait_for_rotation;
 use sterna_storage_raft::NodeId;
-use sterna_storage_raft::cluster::{Fingerprint, JoinSecret, NewNode, NodeAddress, Roster, TrustedNode};
-use sterna_storage_types::{ClusterKey, Error, Timestamp, boxed};
+use sterna_storage_raft::cluster::{
+    Fingerprint, JoinSecret, NewNode, NodeAddress, Roster, TokenRecord, TrustedNode,
+};
+use sterna_storage_types::{AccountId, ClusterKey, Error, Timestamp, boxed};
 use zeroize::Zeroize;
 
 use crate::key_announcement::announced_rotations;
@@ -76,11 +81,26 @@ impl Drop for JoinRequest {
     }
 }
 
+/// The account that has created a join token, which ends with its right (invariant I13). This struct is stored as JSON.
+#[derive(Serialize, Deserialize)]
+pub struct TokenOwner {
+    /// The account.
+    pub account: AccountId,
+    /// The rights with which it has created the token.
+    pub ownership: Ownership,
+    /// When it did, by the wall clock.
+    pub created: Timestamp,
+}
+
+/// Returns whether the owner of a join token may still add nodes.
+pub type OwnerCheck = Box<dyn Fn(TokenOwner) -> BoxFuture<'static, Result<bool, Error>> + Send + Sync>;
+
 /// Admits new nodes. Any node can do this, because everything needed is in the cluster's database.
 #[derive(Clone)]
 pub struct Registrar {
     roster: Roster,
     cluster_key: ClusterKey,
+    owner_check: Arc<OnceLock<OwnerCheck>>,
 }
 
 /// A join token, with what the new node needs to verify the cluster.
@@ -95,7 +115,12 @@ pub struct JoinToken {
 impl Registrar {
     /// Creates the registrar. New nodes receive `cluster_key`.
     pub fn new(roster: Roster, cluster_key: impl Into<ClusterKey>) -> Self {
-        Self { roster, cluster_key: cluster_key.into() }
+        Self { roster, cluster_key: cluster_key.into(), owner_check: Arc::default() }
+    }
+
+    /// Sets the check of tokens that have an owner. Until then they admit no node.
+    pub fn check_owners_with(&self, check: OwnerCheck) {
+        self.owner_check.get_or_init(|| check);
     }
 
     /// Returns the stored node list.
@@ -108,12 +133,19 @@ impl Registrar {
         &self.cluster_key
     }
 
-    /// Creates a token for `uses` new nodes, valid until `expires`.
-    pub async fn invite(&self, uses: u32, expires: Timestamp) -> Result<JoinToken, Error> {
+    /// Creates a token for `uses` new nodes, valid until `expires`. Those of the admin token have no `owner`.
+    pub async fn invite(
+        &self,
+        uses: u32,
+        expires: Timestamp,
+        owner: Option<TokenOwner>,
+    ) -> Result<JoinToken, Error> {
         let authority = self.roster.cluster().await?.ca_certificate.into();
         let authority = public_key_fingerprint(&authority).map_err(corrupt)?;
         let token = JoinSecret::random();
-        self.roster.create_token(&token, uses, expires, Timestamp::now()).await?;
+        let owner =
+            owner.map(|owner| serde_json::to_vec(&owner).expect("a struct without maps always encodes"));
+        self.roster.create_token(&token, &TokenRecord { uses, expires, owner }, Timestamp::now()).await?;
         Ok(JoinToken { token, authority })
     }
 
@@ -128,7 +160,9 @@ impl Registrar {
         let request = STANDARD.decode(&asking.request).map_err(|error| invalid(error.to_string()))?;
         // The token is checked before the request's signature, because verifying a signature costs more.
         let claimed = CertificateRequest::claimed_fingerprint(&request).map_err(unreadable)?;
-        self.roster.check_token(&token, &claimed, now).await?;
+        if let Some(owner) = self.roster.check_token(&token, &claimed, now).await? {
+            self.check_owner(&owner).await?;
+        }
         let request = CertificateRequest::read(&request).map_err(unreadable)?;
         let admission = NewNode {
             token,
@@ -163,6 +197,19 @@ impl Registrar {
         };
         let node = self.roster.add_trusted_node(&admission, now).await?;
         self.certify(node, &request, now, life).await
+    }
+
+    /// Fails unless the stored [`TokenOwner`] may still add nodes.
+    async fn check_owner(&self, stored: &[u8]) -> Result<(), Error> {
+        let owner = serde_json::from_slice(stored).map_err(|_| Error::Corrupt("a join token".into()))?;
+        let check =
+            self.owner_check.get().ok_or_else(|| Error::Unavailable("the node is starting".into()))?;
+        match check(owner).await? {
+            true => Ok(()),
+            false => {
+                Err(Error::Invalid("the token's creator may no longer add nodes: create a new token".into()))
+            }
+        }
     }
 
     /// Fails if the new node has a cluster key that this cluster has never had.

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use sterna_node_config::{cluster_key, data_folder};
 use sterna_storage_kv::CommonFormat;
-use sterna_storage_raft::cluster::{Fingerprint, JoinSecret, NewNode, Site};
+use sterna_storage_raft::cluster::{Fingerprint, JoinSecret, NewNode, Site, TokenRecord};
 
 use super::*;
 use crate::join::bootstrap;
@@ -31,7 +31,7 @@ async fn ask(
     data: &Path,
     token: Option<&JoinSecret>,
 ) -> anyhow::Result<NodeCertificate> {
-    let invitation = realm.registrar().invite(1, until()).await.expect("made");
+    let invitation = realm.registrar().invite(1, until(), None).await.expect("made");
     let at = address(&at.to_string());
     let own = address("new.example:8426");
     let token = token.unwrap_or(&invitation.token);
@@ -67,7 +67,7 @@ async fn interrupted_init_does_not_create_cluster() {
     let data = tempfile::tempdir().expect("a folder");
     bootstrap::init(data.path(), &address("one.example:8426"), Timestamp::now()).expect("made");
     std::fs::remove_file(data.path().join("cluster/node.pem")).expect("there");
-    let token = realm.registrar().invite(1, until()).await.expect("made").token;
+    let token = realm.registrar().invite(1, until(), None).await.expect("made").token;
     let refused = ask(&realm, node.address, data.path(), Some(&token)).await.expect_err("another key");
     assert!(format!("{refused:#}").contains("another cluster's cluster.key"), "{refused:#}");
     std::fs::remove_file(data.path().join("cluster.key")).expect("there");
@@ -239,7 +239,10 @@ async fn node_stores_only_its_own_data_format() {
     let roster = realm.roster.clone();
     let token = JoinSecret::random();
     let now = Timestamp::now();
-    roster.create_token(&token, 1, now, now).await.expect("created");
+    roster
+        .create_token(&token, &TokenRecord { uses: 1, expires: now, owner: None }, now)
+        .await
+        .expect("created");
     let joining = NewNode {
         token,
         address: address("two.example:8426"),
@@ -340,7 +343,7 @@ async fn removed_node_cannot_rejoin_with_old_token() {
     let realm = TestPki::new().await;
     let node = realm.start(1, Arc::new(EchoWithSender));
     let data = tempfile::tempdir().expect("a folder");
-    let token = realm.registrar().invite(1, until()).await.expect("made").token;
+    let token = realm.registrar().invite(1, until(), None).await.expect("made").token;
     let key = ClusterFolder::below(data.path());
     key.make().expect("made");
     let key = key.key_for_joining().expect("made").serialize_pem();

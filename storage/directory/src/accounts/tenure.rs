@@ -25,7 +25,7 @@
 //! grant ([`RoleParts::grant`](crate::RoleParts::grant)). Shares are removed by `MailStore::settle_account`.
 //! It also pauses those between accounts that a move to another domain has separated.
 //! A password link stores the tenure of its creator too, and the term of that account's role.
-//! The move of a domain acts for its owner as a webhook does.
+//! The move of a domain and a join token act for their owners as a webhook does.
 //! More ends with a password that its user has not chosen: see `given_password`.
 
 use serde::{Deserialize, Serialize};

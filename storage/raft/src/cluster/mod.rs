@@ -21,6 +21,6 @@ mod tests;
 pub use all_tables::TABLES;
 pub use key_holders::{KeyHolder, key_holders};
 pub use model::{ClusterId, ClusterIdentity, Fingerprint, JoinSecret, Node, NodeAddress, RegionName, Site};
-pub use records::{DEPOSITED_KEY, FRONTENDS_LEASE};
+pub use records::{DEPOSITED_KEY, FRONTENDS_LEASE, TokenRecord};
 pub use regions::{Abilities, NamedStandbys, Regions, Succession, Switch, Topology};
 pub use roster::{ClusterBootstrap, NewNode, Roster, TrustedNode};

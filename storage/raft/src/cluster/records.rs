@@ -104,10 +104,16 @@ impl Record for NodeRecord {
     const VERSION: u8 = 1;
 }
 
+/// What a join token allows.
 #[derive(Serialize, Deserialize)]
-pub(super) struct TokenRecord {
-    pub(super) uses: u32,
-    pub(super) expires: Timestamp,
+pub struct TokenRecord {
+    /// Number of nodes that it still admits.
+    pub uses: u32,
+    /// End of its validity, by the wall clock.
+    pub expires: Timestamp,
+    /// The account whose right it needs, in a form that has no meaning for this crate.
+    #[serde(default)]
+    pub owner: Option<Vec<u8>>,
 }
 
 impl Record for TokenRecord {

@@ -152,15 +152,8 @@ impl Roster {
         self.database.run_idempotent(write).await
     }
 
-    /// Creates a token that admits up to `uses` nodes and is valid until `expires`. Also deletes expired
-    /// tokens.
-    pub async fn create_token(
-        &self,
-        token: &JoinSecret,
-        uses: u32,
-        expires: Timestamp,
-        now: Timestamp,
-    ) -> Result<()> {
+    /// Creates a token. Also deletes expired tokens.
+    pub async fn create_token(&self, token: &JoinSecret, record: &TokenRecord, now: Timestamp) -> Result<()> {
         let hash = token.hash();
         let create = async |tx: &mut Transaction| {
             let options = RangeOptions { snapshot: true, ..RangeOptions::default() };
@@ -181,7 +174,7 @@ impl Roster {
                     .into(),
                 ));
             }
-            JOIN_TOKENS.at(hash).set(tx, &TokenRecord { uses, expires });
+            JOIN_TOKENS.at(hash).set(tx, record);
             Ok(())
         };
         self.database.run_once(OperationId::random(), create).await
@@ -201,13 +194,18 @@ impl Roster {
     }
 
     /// Checks that [`Roster::add_node`] would accept this token and key, without adding a node. Fails with
-    /// `Invalid` if they would be rejected.
-    pub async fn check_token(&self, token: &JoinSecret, key: &Fingerprint, now: Timestamp) -> Result<()> {
+    /// `Invalid` if they would be rejected. Returns the token's owner, unless the node is added already.
+    pub async fn check_token(
+        &self,
+        token: &JoinSecret,
+        key: &Fingerprint,
+        now: Timestamp,
+    ) -> Result<Option<Vec<u8>>> {
         let hash = token.hash();
         let operation = admission_operation(token, key);
         let check = async |tx: &mut Transaction| match idempotency::load_result::<u64>(tx, operation).await? {
-            Some(_) => Ok(()),
-            None => good_token(tx, &hash, now).await.map(drop),
+            Some(_) => Ok(None),
+            None => good_token(tx, &hash, now).await.map(|token| token.owner),
         };
         self.database.run(check).await
     }

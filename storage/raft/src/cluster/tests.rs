@@ -57,7 +57,7 @@ fn admission(token: &JoinSecret, key: &[u8]) -> NewNode {
 
 async fn token(roster: &Roster, uses: u32, expires: Timestamp, now: Timestamp) -> JoinSecret {
     let token = JoinSecret::random();
-    roster.create_token(&token, uses, expires, now).await.expect("created");
+    roster.create_token(&token, &TokenRecord { uses, expires, owner: None }, now).await.expect("created");
     token
 }
 
@@ -184,7 +184,9 @@ async fn tokens_expire_and_are_limited_in_number() {
     for _ in 0..CLUSTER_TOKENS {
         token(&roster, 1, late, late).await;
     }
-    let one_more = roster.create_token(&JoinSecret::random(), 1, late, late).await;
+    let one_more = roster
+        .create_token(&JoinSecret::random(), &TokenRecord { uses: 1, expires: late, owner: None }, late)
+        .await;
     assert!(matches!(one_more, Err(Error::TooLarge(_))));
 }
 

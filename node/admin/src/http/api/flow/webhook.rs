@@ -214,7 +214,7 @@ fn owner(caller: &Caller) -> Option<AccountId> {
     caller.account().map(|account| account.id)
 }
 
-/// Returns the rights with which the caller takes a webhook or a move of `domain`; `None` for the admin token.
+/// Returns the rights with which the caller takes a webhook, a move or a join token; `None` for the admin token.
 pub(crate) async fn ownership(
     state: &ApiState,
     caller: &Caller,

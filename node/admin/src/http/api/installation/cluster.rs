@@ -8,12 +8,14 @@ use axum::Json;
 use sterna_node_api::{ClusterView, Empty, GroupView, NewTokenView, NodeView, RevokedTokensView, TokenView};
 use sterna_node_cluster::ClusterNode;
 use sterna_node_cluster::copies::old_copies;
+use sterna_node_cluster::join::admission::TokenOwner;
 use sterna_node_cluster::pki::certificate::public_key_fingerprint;
 use sterna_node_cluster::readiness::STORES_ANSWER_TIMEOUT;
 use sterna_storage_raft::cluster::Node;
 use sterna_storage_raft::{Group, NodeId};
 use sterna_storage_types::Timestamp;
 
+use crate::http::api::flow::webhook::ownership;
 use crate::http::caller::Caller;
 use crate::http::error::{ApiError, ApiResult};
 use crate::http::extract::{ApiJson, ApiPath};
@@ -52,7 +54,13 @@ pub(crate) async fn create_token(
     }
     caller.check_confirmed()?;
     let expires = caller.expiry(Duration::from_secs(lifetime_seconds));
-    let invitation = membership.registrar().invite(uses, expires).await?;
+    let owner = caller.account().zip(ownership(&state, &caller, None).await?);
+    let owner = owner.map(|(account, ownership)| TokenOwner {
+        account: account.id,
+        ownership,
+        created: Timestamp::now(),
+    });
+    let invitation = membership.registrar().invite(uses, expires, owner).await?;
     tracing::info!(uses, lifetime_seconds, "join token created");
     Ok(Json(TokenView {
         token: invitation.token.expose().to_string(),
