@@ -143,6 +143,8 @@ fn removed_directory_revives_no_credential() {
         server.cli(&["account", "add", &address(name), "--no-password"]);
         add_app_password(&server, name)
     });
+    // This login makes the server cache that no directory was ever configured.
+    assert!(log_in(&server, "leaver", &leaver).starts_with("t OK"));
     server.cli(&["account", "role", &address("leaver"), "--whole-server"]);
     let token =
         admin.ok("POST", &format!("/accounts/{}/tokens", address("leaver")), &json!({ "name": "script" }));

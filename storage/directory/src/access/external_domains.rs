@@ -7,7 +7,10 @@ use sterna_storage_kv::RangeOptions;
 use sterna_storage_kv::record::Record;
 use sterna_storage_types::{DomainName, Result, Timestamp, boxed};
 
-use crate::records::ExternalDomainRecord;
+use crate::caching::cache::CachedValue;
+use crate::caching::source::ReadSource;
+use crate::change_log;
+use crate::records::{CacheKey, ExternalDomainRecord};
 use crate::store::Directory;
 use crate::tables::EXTERNAL_DOMAINS;
 
@@ -27,17 +30,29 @@ impl Directory {
                     EXTERNAL_DOMAINS.at(name.as_str()).set(tx, &ExternalDomainRecord { ended });
                 }
             }
+            if stored.is_empty() && !added.is_empty() {
+                change_log::append(tx, vec![CacheKey::Settings]).await?;
+            }
             for name in added {
                 EXTERNAL_DOMAINS.at(name.as_str()).set(tx, &ExternalDomainRecord { ended: None });
             }
             Ok(())
         });
-        write.await
+        write.await.inspect(|()| self.shared.cache.forget(&[CacheKey::AnyExternalDomain]))
     }
 
     /// Returns whether LDAP or SQL has served the domain at any time after `since`, by the wall clock. While the
     /// directory database is unavailable, this is read from the local replica.
     pub async fn was_external_since(&self, domain: &DomainName, since: Timestamp) -> Result<bool> {
+        // Most installations have no record, and their logins need no read.
+        let read = async |source: ReadSource| {
+            let options = RangeOptions { limit: Some(1), reverse: false, snapshot: true };
+            let first = source.pairs(EXTERNAL_DOMAINS.all(), 1, options).await?;
+            Ok(if first.is_empty() { CachedValue::Nothing } else { CachedValue::Present })
+        };
+        if matches!(self.lookup().find(CacheKey::AnyExternalDomain, read).await?, CachedValue::Nothing) {
+            return Ok(false);
+        }
         for name in [domain.as_str(), ALL_DOMAINS] {
             if let Some(value) = self.uncached_source().value(&EXTERNAL_DOMAINS.key(name)).await?
                 && ExternalDomainRecord::decode(&value)?.ended.is_none_or(|ended| ended > since)

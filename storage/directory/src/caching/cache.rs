@@ -28,6 +28,8 @@ const DIRECTORY_CACHE_TRUSTED: Duration = Duration::from_secs(10);
 #[derive(Clone)]
 pub(crate) enum CachedValue {
     Nothing,
+    /// Something exists, and its content does not matter.
+    Present,
     /// The domain that a domain name or alias domain refers to.
     Name(DomainId),
     Domain(Arc<Domain>),
@@ -48,7 +50,7 @@ impl CachedValue {
     fn weight(&self) -> u32 {
         let addresses = |addresses: usize| 96 * addresses;
         let octets = match self {
-            Self::Nothing | Self::Name(_) | Self::OldestAccount(_) => 0,
+            Self::Nothing | Self::Present | Self::Name(_) | Self::OldestAccount(_) => 0,
             Self::Domain(domain) => 512 + domain.dkim_keys().count() * 2048,
             Self::Account(account) => 512 + account.name.len() + addresses(account.forward.len()),
             Self::Address(record) => match record.as_ref() {
@@ -168,7 +170,10 @@ impl Cache {
             match key {
                 CacheKey::Account(account) => self.table.invalidate(&CacheKey::Script(*account)),
                 CacheKey::Domain(domain) => self.table.invalidate(&CacheKey::DomainScripts(*domain)),
-                CacheKey::Settings => self.table.invalidate(&CacheKey::Configuration),
+                CacheKey::Settings => {
+                    self.table.invalidate(&CacheKey::Configuration);
+                    self.table.invalidate(&CacheKey::AnyExternalDomain);
+                }
                 CacheKey::Address(domain, local_part) => {
                     self.table.invalidate(&CacheKey::LeftAddress(*domain, local_part.clone()));
                 }

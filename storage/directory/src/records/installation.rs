@@ -77,6 +77,8 @@ pub(crate) enum CacheKey {
     Configuration,
     /// The accounts that have left a case-folded local part. The log contains [`CacheKey::Address`] instead.
     LeftAddress(DomainId, String),
+    /// Whether LDAP or SQL has ever served a domain. The log contains [`CacheKey::Settings`] instead.
+    AnyExternalDomain,
 }
 
 impl CacheKey {
@@ -91,7 +93,8 @@ impl CacheKey {
             | Self::Settings
             | Self::Script(_)
             | Self::DomainScripts(_)
-            | Self::Configuration => 0,
+            | Self::Configuration
+            | Self::AnyExternalDomain => 0,
         }
     }
 }
