@@ -2,6 +2,7 @@
 
 use serde_json::{Value, json};
 use sterna_cluster_tests::admin_api::ApiCaller;
+use sterna_cluster_tests::programs::run;
 use sterna_cluster_tests::server::{DOMAIN, Service, TestServer, address};
 
 use super::customers::{self, ANN, BOSS, EVE, NONE, items};
@@ -178,6 +179,36 @@ fn last_administrator_cannot_lock_itself_out() {
     assert!(!warns(&["account", "set", BOSS, "--enable"]));
     assert!(!warns(&["account", "set", ANN, "--disable"]));
     assert!(warns(&["account", "role", BOSS, "--none"]));
+}
+
+#[test]
+fn dry_run_foresees_refusal_to_last_administrator() {
+    let (server, token) = customers::start();
+    let whole = json!({ "server": true, "mail_access": true });
+    token.ok("PUT", &format!("/accounts/{ANN}/role"), &whole);
+    let made =
+        token.ok("POST", &format!("/accounts/{ANN}/tokens"), &json!({ "name": "Tool", "mail_access": true }));
+    let folder = tempfile::tempdir().expect("a folder");
+    let file = folder.path().join("server.toml");
+    // Returns whether the command names the guard.
+    let is_refused = |domain: &str, account: &str, options: &[&str]| {
+        let text = format!("[domains.\"{DOMAIN}\"]\n{domain}\n[accounts.\"{ANN}\"]\n{account}\n");
+        std::fs::write(&file, text).expect("written");
+        let mut command = server.command(&["apply", "--force", "-f", file.to_str().expect("UTF-8")]);
+        command.args(options).env("STERNA_TOKEN", made["token"].as_str().expect("a token"));
+        let printed = run(&mut command);
+        assert!(printed.stdout.contains("change"), "{}", printed.all());
+        printed.stderr.contains("the last administrator")
+    };
+    let role = "role = { server = true, mail_access = true }";
+    let suspended = format!("{role}\nenabled = false");
+    assert!(!is_refused("", role, &["--dry-run"]));
+    assert!(is_refused("", &suspended, &["--dry-run"]));
+    assert!(is_refused("", "", &["--dry-run"]));
+    assert!(is_refused("enabled = false", role, &["--dry-run"]));
+    assert!(is_refused("", &suspended, &[]));
+    token.ok("PUT", &format!("/accounts/{EVE}/role"), &whole);
+    assert!(!is_refused("", &suspended, &["--dry-run"]));
 }
 
 #[test]

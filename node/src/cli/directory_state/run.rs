@@ -139,8 +139,9 @@ impl ApiCommands {
             _ => self.record_partial_run(Run { last: &before, ..run }).await,
         };
         self.print_result(applied, &drift, dry_run)?;
-        if !dry_run {
-            self.warn_of_missing_in(&steps, &target).await?;
+        match dry_run {
+            true => self.warn_of_own_lockout(&steps).await?,
+            false => self.warn_of_missing_in(&steps, &target).await?,
         }
         if kept > 0 {
             self.output.warn(format!(
