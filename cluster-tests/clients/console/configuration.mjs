@@ -67,6 +67,7 @@ await withBrowser(async (page) => {
   await dialog.getByText('smtp.recipients: Default → 250').waitFor();
   await confirm('Roll back');
   assert.deepEqual([await stored('smtp.recipients'), await stored('outbound.route')], [250, null]);
+  await page.locator('tbody tr').first().getByText('Rollback to revision 1').waitFor();
 
   await api('PUT', `/accounts/${carol}/role`, { limited: { roles: ['auditor'], server: true } });
   await logIn(page, carol);

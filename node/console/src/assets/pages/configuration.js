@@ -148,6 +148,13 @@ function changeLines(changes) {
   return changes.map((one) => h('p', {}, code(`${one.key}: ${line(one)}`)));
 }
 
+/** @param {Schema<'ConfigRevisionView'>} one */
+function revisionMark({ unreadable, rollback_to: revision, merged }) {
+  if (unreadable) return badge(t('Unreadable'), 'bad');
+  if (typeof revision === 'number') return badge(t('Rollback to revision {revision}', { revision }));
+  return merged ? badge(t('Merged from the former primary region')) : '';
+}
+
 /**
  * @param {Config} config
  * @param {boolean} mayChange
@@ -171,9 +178,9 @@ function history({ revision: newest }, mayChange) {
     load: (_, query) => call('GET /config/history', { query }),
     columns: [
       { title: t('Revision'), value: (one) => one.revision },
-      { title: t('Changes'), cell: (one) => changeLines(one.changes) },
+      { title: t('Changes'), cell: (one) => [revisionMark(one), ...changeLines(one.changes)] },
       { title: t('Changed by'), cell: (one) => h('span', { class: 'break' }, one.author === 'admin token' ? t('Admin token') : one.author) },
-      { title: t('Time'), cell: (one) => time(one.at), kind: 'muted when' },
+      { title: t('Time'), cell: (one) => (one.unreadable ? '' : time(one.at)), kind: 'muted when' },
       mayChange && { title: '', cell: action, kind: 'actions' },
     ],
     empty: t('No revision is stored yet.'),
