@@ -56,12 +56,15 @@ await withBrowser(async (page) => {
   await dialog.locator('.error').waitFor();
   await assert.rejects(stored('new.test'), { status: 404 });
   // Neither a question that is cancelled nor an address that the server refuses leaves anything behind.
-  await dialog.getByLabel('First administrator').fill('the boss');
+  await dialog.getByLabel('First administrator').fill('boss');
   await page.evaluate(() => { globalThis.confirmsByHand = true; });
   await press('Create', dialog);
   await press('Cancel', page.locator('dialog[data-confirms]'));
-  await dialog.getByText('Nothing is changed').waitFor();
+  await dialog.locator('.message.bad').waitFor();
+  await assert.rejects(api('GET', '/accounts/boss@new.test'), { status: 404 }, 'an account without its role is left');
   await assert.rejects(stored('new.test'), { status: 404 });
+  await dialog.getByText('Nothing is changed').waitFor();
+  await dialog.getByLabel('First administrator').fill('the boss');
   await page.evaluate(() => { globalThis.confirmsByHand = false; });
   await press('Create', dialog);
   await dialog.locator('.error', { hasText: 'is not an address' }).waitFor();
