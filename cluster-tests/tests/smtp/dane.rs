@@ -32,14 +32,9 @@ fn mail_goes_only_to_hosts_with_matching_certificate() {
          bad.test. 60 MX 10 mx.bad.test.\nmx.bad.test. 60 A 127.0.0.1\n\
          _{port}._tcp.mx.bad.test. 60 TLSA 3 0 1 {wrong}\n"
     ));
-    let options = Options {
-        name_server: Some(names.address()),
-        outbound_port: Some(port),
-        // The section [outbound] comes last in the configuration, so this line becomes part of that section.
-        settings: "dane = true\n".to_owned(),
-        ..Options::default()
-    };
-    let server = TestServer::start_with(&["ann"], &options);
+    let options =
+        Options { name_server: Some(names.address()), outbound_port: Some(port), ..Options::default() };
+    let mut server = TestServer::start_with(&["ann"], &options);
     for domain in ["bad.test", "good.test"] {
         let text = format!("Subject: to {domain}\r\n\r\nHello.\r\n");
         mail::submit(&server, "ann", &[&format!("friend@{domain}")], &text);
@@ -55,6 +50,10 @@ fn mail_goes_only_to_hosts_with_matching_certificate() {
         shown.contains("TLS handshake failed").then_some(shown)
     });
     assert!(waiting.contains("friend@bad.test") && sink.messages().len() == 1, "{waiting}");
+
+    server.restart_with("[outbound]\n", "[outbound]\ndane = false\n");
+    mail::submit(&server, "ann", &["friend@bad.test"], "Subject: without DANE\r\n\r\nHello.\r\n");
+    wait_for("the delivery", || sink.messages().iter().any(|one| one.contains("without DANE")).then_some(()));
 }
 
 /// Makes a certificate with `openssl`, followed by that of the authority in `folder`. It is of X.509 version 1 if it

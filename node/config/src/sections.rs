@@ -414,8 +414,8 @@ pub struct OutboundSection {
     pub loopback: bool,
     /// Whether to follow the TLS policies that other domains publish (MTA-STS).
     pub mta_sts: bool,
-    /// Whether to verify mail hosts by their TLSA records (DANE).
-    pub dane: bool,
+    /// Whether to verify mail hosts by their TLSA records (DANE). By default, only with name servers on this machine.
+    pub dane: Option<bool>,
     /// Maximum concurrent deliveries.
     ///
     /// Past the limit: deliveries wait.
@@ -440,7 +440,7 @@ impl Default for OutboundSection {
             public_addresses: Vec::new(),
             loopback: false,
             mta_sts: true,
-            dane: false,
+            dane: None,
             connections: defaults.connections,
             connections_per_destination: defaults.connections_per_destination,
             route: Vec::new(),

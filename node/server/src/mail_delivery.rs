@@ -37,8 +37,11 @@ fn outbound(
     let mut settings = config.outbound.outbound_config(&config.host_name());
     settings.stopped_because = config.is_trial.then_some("a trial copy sends no mail");
     let outbound = Outbound::new(resolver.clone(), settings)?.sharing(limited.clone());
-    if config.outbound.dane {
-        outbound.follow_tlsa_records(resolver.clone());
+    let is_dane_requested = config.outbound.dane == Some(true);
+    if config.outbound.dane != Some(false) {
+        outbound.follow_tlsa_records(resolver.clone(), is_dane_requested);
+    }
+    if is_dane_requested {
         let outbound = outbound.clone();
         // Checks now whether DANE can be used, so that a warning is logged before the first message is sent.
         drain.spawn(async move {

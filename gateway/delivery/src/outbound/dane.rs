@@ -13,7 +13,7 @@ use sterna_gateway_net::dns::{LookupError, Resolver, RouteError, ValidatedAnswer
 use sterna_gateway_smtp::codec::MailDomain;
 use sterna_storage_types::DomainName;
 use tokio::sync::Mutex;
-use tokio::time::Instant;
+use tokio::time::{Instant, timeout};
 
 use super::dane_verifier::{DaneVerifier, is_usable};
 use super::route::{Destination, MailRoute, RouteHost};
@@ -23,6 +23,8 @@ use super::route_rules::{RouteRule, TlsRequirement};
 /// If the name servers do not validate DNSSEC, DANE stays off for this time before the name servers are
 /// probed again.
 const DANE_PROBE_INTERVAL: Duration = Duration::from_secs(10 * 60);
+/// Timeout of that probe if the operator has not asked for DANE. Deliveries wait for the probe.
+const DANE_PROBE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Rules for individual hosts, by host name. Such a rule replaces the rule of the destination.
 pub(super) type HostRules = HashMap<String, Arc<RouteRule>>;
@@ -52,25 +54,39 @@ impl SignedHosts {
 /// Looks up the TLSA records of mail hosts.
 pub(super) struct DaneRoutes {
     resolver: Resolver,
+    /// Whether the operator has asked for DANE, and so trusts name servers on other machines too.
+    is_requested: bool,
     /// Whether the name servers validate DNSSEC, and when that was last checked.
     validation: Mutex<Option<(bool, Instant)>>,
 }
 
 impl DaneRoutes {
-    pub(super) fn new(resolver: Resolver) -> Self {
-        Self { resolver, validation: Mutex::default() }
+    pub(super) fn new(resolver: Resolver, is_requested: bool) -> Self {
+        Self { resolver, is_requested, validation: Mutex::default() }
     }
 
     /// Returns whether the name servers validate DNSSEC. If they do not, they are asked again after some
     /// time. A positive result is kept permanently, so that an attacker cannot switch the checks off later.
     pub(super) async fn is_active(&self) -> bool {
+        if !self.is_requested && !self.resolver.is_local().await {
+            return false;
+        }
         let mut known = self.validation.lock().await;
         match &*known {
             Some((true, _)) => return true,
             Some((false, asked)) if asked.elapsed() < DANE_PROBE_INTERVAL => return false,
             _ => {}
         }
-        let validates = match self.resolver.validates().await {
+        let validates = match self.is_requested {
+            true => self.probe_or_warn().await,
+            false => matches!(timeout(DANE_PROBE_TIMEOUT, self.resolver.validates()).await, Ok(Ok(true))),
+        };
+        *known = Some((validates, Instant::now()));
+        validates
+    }
+
+    async fn probe_or_warn(&self) -> bool {
+        match self.resolver.validates().await {
             Ok(true) => true,
             Ok(false) => {
                 // Meaning: mail is sent without DANE.
@@ -84,9 +100,7 @@ impl DaneRoutes {
                 tracing::warn!(%error, "outbound.dane has no effect: cannot find out whether the name servers validate DNSSEC");
                 false
             }
-        };
-        *known = Some((validates, Instant::now()));
-        validates
+        }
     }
 
     /// Returns the rules for the hosts with TLSA records. Removes a host from the route if its TLSA lookup

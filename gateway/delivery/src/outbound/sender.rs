@@ -120,9 +120,9 @@ impl Outbound {
     }
 
     /// Verifies mail hosts by their TLSA records from now on, if the name servers of `resolver` validate
-    /// DNSSEC.
-    pub fn follow_tlsa_records(&self, resolver: Resolver) {
-        self.inner.dane.get_or_init(|| DaneRoutes::new(resolver));
+    /// DNSSEC. Unless the operator has requested DANE, they must also be on this machine.
+    pub fn follow_tlsa_records(&self, resolver: Resolver, is_requested: bool) {
+        self.inner.dane.get_or_init(|| DaneRoutes::new(resolver, is_requested));
     }
 
     /// Returns whether TLSA records are followed. Logs a warning if DANE is enabled but the name servers do

@@ -69,6 +69,11 @@ impl Resolver {
     pub async fn validates(&self) -> Result<bool, LookupError> {
         Ok(self.validated_now(".", RecordType::SOA).await?.is_secure)
     }
+
+    /// Returns whether all name servers are on this machine, so that nobody can change their AD flag on the way.
+    pub async fn is_local(&self) -> bool {
+        self.servers.addresses().await.iter().all(|server| server.ip().to_canonical().is_loopback())
+    }
 }
 
 fn query_name(name: &str) -> Option<Name> {

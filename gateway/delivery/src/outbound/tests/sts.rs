@@ -114,7 +114,7 @@ async fn enforced_policy_applies_despite_unusable_tlsa_records() {
     let text = "version: STSv1\nmode: enforce\nmx: forged.test\nmax_age: 86400\n";
     cache.store(&domain, "1", text, Duration::from_secs(86_400)).await.expect("stored");
     outbound.follow_policies(StsPolicies::new(resolver(&zone), cache, trusting, 1));
-    outbound.follow_tlsa_records(resolver_with_unusable_tlsa().await);
+    outbound.follow_tlsa_records(resolver_with_unusable_tlsa().await, true);
     let untrusted = || Answers { tls: Some(Some(foreign.clone())), ..Answers::default() };
     server(at(2, port), untrusted()).await;
     let forged = server(at(3, port), untrusted()).await;
