@@ -143,6 +143,13 @@ fn certificate_is_renewed_and_survives_restart() {
     };
     let first = certificate(wait_for_certificate(&server, HOST_NAME, &root));
     wait_for("the renewal", || (current(&server) != first).then_some(()));
+    let public_key = |encoded: String| {
+        let file = folder.path().join("certificate.pem");
+        std::fs::write(&file, format!("-----BEGIN CERTIFICATE-----{encoded}-----END CERTIFICATE-----\n"))
+            .expect("a writable folder");
+        run(Command::new("openssl").args(["x509", "-noout", "-pubkey", "-in"]).arg(file)).succeeded().stdout
+    };
+    assert_eq!(public_key(current(&server)), public_key(first.clone()));
 
     // With the authority stopped, the restarted server can only use the stored certificate.
     drop(pebble);

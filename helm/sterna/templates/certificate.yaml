@@ -16,5 +16,6 @@ spec:
   secretName: {{ include "sterna.tlsSecret" . }}
   dnsNames: {{ toJson $names }}
   issuerRef: {kind: {{ .Values.tls.certManager.kind }}, name: {{ .Values.tls.certManager.issuer }}}
-  privateKey: {rotationPolicy: Always}
+  # A new key would no longer match a TLSA record.
+  privateKey: {rotationPolicy: Never}
 {{- end }}

@@ -24,6 +24,8 @@ pub struct AcmeSection {
     /// Whether the domains' names for autoconfig, autodiscover and MTA-STS, and `public.host_name`, get certificates
     /// once DNS leads them here.
     pub automatic_names: bool,
+    /// Whether a renewed certificate has the key of its predecessor.
+    pub keep_key: bool,
     /// How the authority checks that the names belong to this server.
     pub challenge: ChallengeKind,
     /// URL of the authority's directory (RFC 8555 §7.1.1).
@@ -95,6 +97,7 @@ impl Default for AcmeSection {
             contact: None,
             names: Vec::new(),
             automatic_names: true,
+            keep_key: true,
             challenge: ChallengeKind::Http,
             directory: "https://acme-v02.api.letsencrypt.org/directory".into(),
             authority: None,

@@ -10,6 +10,8 @@ use sterna_gateway_net::presented_for;
 use sterna_node_config::Config;
 use sterna_storage_types::DomainName;
 
+use crate::issued::valid_until;
+
 const ADDRESS_NOTE: &str = "needed once for the server, unless a load balancer has this name";
 const PTR_NOTE: &str = "set by the provider of the address; the name must resolve back to the address";
 const CAA_NOTE: &str =
@@ -33,9 +35,10 @@ pub struct HostRecord {
 #[derive(Debug, Clone, Default)]
 pub struct HostRecords {
     fixed: Vec<HostRecord>,
-    /// Host names that get a TLSA record. With ACME the list is empty: each renewal creates a new key, which
-    /// a published record would no longer match.
+    /// Host names that get a TLSA record. The list is empty if each renewal creates a new key.
     tlsa_hosts: Vec<DomainName>,
+    /// Whether a self-signed certificate is about to be replaced, so that its key must not be published.
+    has_acme: bool,
 }
 
 impl HostRecords {
@@ -67,12 +70,18 @@ impl HostRecords {
                 add(host, "CAA", format!("0 issue \"{issuer}\""), CAA_NOTE);
             }
         }
-        Self { fixed, tlsa_hosts: if config.acme.enabled { Vec::new() } else { hosts } }
+        let has_acme = config.acme.enabled;
+        Self {
+            fixed,
+            tlsa_hosts: if has_acme && !config.acme.keep_key { Vec::new() } else { hosts },
+            has_acme,
+        }
     }
 
     /// Returns the records. `loaded` are the certificates in use, the default one first.
     pub fn with_certificates(&self, loaded: &[Arc<CertifiedKey>]) -> Vec<HostRecord> {
-        let keys = self.tlsa_hosts.iter().filter_map(|host| {
+        let lasts = |host: &&DomainName| !self.has_acme || valid_until(loaded, host.as_str()).is_some();
+        let keys = self.tlsa_hosts.iter().filter(lasts).filter_map(|host| {
             let key = presented_for(loaded, Some(host.as_str()))?;
             let value = tlsa_of_key(key.cert.first()?)?;
             Some(HostRecord { name: format!("_25._tcp.{host}"), kind: "TLSA", value, note: TLSA_NOTE })
@@ -121,7 +130,7 @@ mod tests {
         let networks = ["192.0.2.1", "192.0.2.7", "192.0.2.8/31"];
         config.outbound.public_addresses = networks.map(|one| one.parse().expect("a network")).into();
         config.acme.enabled = true;
-        let HostRecords { fixed, tlsa_hosts } = HostRecords::of(&config);
+        let HostRecords { fixed, tlsa_hosts, .. } = HostRecords::of(&config);
         let lines: Vec<_> =
             fixed.iter().map(|one| format!("{} {} {}", one.name, one.kind, one.value)).collect();
         let long = format!("1.{}8.b.d.0.1.0.0.2.ip6.arpa PTR mx.a.example.", "0.".repeat(23));
@@ -134,7 +143,9 @@ mod tests {
             "mx.a.example CAA 0 issue \"letsencrypt.org\"",
         ];
         assert_eq!(lines, expected);
-        assert!(tlsa_hosts.is_empty());
+        assert_eq!(tlsa_hosts.len(), 1);
+        config.acme.keep_key = false;
+        assert!(HostRecords::of(&config).tlsa_hosts.is_empty());
         config.acme.directory = "https://api.letsencrypt.org.example/directory".into();
         assert!(HostRecords::of(&config).fixed.iter().all(|one| one.kind != "CAA"));
     }

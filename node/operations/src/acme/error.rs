@@ -74,6 +74,11 @@ impl OrderError {
         problem.r#type.as_deref()?.strip_prefix(KNOWN_TYPES)
     }
 
+    /// Returns whether the authority may have refused the certificate's key, as it does with a compromised one.
+    pub(super) fn is_refused_key(&self) -> bool {
+        matches!(self.kind(), Some("badCSR" | "badPublicKey"))
+    }
+
     /// Returns whether the error means that the stored ACME account is unknown to the authority.
     pub(super) fn is_unknown_account(&self) -> bool {
         self.kind() == Some("accountDoesNotExist")

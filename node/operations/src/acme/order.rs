@@ -9,6 +9,7 @@ use instant_acme::{
     Account, AuthorizationStatus, CertificateIdentifier, ExternalAccountKey, Identifier, NewAccount,
     NewOrder, Order, OrderStatus, RetryPolicy,
 };
+use rcgen::{CertificateParams, DistinguishedName, KeyPair};
 use sterna_node_config::AcmeSection;
 use sterna_storage_auxiliary::certificates::{CertificateStore, IssuedCertificate};
 use sterna_storage_types::Secret;
@@ -33,7 +34,7 @@ pub(super) struct Orders<'a> {
 }
 
 impl Orders<'_> {
-    /// Gets a certificate for these names, with a new key. `replaced` is its predecessor.
+    /// Gets a certificate for these names. `replaced` is its predecessor.
     pub(super) async fn obtain(
         &self,
         names: &[String],
@@ -50,11 +51,39 @@ impl Orders<'_> {
         let validated = self.validate(&mut order, &mut published).await;
         published.withdraw().await;
         validated?;
-        let key = order.finalize().await?;
+        let key = Box::pin(self.finalize(&mut order, names)).await?;
         let chain = order.poll_certificate(&POLLING).await?;
         let validity = schedule::validity(&chain).map_err(OrderError::Connection)?;
         let key = Secret::new(key.into_bytes());
         Ok(IssuedCertificate { names: names.to_vec(), chain, key, expires: validity.until })
+    }
+
+    /// Requests the certificate, and returns its key as PEM.
+    async fn finalize(&self, order: &mut Order, names: &[String]) -> Result<String, OrderError> {
+        if let Some(key) = self.kept_key(names).await? {
+            let request = signing_request(names, &key).map_err(OrderError::Local)?;
+            match order.finalize_csr(&request).await.map_err(OrderError::from) {
+                Ok(()) => return Ok(key.serialize_pem()),
+                // The order stays ready (RFC 8555 §7.4).
+                Err(error) if error.is_refused_key() => {
+                    // Remedy: if the host has a TLSA record, publish the one that `sterna doctor` names.
+                    tracing::warn!(?names, %error, "the authority refuses the former key, using a new one");
+                }
+                Err(error) => return Err(error),
+            }
+        }
+        Ok(order.finalize().await?)
+    }
+
+    /// Returns the key of the certificate with these names, or else of the latest one that has the first of them.
+    async fn kept_key(&self, names: &[String]) -> Result<Option<KeyPair>, OrderError> {
+        if !self.settings.keep_key {
+            return Ok(None);
+        }
+        let (stored, _) = self.store.certificates().await?;
+        let former = stored.iter().filter(|one| names.first().is_some_and(|name| one.names.contains(name)));
+        let former = former.max_by_key(|one| (one.names == names, one.expires));
+        Ok(former.and_then(|one| KeyPair::from_pem(std::str::from_utf8(one.key.expose()).ok()?).ok()))
     }
 
     async fn place(
@@ -153,6 +182,13 @@ impl Orders<'_> {
             Err(error) => Err(failed_validation(order).await.unwrap_or(error.into())),
         }
     }
+}
+
+/// Returns a certificate signing request in DER.
+fn signing_request(names: &[String], key: &KeyPair) -> anyhow::Result<Vec<u8>> {
+    let mut params = CertificateParams::new(names)?;
+    params.distinguished_name = DistinguishedName::new();
+    Ok(params.serialize_request(key)?.der().to_vec())
 }
 
 /// Asks the authority which name it could not validate, and why.
