@@ -24,6 +24,7 @@ mod manual_setup;
 mod migrate;
 mod monitoring;
 mod openapi;
+mod public_https;
 mod quarantine;
 mod quarantine_digest;
 mod quotas;

@@ -14,6 +14,7 @@ pub mod folder_access;
 pub mod forwardings;
 pub mod guarded_client;
 pub mod host_records;
+pub mod hsts;
 pub mod issued;
 pub mod log_views;
 mod published;

@@ -11,7 +11,7 @@ use sterna_node_api::token_tls;
 use sterna_node_cluster::mail_hosts::MailHostSource;
 use sterna_node_config::Config;
 use sterna_node_operations::tls_policy::PolicySource;
-use sterna_node_operations::{acme, client_setup, tls_policy};
+use sterna_node_operations::{acme, client_setup, hsts, tls_policy};
 
 use crate::api_state::admin_token;
 use crate::client_admission::ClientAdmission;
@@ -71,7 +71,7 @@ pub(super) fn bind_public(
         secure_routes = secure_routes.merge(http::scim_routes(state));
     }
     for (name, addresses, mode, routes) in [
-        ("https", &public.https, tls, secure_routes),
+        ("https", &public.https, tls, hsts::add_to(secure_routes, config, context.tls.clone())),
         ("public http", &public.http, TlsMode::Plain, plain_routes),
     ] {
         let options = ListenerOptions {
