@@ -232,7 +232,6 @@ fn names_of_domains_are_ordered_once_in_dns() {
     let name_server = Some(names.address());
     let options = Options { settings, name_server, without_certificate: true, ..Options::default() };
     let server = TestServer::start_with(&[], &options);
-    server.cli(&["domain", "set", DOMAIN, "--mta-sts", "testing"]);
     server.cli(&["domain", "add-name", "second.test", DOMAIN]);
     let root = pebble.root();
     for name in [HOST_NAME, early.as_str(), of_alias] {

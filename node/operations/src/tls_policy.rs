@@ -8,7 +8,7 @@ use axum::http::{HeaderMap, StatusCode};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use sterna_node_cluster::mail_hosts::{MailHostSource, MailHosts};
-use sterna_storage_directory::{Directory, StsMode};
+use sterna_storage_directory::{Directory, Domain, StsMode};
 use sterna_storage_types::{DomainName, OperationId};
 
 use crate::client_setup::requested_host;
@@ -32,7 +32,7 @@ async fn policy(State(source): State<PolicySource>, headers: HeaderMap) -> Respo
     let name = host.and_then(|host| host.as_str().strip_prefix("mta-sts.")?.parse::<DomainName>().ok());
     let Some(name) = name else { return StatusCode::NOT_FOUND.into_response() };
     let mode = match source.directory.domain(&name).await {
-        Ok(domain) => domain.and_then(|domain| domain.mta_sts),
+        Ok(domain) => domain.and_then(|domain| mode_of(&domain)),
         Err(error) => {
             // Meaning: the HTTP request for the policy of one of your domains gets `503`.
             // Remedy: see the lines on storage.
@@ -50,6 +50,11 @@ async fn policy(State(source): State<PolicySource>, headers: HeaderMap) -> Respo
             StatusCode::SERVICE_UNAVAILABLE.into_response()
         }
     }
+}
+
+/// Returns the mode of a domain's policy. The default is `testing`, which holds no mail back (RFC 8461 §5).
+pub fn mode_of(domain: &Domain) -> Option<StsMode> {
+    domain.mta_sts.or((domain.enabled && domain.relay.is_none()).then_some(StsMode::Testing))
 }
 
 /// Returns the text of the policy. Other servers cache it for a day in mode `testing`, and for two weeks in

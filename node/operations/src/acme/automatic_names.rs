@@ -13,10 +13,8 @@ use tokio::sync::Notify;
 ///
 /// Past the limit: further names get no certificate unless `[acme]` lists them. The doctor warns.
 pub(super) const ACME_AUTOMATIC_NAMES: usize = 300;
-/// First label of the name at which a domain serves its MTA-STS policy.
-pub(super) const POLICY_LABEL: &str = "mta-sts";
 /// First labels of the names at which a domain serves pages.
-pub(super) const PAGE_LABELS: [&str; 3] = ["autoconfig", "autodiscover", POLICY_LABEL];
+pub(super) const PAGE_LABELS: [&str; 3] = ["autoconfig", "autodiscover", "mta-sts"];
 
 /// Returns whether the name is one at which a domain serves pages.
 pub(super) fn is_page(name: &str) -> bool {

@@ -16,7 +16,7 @@ use sterna_storage_types::{DomainName, Error, Result, Timestamp, boxed};
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
-use super::automatic_names::{ACME_AUTOMATIC_NAMES, NameTask, NameTasks, PAGE_LABELS, POLICY_LABEL, is_page};
+use super::automatic_names::{ACME_AUTOMATIC_NAMES, NameTask, NameTasks, PAGE_LABELS, is_page};
 use super::renewal::{ACME_STORE_RETRY, CERTIFICATES_INTERVAL};
 use super::renewal_info::RenewalInfo;
 use super::schedule;
@@ -188,10 +188,10 @@ impl NameSearch {
         if self.certificates.automatic.client_host.as_deref() == Some(name) {
             return Ok(true);
         }
-        let Some((label, parent)) = name.split_once('.') else { return Ok(false) };
+        let Some((_, parent)) = name.split_once('.') else { return Ok(false) };
         let Ok(parent) = parent.parse::<DomainName>() else { return Ok(false) };
         let Some(domain) = self.directory.domain(&parent).await? else { return Ok(false) };
-        Ok(domain.enabled && domain.relay.is_none() && (label != POLICY_LABEL || domain.mta_sts.is_some()))
+        Ok(domain.enabled && domain.relay.is_none())
     }
 
     /// Returns whether a certificate from a file, or a wildcard, has the name.

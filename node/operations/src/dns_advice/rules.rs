@@ -174,6 +174,10 @@ async fn pointer(survey: &Survey<'_>, record: &DnsRecord) -> Decided {
     if survey.is_moving() && (survey.situation.relays || is_policy) {
         return Ok(held(Vec::new()));
     }
+    if is_policy && !record.required && has_foreign_policy(survey).await? {
+        return Ok(Decision::new(Hold, Vec::new())
+            .with_text(text!("the MTA-STS records are left out: another server has the domain's policy")));
+    }
     let resolver = survey.resolver;
     let (published, own) = match (record.kind.as_str(), &record.target) {
         ("SRV", Some(target)) => (shown(resolver.service_hosts(&record.name).await?), vec![target.clone()]),
@@ -200,6 +204,22 @@ async fn pointer(survey: &Survey<'_>, record: &DnsRecord) -> Decided {
             name = record.name
         ))
     })
+}
+
+/// Returns whether the domain announces an MTA-STS policy that this server does not serve. It may be stricter.
+async fn has_foreign_policy(survey: &Survey<'_>) -> Result<bool, LookupError> {
+    let domain = survey.situation.domain;
+    let announced = texts(survey.resolver, &format!("_mta-sts.{domain}"), "v=stsv1").await?;
+    if announced.iter().all(|text| survey.needed.iter().any(|own| own.value == *text)) {
+        return Ok(false);
+    }
+    let found = address_texts(survey, &format!("mta-sts.{domain}")).await?;
+    for host in &survey.hosts {
+        if address_texts(survey, host).await?.iter().any(|own| found.contains(own)) {
+            return Ok(false);
+        }
+    }
+    Ok(true)
 }
 
 async fn address_texts(survey: &Survey<'_>, host: &str) -> Records<String> {

@@ -245,12 +245,18 @@ async fn check_text(resolver: &Resolver, domain: &str, wanted: &DnsRecord, activ
     if state == State::Ok { finding } else { finding.with_cure(publish(wanted)) }
 }
 
+/// Returns the state of a finding about a missing record.
+fn severity(wanted: &DnsRecord) -> State {
+    if wanted.required { State::Problem } else { State::Optional }
+}
+
 fn judge_announcement(wanted: &DnsRecord, found: &[Vec<u8>]) -> (State, Text) {
     match found.iter().any(|text| text == wanted.value.as_bytes()) {
         true => (State::Ok, text!("the policy is announced")),
-        false => {
-            (State::Problem, text!("the record is missing or has an old id: senders do not fetch the policy"))
-        }
+        false => (
+            severity(wanted),
+            text!("the record is missing or has an old id: senders do not fetch the policy"),
+        ),
     }
 }
 
@@ -286,16 +292,17 @@ async fn check_optional(resolver: &Resolver, domain: &str, wanted: &DnsRecord) -
             },
         ),
     };
+    let is_policy = label.english == "mta-sts";
     match found {
         Ok((true, _)) => Finding::new(domain, &label, State::Ok, Text::verbatim(target)),
-        Ok((false, places)) if !places.is_empty() => {
+        Ok((false, places)) if !places.is_empty() && (wanted.required || !is_policy) => {
             let text =
                 text!("leads to another server, not {target}: mail programs get wrong settings", target);
             Finding::new(domain, &label, State::Problem, text).with_values(places).with_cure(publish(wanted))
         }
-        Ok(_) if wanted.required => {
+        Ok(_) if is_policy => {
             let text = text!("missing: other servers cannot read the MTA-STS policy");
-            Finding::new(domain, &label, State::Problem, text).with_cure(publish(wanted))
+            Finding::new(domain, &label, severity(wanted), text).with_cure(publish(wanted))
         }
         Ok(_) => {
             let text = text!("missing: some mail programs do not find their settings");

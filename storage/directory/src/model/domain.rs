@@ -40,7 +40,7 @@ const LISTED_CHOICES: &[(&str, &str)] = &[
 const STS_CHOICES: &[(&str, &str)] = &[
     (
         "off",
-        "No policy. First set \"testing\" and wait two weeks: other servers may follow the old policy that long",
+        "The default: like \"testing\", but its DNS records are optional. After \"enforce\", keep them for two weeks",
     ),
     ("testing", "Other servers report TLS failures, but still send the mail"),
     ("enforce", "Other servers send mail only by TLS"),
@@ -157,7 +157,7 @@ macro_rules! domain_settings {
     ]
     // tls
     [
-        /// Mode of its MTA-STS policy: `testing` or `enforce`; `null` without a policy.
+        /// Mode of its MTA-STS policy: `testing` or `enforce`; `null` is like `testing`, with optional DNS records.
         #[change(
             /// Mode of its MTA-STS policy.
         )]

@@ -12,7 +12,7 @@ use sterna_node_cluster::mail_hosts::MailHosts;
 use sterna_node_config::mail_servers::CalendarServer;
 use sterna_node_operations::dns_advice::{Senders, Situation, address_term, advise, sending_networks};
 use sterna_node_operations::host_records::HostRecords;
-use sterna_node_operations::tls_policy;
+use sterna_node_operations::{issued, tls_policy};
 use sterna_storage_directory::Domain;
 use sterna_storage_types::DomainName;
 
@@ -143,10 +143,18 @@ async fn needed(
     if let Some(server) = &state.public.client_setup.servers.calendars {
         records.extend(calendars(name, server));
     }
-    if let Some(mode) = domain.mta_sts {
+    if let Some(mode) = tls_policy::mode_of(domain)
+        && (domain.mta_sts.is_some() || can_serve_policy(state, name, &hosts))
+    {
+        let required = domain.mta_sts.is_some();
         let text = tls_policy::announcement(&tls_policy::text(mode, &hosts));
-        records.push(record(format!("_mta-sts.{name}"), "TXT", text));
-        records.push(record(format!("mta-sts.{name}"), "CNAME", format!("{}.", hosts.primary[0])));
+        records.push(DnsRecord::new(format!("_mta-sts.{name}"), "TXT", text, required));
+        records.push(DnsRecord::new(
+            format!("mta-sts.{name}"),
+            "CNAME",
+            format!("{}.", hosts.primary[0]),
+            required,
+        ));
     }
     // Delivery reports have no envelope sender, so the receiver checks SPF for this server's host name
     // (RFC 7208 §2.4). The host name therefore needs an SPF record. If the host name is itself a domain of
@@ -155,6 +163,19 @@ async fn needed(
         records.push(record(state.public.host_name.to_string(), "TXT", spf("a", &addresses)));
     }
     Ok(records)
+}
+
+/// Returns whether a mail host has a certificate, and senders can fetch the MTA-STS policy of `name` once DNS leads
+/// them here (RFC 8461 §3.3).
+fn can_serve_policy(state: &ApiState, name: &DomainName, hosts: &MailHosts) -> bool {
+    let config = state.config.current();
+    let loaded = state.public.client_setup.tls.as_ref().map(ServerTls::loaded).unwrap_or_default();
+    let has_certificate = |host: &str| issued::valid_until(&loaded, host).is_some();
+    state.public.has_client_setup
+        && config.public.https_port() == 443
+        && hosts.primary.iter().any(|host| has_certificate(host.as_str()))
+        && ((config.acme.enabled && config.acme.automatic_names)
+            || has_certificate(&format!("mta-sts.{name}")))
 }
 
 /// Returns the records for `name`, which is either the domain's own name or one of the domain's aliases.
@@ -221,8 +242,7 @@ fn client_setup(name: &DomainName, host: &DomainName) -> [DnsRecord; 3] {
 
 fn record(name: String, kind: &str, value: String) -> DnsRecord {
     let required = match kind {
-        "SRV" => false,
-        "CNAME" => name.starts_with("mta-sts."),
+        "SRV" | "CNAME" => false,
         _ => !name.starts_with("_smtp._tls."),
     };
     DnsRecord::new(name, kind, value, required)

@@ -26,7 +26,7 @@ export async function generalSettings(domain, session) {
       { name: 'catch_all', label: t('Catch-all address'), input: { placeholder: t('none: it is refused') } },
       { name: 'contact', label: t('Mail to postmaster goes to') },
       { name: 'mta_sts', label: t('TLS from other servers (MTA-STS)'),
-        options: [['', t('No policy')], ['testing', t('Test')], ['enforce', t('Require')]] },
+        options: [['', t('Default')], ['testing', t('Test')], ['enforce', t('Require')]] },
     ]],
     [t('Accounts'), [
       { name: 'quota_octets', label: t('Quota'), hint: t('For all accounts together. Empty: no limit') },
