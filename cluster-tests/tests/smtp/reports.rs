@@ -1,5 +1,6 @@
 //! DMARC and TLS reports from other mail systems arrive by mail, and `sterna report` prints them as tables.
 
+use sterna_cluster_tests::admin_api::ApiCaller;
 use sterna_cluster_tests::dns::NameServer;
 use sterna_cluster_tests::server::{Options, TestServer, address};
 
@@ -86,4 +87,38 @@ fn report_with_same_id_replaces_no_other() {
     }
     let shown = server.cli(&["report", "dmarc"]).stdout;
     assert!(shown.contains("5000") && shown.contains("192.0.2.2"), "{shown}");
+}
+
+#[test]
+fn passing_reports_bring_advice_to_leave_none() {
+    let names = NameServer::start();
+    names.add_text("_dmarc.example.test", "v=DMARC1; p=none; rua=mailto:sterna-reports@example.test");
+    names.add_text("_dmarc.silent.test", "v=DMARC1; p=none");
+    let server =
+        TestServer::start_with(&[], &Options { name_server: Some(names.address()), ..Options::default() });
+    server.cli(&["domain", "add", "silent.test"]);
+    for (domain, count, result, is_advised) in [
+        ("silent.test", 500, "pass", false),
+        ("example.test", 99, "pass", false),
+        ("example.test", 101, "pass", true),
+        ("example.test", 3, "fail", false),
+    ] {
+        let report = format!(
+            "\r\n<feedback><report_metadata></report_metadata><policy_published><domain>{domain}</domain>\
+             </policy_published><record><row><source_ip>192.0.2.1</source_ip><count>{count}</count>\
+             <policy_evaluated><dkim>{result}</dkim></policy_evaluated></row></record></feedback>"
+        );
+        assert!(send(&server, "r@far.test", &address("sterna-reports"), &report).starts_with("250"));
+        let shown = server.cli(&["domain", "dns", "example.test"]).stdout;
+        assert_eq!(shown.contains("change p=none to p=quarantine"), is_advised, "{count}: {shown}");
+        assert!(shown.contains("\"v=DMARC1; p=none;"), "{shown}");
+        let findings = ApiCaller::token(&server).get("/domains/example.test/checks").to_string();
+        assert_eq!(findings.contains("200 of 200 reported"), is_advised, "{count}: {findings}");
+    }
+    assert!(
+        server
+            .cli(&["domain", "dns", "silent.test"])
+            .stdout
+            .contains("add rua=mailto:sterna-reports@silent.test")
+    );
 }

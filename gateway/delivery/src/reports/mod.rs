@@ -24,4 +24,4 @@ pub use parse::parse;
 pub use receive::{ReceiveError, receive};
 pub use records::{Content, DmarcReport, DmarcRow, Report, Subject, TlsFailure, TlsReport};
 pub use send::ReportSender;
-pub use summary::{DmarcSource, Selection, TlsResult, dmarc_sources, tls_results};
+pub use summary::{DmarcSource, DmarcTotal, Selection, TlsResult, dmarc_sources, dmarc_totals, tls_results};

@@ -8,7 +8,7 @@ use std::time::Duration;
 use sterna_gateway_checks::Disposition;
 use sterna_storage_auxiliary::reports::{ReportKind, ReportStore};
 use sterna_storage_kv::record::Record;
-use sterna_storage_types::{CompactSort, DomainId, Result};
+use sterna_storage_types::{CompactSort, DomainId, Result, boxed};
 
 use super::records::{DmarcReport, TlsReport};
 
@@ -82,7 +82,7 @@ pub async fn dmarc_sources(
     age: Duration,
 ) -> Result<Vec<DmarcSource>> {
     let mut sources: BTreeMap<IpAddr, DmarcSource> = BTreeMap::new();
-    for_each(store, ReportKind::Dmarc, &selection.domains, age, |report: DmarcReport| {
+    for_each(store, ReportKind::Dmarc, &selection.domains, age, |_, report: DmarcReport| {
         if report.is_foreign && !selection.has_foreign {
             return;
         }
@@ -106,6 +106,30 @@ pub async fn dmarc_sources(
     Ok(sources)
 }
 
+/// The reported messages of one domain.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct DmarcTotal {
+    /// Number of messages.
+    pub messages: u64,
+    /// Number of messages that failed DMARC.
+    pub failed: u64,
+}
+
+/// Adds up the DMARC reports not older than `age`, for each domain.
+#[boxed]
+pub async fn dmarc_totals(store: &ReportStore, age: Duration) -> Result<BTreeMap<DomainId, DmarcTotal>> {
+    let mut totals: BTreeMap<DomainId, DmarcTotal> = BTreeMap::new();
+    let add = |domain: DomainId, report: DmarcReport| {
+        let total = totals.entry(domain).or_default();
+        for row in report.rows.iter().filter(|_| !report.is_foreign) {
+            total.messages = total.messages.saturating_add(row.messages);
+            total.failed = total.failed.saturating_add(if row.dkim || row.spf { 0 } else { row.messages });
+        }
+    };
+    for_each(store, ReportKind::Dmarc, |_| true, age, add).await?;
+    Ok(totals)
+}
+
 /// Returns the results from all TLS reports not older than `age`. The most frequent results come first.
 pub async fn tls_results(
     store: &ReportStore,
@@ -113,7 +137,7 @@ pub async fn tls_results(
     age: Duration,
 ) -> Result<Vec<TlsResult>> {
     let mut results: BTreeMap<(String, String), (u64, BTreeSet<String>)> = BTreeMap::new();
-    for_each(store, ReportKind::Tls, &selection.domains, age, |report: TlsReport| {
+    for_each(store, ReportKind::Tls, &selection.domains, age, |_, report: TlsReport| {
         if report.is_foreign && !selection.has_foreign {
             return;
         }
@@ -149,13 +173,13 @@ async fn for_each<R: Record>(
     kind: ReportKind,
     selects: impl Fn(DomainId) -> bool,
     age: Duration,
-    mut add: impl FnMut(R),
+    mut add: impl FnMut(DomainId, R),
 ) -> Result<()> {
     let mut after = None;
     loop {
         let (reports, last) = store.read(kind, age, after).await?;
         for report in reports.iter().filter(|report| selects(report.domain)) {
-            add(R::decode(&report.content)?);
+            add(report.domain, R::decode(&report.content)?);
         }
         match last {
             Some(last) => after = Some(last),

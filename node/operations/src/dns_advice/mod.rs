@@ -3,8 +3,10 @@
 //! this advice.
 //!
 //! Reading order: `survey` finds the stage of the domain's move, `rules` decides about each kind of record, `spf`
-//! merges SPF records for the addresses that `senders` finds, and [`advise`] runs them.
+//! merges SPF records for the addresses that `senders` finds, and [`advise`] runs them. `enforcement` adds what the
+//! DMARC reports allow.
 
+mod enforcement;
 mod rules;
 mod run;
 mod senders;
@@ -13,6 +15,7 @@ mod survey;
 #[cfg(test)]
 mod tests;
 
+pub use enforcement::Enforcement;
 pub(crate) use rules::move_in_first;
 pub use run::advise;
 pub use senders::{Senders, sending_networks};

@@ -24,7 +24,7 @@ use super::order_states::OrderStates;
 use super::strict::check_tlsa;
 use super::tls_ports::{ClientPort, TlsClient};
 use super::web::WebClient;
-use crate::dns_advice::sending_networks;
+use crate::dns_advice::{Enforcement, sending_networks};
 
 /// The parts of the configuration that the checks need.
 #[derive(Clone)]
@@ -94,13 +94,18 @@ impl CheckSettings {
 pub struct Checker {
     resolver: Resolver,
     settings: CheckSettings,
+    enforcement: Enforcement,
 }
 
 #[boxed]
 impl Checker {
     /// Creates the checker, without sending any queries.
     pub fn new(settings: &CheckSettings) -> Result<Self, DnsError> {
-        Ok(Self { resolver: Resolver::new(&settings.dns)?, settings: settings.clone() })
+        Ok(Self {
+            resolver: Resolver::new(&settings.dns)?,
+            settings: settings.clone(),
+            enforcement: Enforcement::default(),
+        })
     }
 
     /// Returns the resolver, so that the DNS advice and the checks see the same answers.
@@ -108,10 +113,15 @@ impl Checker {
         &self.resolver
     }
 
+    /// Returns the advice on DMARC policies, so that a run reads the reports only once.
+    pub fn enforcement(&self) -> &Enforcement {
+        &self.enforcement
+    }
+
     /// Checks the server's machine: its certificates, disk, clock and sandbox, whether it can send mail, and
     /// the addresses from which it sends mail.
     pub async fn machine(&self) -> Vec<Finding> {
-        let Self { resolver, settings } = self;
+        let Self { resolver, settings, .. } = self;
         let (issuers, clock, outbound, listings) = tokio::join!(
             settings.orders.check(resolver),
             check_clock(settings.time_server),
@@ -144,7 +154,7 @@ impl Checker {
     /// must belong to the primary region. It is also checked as the host for mail programs, unless
     /// `public.host_name` is set. Also checks `public.calendar_host`.
     pub async fn hosts(&self, hosts: &[String]) -> Vec<Finding> {
-        let Self { resolver, settings } = self;
+        let Self { resolver, settings, .. } = self;
         let Some(first) = hosts.first() else { return Vec::new() };
         let tls = TlsClient::new(
             settings.host_name.as_str(),
@@ -185,7 +195,7 @@ impl Checker {
     }
 
     async fn host(&self, host: &str, tls: Option<&TlsClient>) -> Vec<Finding> {
-        let Self { resolver, settings } = self;
+        let Self { resolver, settings, .. } = self;
         let listings = async {
             let found = addresses(resolver, host).await.unwrap_or_default();
             check_listings(resolver, &settings.blocklists, host, &found).await

@@ -232,7 +232,14 @@ async fn check_text(resolver: &Resolver, domain: &str, wanted: &DnsRecord, activ
                 Err(error) => return unknown(domain, &check, &error),
             }
         }
-        "DMARC" => judge_dmarc(&found),
+        "DMARC" => match (judge_dmarc(&found), &wanted.advice) {
+            ((State::Ok, text), Some(advice))
+                if advice.action == AdviceAction::Keep && !advice.text.is_empty() =>
+            {
+                (State::Optional, text)
+            }
+            (judged, _) => judged,
+        },
         "MTA-STS" => judge_announcement(wanted, &found),
         "TLS reports" if found.iter().any(|text| is_version(text, b"v=TLSRPTv1")) => {
             (State::Ok, text!("other servers can send you reports"))

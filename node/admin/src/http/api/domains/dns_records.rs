@@ -53,6 +53,7 @@ pub(crate) async fn list(
     let checker = state.doctor.checker()?;
     let situation = Situation { stage, ..situation(&state, checker.resolver(), &domain, &name).await };
     let mut records = advise(checker.resolver(), situation, &records).await;
+    checker.enforcement().advise(&state.logs.reports, &domain, &mut records).await?;
     records.retain(|record| !record.is_held() || all == Some(true) || held == Some(true));
     Ok(Json(records))
 }

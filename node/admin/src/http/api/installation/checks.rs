@@ -115,7 +115,8 @@ async fn domain_findings(
 ) -> ApiResult<Vec<Finding>> {
     let domain = load_or_404(state, name).await?;
     let relay_to = domain.relay.as_ref().map(RelayTarget::from);
-    let records = dns_records::advised(state, checker.resolver(), &domain, name).await?;
+    let mut records = dns_records::advised(state, checker.resolver(), &domain, name).await?;
+    checker.enforcement().advise(&state.logs.reports, &domain, &mut records).await?;
     let mut findings = checker.domain(name.as_str(), &records, relay_to.as_ref()).await;
     if findings.iter().any(shows_pending_key) {
         state.directory.wake_dkim_tasks(&[domain.id]).await?;
