@@ -113,6 +113,51 @@ fn doctor_alerts_weeks_before_token_expires() {
 }
 
 #[test]
+fn administrators_get_lasting_problems_once_by_mail() {
+    let names = NameServer::start();
+    let options = Options { name_server: Some(names.address()), ..Options::default() };
+    let mut server = TestServer::start_with(&["root", "ann", "bob"], &options);
+    server.cli(&["domain", "add", "other.test"]);
+    server.cli(&["account", "role", &format!("root@{DOMAIN}"), "--whole-server"]);
+    server.cli(&["account", "role", &format!("ann@{DOMAIN}"), "--domains", DOMAIN]);
+    let after_runs = |server: &TestServer, runs: usize| {
+        for _ in 0..runs {
+            assert!(json(server, &["doctor", "--store"])["started"].is_i64());
+        }
+        mail::wait_for_empty_queue(server);
+        ["root", "ann", "bob"].map(|account| mail::count(server, account))
+    };
+    assert_eq!(after_runs(&server, 2), [0, 0, 0]);
+    assert_eq!(after_runs(&server, 1), [1, 1, 0]);
+    let all = mail::messages(&server, "root").remove(0);
+    let own = mail::messages(&server, "ann").remove(0);
+    for part in ["\nexample.test, MX: ", "\nexample.test, DMARC: "] {
+        assert!(all.contains(part) && own.contains(part), "{part}: {all}{own}");
+    }
+    for part in ["other.test", "\nmx.example.test, "] {
+        assert!(all.contains(part) && !own.contains(part), "{part}: {all}{own}");
+    }
+
+    server.kill();
+    server.run();
+    names.add_mx("other.test", 10, "elsewhere.test");
+    assert_eq!(after_runs(&server, 3), [1, 1, 0], "a changed problem is not new");
+    // The record comes and goes, and only its first return is reported.
+    for _ in 0..2 {
+        names.add_text("_dmarc.other.test", "v=DMARC1; p=reject");
+        assert_eq!(after_runs(&server, 1), [2, 1, 0]);
+        names.remove("_dmarc.other.test", "TXT");
+        assert_eq!(after_runs(&server, 2), [2, 1, 0]);
+    }
+    let end = mail::messages(&server, "root").remove(1);
+    assert!(
+        end.contains("have ended:") && end.contains("other.test, DMARC") && !end.contains(", MX"),
+        "{end}"
+    );
+    assert_eq!(after_runs(&server, 1), [3, 1, 0]);
+}
+
+#[test]
 fn one_node_runs_doctor_at_two_and_alerts() {
     require!(needs::faketime());
     let names = NameServer::start();

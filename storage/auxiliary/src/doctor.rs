@@ -90,6 +90,9 @@ pub struct StoredFinding {
     /// The texts in a form that can be translated, as JSON; empty if an earlier release has stored them.
     #[serde(skip)]
     pub phrases: String,
+    /// Whether the administrators have been sent this problem.
+    #[serde(skip)]
+    pub is_reported: bool,
 }
 
 /// The stored form of [`SubjectFindings`].
@@ -100,11 +103,18 @@ pub(crate) struct FindingsRecord {
     /// The `phrases` of each finding. They are a list of their own, because nested structs cannot change.
     #[serde(default)]
     phrases: Vec<String>,
+    /// The `is_reported` of each finding.
+    #[serde(default)]
+    reported: Vec<bool>,
 }
 
 impl From<FindingsRecord> for SubjectFindings {
-    fn from(FindingsRecord { subject, mut findings, phrases }: FindingsRecord) -> Self {
+    fn from(FindingsRecord { subject, mut findings, phrases, reported }: FindingsRecord) -> Self {
         findings.iter_mut().zip(phrases).for_each(|(finding, phrases)| finding.phrases = phrases);
+        findings
+            .iter_mut()
+            .zip(reported)
+            .for_each(|(finding, is_reported)| finding.is_reported = is_reported);
         Self { subject, findings }
     }
 }
@@ -195,7 +205,9 @@ impl DoctorStore {
     /// record would exceed `VALUE_OCTETS`, phrases and then findings are dropped from the end.
     pub async fn replace(&self, found: SubjectFindings, outdated: &[String]) -> Result<()> {
         let phrases = found.findings.iter().map(|finding| finding.phrases.clone()).collect();
-        let mut found = FindingsRecord { subject: found.subject, findings: found.findings, phrases };
+        let reported = found.findings.iter().map(|finding| finding.is_reported).collect();
+        let mut found =
+            FindingsRecord { subject: found.subject, findings: found.findings, phrases, reported };
         let mut value = found.encode();
         while value.len() > VALUE_OCTETS && (found.phrases.pop().is_some() || found.findings.pop().is_some())
         {
@@ -311,6 +323,7 @@ mod tests {
             runs: 1,
             is_confirmed: false,
             phrases: String::new(),
+            is_reported: false,
         };
         let found = SubjectFindings { subject: "a.example".into(), findings: (0..4).map(finding).collect() };
         store.replace(found, &[]).await.expect("stored");

@@ -37,7 +37,7 @@ const RESET_OFFER_DOMAINS: usize = 100;
 
 /// State of the handlers for recovery addresses and forgotten passwords.
 pub struct Recovery {
-    notices: Notices,
+    pub(in crate::http) notices: Notices,
     counters: SharedCounters,
     /// Runs the requests for a reset after their response.
     pub(in crate::http) drain: Drain,

@@ -43,6 +43,11 @@ pub(super) fn merge(earlier: &[StoredFinding], found: &[Finding]) -> Vec<StoredF
         // An alert stays active if the check still finds a problem, even a different one.
         let continues = finding.state == State::Problem
             && earlier.iter().filter(is_problem).any(|one| one.check == finding.check && one.is_confirmed);
+        // A problem that takes the place of another one of its check is not reported again.
+        let is_succeeded =
+            |one: &StoredFinding| one.check == finding.check && found.iter().all(|new| new.id != one.id);
+        let is_reported = finding.state == State::Problem
+            && earlier.iter().any(|one| one.is_reported && (one.id == finding.id || is_succeeded(one)));
         StoredFinding {
             id: finding.id.clone(),
             check: finding.check.clone(),
@@ -52,6 +57,7 @@ pub(super) fn merge(earlier: &[StoredFinding], found: &[Finding]) -> Vec<StoredF
             runs,
             is_confirmed: finding.state.needs_attention() && (runs >= DOCTOR_EQUAL_RESULTS || continues),
             phrases: serde_json::to_string(&finding.phrases).unwrap_or_default(),
+            is_reported,
         }
     };
     let is_undecided = |check: &str| {
@@ -63,6 +69,12 @@ pub(super) fn merge(earlier: &[StoredFinding], found: &[Finding]) -> Vec<StoredF
     let mut merged: Vec<StoredFinding> = kept.cloned().chain(found.iter().map(follow)).collect();
     merged.sort_by_key(|one| (!is_problem(&one), !State::named(&one.state).needs_attention()));
     merged
+}
+
+/// Returns the reported problems among `earlier` whose check no longer finds a problem.
+pub(super) fn ended(earlier: Vec<StoredFinding>, merged: &[StoredFinding]) -> Vec<StoredFinding> {
+    let lasts = |old: &StoredFinding| merged.iter().any(|one| one.is_reported && one.check == old.check);
+    earlier.into_iter().filter(|one| one.is_reported && !lasts(one)).collect()
 }
 
 /// Returns whether an acceptance is outdated: its check has a result, and that result no longer includes the

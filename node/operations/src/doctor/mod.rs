@@ -78,7 +78,7 @@ pub use schedule::daily_workers;
 pub use schedule::describe_metrics;
 pub use server::{check_server, check_versions};
 pub use service::DOCTOR_PAGE_SUBJECTS;
-pub use service::{Doctor, Installation};
+pub use service::{Doctor, Installation, ProblemChanges};
 pub use sterna_node_api::finding::{Finding, RECORDS, SERVER, State};
 pub use strict::check_tls;
 pub use sync::check_sync;

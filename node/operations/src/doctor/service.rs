@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use futures::future::join_all;
-use sterna_node_api::finding::Finding;
-use sterna_storage_auxiliary::doctor::{Acceptance, DoctorStore, LastRun, SubjectFindings};
+use sterna_node_api::finding::{Finding, State};
+use sterna_storage_auxiliary::doctor::{Acceptance, DoctorStore, LastRun, StoredFinding, SubjectFindings};
 use sterna_storage_kv::Lease;
 use sterna_storage_kv::lease::RENEW_INTERVAL;
 use sterna_storage_types::{DomainName, Error, Live, Result, Timestamp, boxed};
@@ -32,6 +32,36 @@ pub trait Installation: Send + Sync {
 
     /// Checks a domain. Returns no findings if the domain has been deleted.
     async fn check_domain(&self, checker: &Checker, name: DomainName) -> Vec<Finding>;
+
+    /// Sends each administrator one message with the changes that concern it.
+    async fn report(&self, changes: &[ProblemChanges]) -> Result<()>;
+}
+
+/// The problems of one subject that have begun or ended.
+pub struct ProblemChanges {
+    /// The domain, mail host or server that was checked.
+    pub subject: String,
+    /// The domain whose administrators may read them. With `None`, only those of the server may.
+    pub domain: Option<DomainName>,
+    /// Problems that have lasted long enough for an alert, and are neither accepted nor reported.
+    pub begun: Vec<StoredFinding>,
+    /// Reported problems that are gone.
+    pub ended: Vec<StoredFinding>,
+}
+
+/// The changes of a run. Their findings are stored after the report, so that an interrupted run loses none.
+#[derive(Default)]
+struct Unreported {
+    changes: Vec<ProblemChanges>,
+    /// For each of `changes`, the findings to store and the ids of outdated acceptances.
+    results: Vec<(SubjectFindings, Vec<String>)>,
+}
+
+/// What a run has found about one subject.
+struct Checked<'a> {
+    subject: &'a str,
+    domain: Option<&'a DomainName>,
+    found: &'a [Finding],
 }
 
 /// Runs the checks and provides their stored results.
@@ -146,6 +176,7 @@ impl Doctor {
         add_by_subject(&mut shared, installation.check_server(&checker).await?);
         let names = installation.domain_names().await?;
         let domains = names.len() as u64;
+        let mut unreported = Unreported::default();
         let mut subjects: HashSet<String> = names.iter().map(ToString::to_string).collect();
         for batch in names.chunks(DOCTOR_PARALLEL) {
             let checks = join_all(batch.iter().map(|name| installation.check_domain(&checker, name.clone())));
@@ -156,18 +187,24 @@ impl Doctor {
                 let (own, others): (Vec<_>, Vec<_>) = found.into_iter().partition(is_own);
                 add_by_subject(&mut shared, others);
                 if !own.is_empty() {
-                    self.record(name.as_str(), &own, &accepted).await?;
+                    let checked = Checked { subject: name.as_str(), domain: Some(name), found: &own };
+                    self.record(checked, &accepted, &mut unreported).await?;
                 }
                 progress.send_modify(|done| *done += 1);
             }
         }
         for (subject, found) in &shared {
-            self.record(subject, found, &accepted).await?;
+            self.record(Checked { subject, domain: None, found }, &accepted, &mut unreported).await?;
         }
         subjects.extend(shared.into_keys());
-        let mut known: BTreeSet<String> = accepted.into_iter().map(|one| one.subject).collect();
+        let mut known: BTreeSet<String> = accepted.iter().map(|one| one.subject.clone()).collect();
         self.each_subject(|stored| known.extend([stored.subject])).await?;
         known.retain(|subject| !subjects.contains(subject));
+        for gone in &known {
+            self.record(Checked { subject: gone, domain: None, found: &[] }, &accepted, &mut unreported)
+                .await?;
+        }
+        self.report(installation, unreported).await?;
         for gone in &known {
             self.store.forget(gone).await?;
         }
@@ -178,13 +215,21 @@ impl Doctor {
         Ok(())
     }
 
-    /// Stores the findings about a subject. Logs each finding that has lasted long enough for an alert,
-    /// unless an administrator has accepted that finding.
-    async fn record(&self, subject: &str, found: &[Finding], accepted: &[Acceptance]) -> Result<()> {
+    /// Stores the findings about a subject, or adds them to `unreported`. Logs each finding that has lasted long
+    /// enough for an alert, unless an administrator has accepted that finding.
+    async fn record(
+        &self,
+        checked: Checked<'_>,
+        accepted: &[Acceptance],
+        unreported: &mut Unreported,
+    ) -> Result<()> {
+        let Checked { subject, domain, found } = checked;
         let accepted: Vec<&Acceptance> = accepted.iter().filter(|one| one.subject == subject).collect();
         let outdated = accepted.iter().filter(|one| history::is_outdated(one, found));
         let outdated: Vec<String> = outdated.map(|one| one.id.clone()).collect();
-        let findings = history::merge(&self.store.findings(subject).await?, found);
+        let earlier = self.store.findings(subject).await?;
+        let findings = history::merge(&earlier, found);
+        let mut begun = Vec::new();
         for one in findings.iter().filter(|one| one.is_confirmed && accepted.iter().all(|it| it.id != one.id))
         {
             let id = &one.id;
@@ -196,8 +241,44 @@ impl Doctor {
             // The fields `subject`, `check` and `text` describe it.
             // Remedy: do what `cure` says, or accept the finding by its `id`.
             tracing::warn!(id, subject, check, state, text, cure, "doctor finding persists");
+            if !one.is_reported && State::named(state) == State::Problem {
+                begun.push(one.clone());
+            }
         }
-        self.store.replace(SubjectFindings { subject: subject.to_owned(), findings }, &outdated).await
+        let ended = history::ended(earlier, &findings);
+        let result = SubjectFindings { subject: subject.to_owned(), findings };
+        if begun.is_empty() && ended.is_empty() {
+            return self.store.replace(result, &outdated).await;
+        }
+        unreported.changes.push(ProblemChanges {
+            subject: subject.to_owned(),
+            domain: domain.cloned(),
+            begun,
+            ended,
+        });
+        unreported.results.push((result, outdated));
+        Ok(())
+    }
+
+    /// Reports the changes, and stores their findings. Alerts must not depend on mail, so a failed report ends no run.
+    async fn report(&self, installation: &dyn Installation, unreported: Unreported) -> Result<()> {
+        let Unreported { changes, results } = unreported;
+        if changes.is_empty() {
+            return Ok(());
+        }
+        let sent = installation.report(&changes).await;
+        if let Err(error) = &sent {
+            // Meaning: the next run sends the new problems again, but not those that have ended.
+            // Remedy: read `sterna doctor --last`.
+            tracing::warn!(%error, "cannot send the problems of doctor to administrators");
+        }
+        for (change, (mut result, outdated)) in changes.iter().zip(results) {
+            for one in &mut result.findings {
+                one.is_reported |= sent.is_ok() && change.begun.iter().any(|new| new.id == one.id);
+            }
+            self.store.replace(result, &outdated).await?;
+        }
+        Ok(())
     }
 
     async fn each_subject(&self, mut visit: impl FnMut(SubjectFindings) + Send) -> Result<()> {

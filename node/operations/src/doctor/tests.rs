@@ -14,7 +14,7 @@ use sterna_storage_types::{DomainName, Error, Result, Timestamp, boxed};
 use tokio::sync::watch;
 
 use super::schedule::Schedule;
-use super::{CheckSettings, Checker, Doctor, Finding, Installation, State, Tally};
+use super::{CheckSettings, Checker, Doctor, Finding, Installation, ProblemChanges, State, Tally};
 
 const HOST: &str = "mx.a.example";
 
@@ -51,6 +51,10 @@ impl Installation for Scripted {
 
     async fn check_domain(&self, _: &Checker, name: DomainName) -> Vec<Finding> {
         self.about(name.as_str())
+    }
+
+    async fn report(&self, _: &[ProblemChanges]) -> Result<()> {
+        Ok(())
     }
 }
 

@@ -73,7 +73,7 @@ pub(crate) async fn findings(
     let accepted = state.doctor.accepted_ids().await?;
     let view = |SubjectFindings { subject, findings }: SubjectFindings| {
         let view = |stored: StoredFinding| {
-            let StoredFinding { id, check, state, text, cure, runs, is_confirmed, phrases } = stored;
+            let StoredFinding { id, check, state, text, cure, runs, is_confirmed, phrases, .. } = stored;
             let phrases = serde_json::from_str(&phrases).unwrap_or_default();
             let accepted = accepted.contains(&id);
             let state = State::named(&state);

@@ -8,15 +8,15 @@ use sterna_gateway_calendar::zone;
 use sterna_node_api::{ChecksQuery, DomainChecksQuery, RelayTarget, Text, text};
 use sterna_node_cluster::readiness::STORES_ANSWER_TIMEOUT;
 use sterna_node_operations::doctor::{
-    Ceiling, Checker, Finding, Installation, Protection, SERVER, State, check_backups, check_bodies,
-    check_companies, check_configuration, check_damage, check_domain_move, check_journal, check_key_task,
-    check_leavers, check_old_server, check_open_groups, check_protection, check_server, check_sync,
-    check_time_zones, check_tokens, check_versions, shows_pending_key, without_phishing_checks,
+    Ceiling, Checker, Finding, Installation, ProblemChanges, Protection, SERVER, State, check_backups,
+    check_bodies, check_companies, check_configuration, check_damage, check_domain_move, check_journal,
+    check_key_task, check_leavers, check_old_server, check_open_groups, check_protection, check_server,
+    check_sync, check_time_zones, check_tokens, check_versions, shows_pending_key, without_phishing_checks,
 };
 use sterna_storage_directory::Domain;
 use sterna_storage_types::{DomainName, Error, boxed};
 
-use super::cluster;
+use super::{check_notices, cluster};
 use crate::http::api::account::ADMIN_PAGE_ITEMS;
 use crate::http::api::domain::load_or_404;
 use crate::http::api::domains::dns_records;
@@ -188,5 +188,9 @@ impl Installation for CheckedInstallation {
             };
             vec![Finding::new(name.as_str(), &text!("records"), state, Text::verbatim(error.message))]
         })
+    }
+
+    async fn report(&self, changes: &[ProblemChanges]) -> Result<(), Error> {
+        check_notices::send(&self.0, changes).await
     }
 }

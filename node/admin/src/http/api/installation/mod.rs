@@ -3,6 +3,7 @@
 pub(crate) mod applied;
 pub(crate) mod backups;
 pub(crate) mod bodies;
+mod check_notices;
 pub(crate) mod check_results;
 pub(crate) mod checks;
 pub(crate) mod cluster;
