@@ -1,5 +1,5 @@
-//! The names that a phisher may borrow from a domain: its own, and those of its people. Each node keeps them in
-//! memory and updates them in the background, so that no message waits for a list of accounts.
+//! The names that a phisher may borrow from a company: those of its domains and of its people. Each node keeps them
+//! in memory and updates them in the background, so that no message waits for a list of accounts.
 
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
@@ -8,7 +8,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use sterna_storage_directory::{Account, DIRECTORY_PAGE_ITEMS, Directory, Domain, LogPosition};
 use sterna_storage_kv::in_background;
-use sterna_storage_types::{AccountId, DomainId, Result, spawn_detached};
+use sterna_storage_types::{AccountId, CompactSort, DomainId, Result, spawn_detached};
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout};
 
@@ -17,7 +17,7 @@ use super::lookalike::ComparedName;
 use super::role_names::is_role;
 use crate::domain_names::is_same_or_below;
 
-/// Maximum accounts of a domain whose names are known.
+/// Maximum accounts of a company whose names are known.
 ///
 /// Past the limit: the names of further accounts of a domain cause no `colleague-name`.
 const COLLEAGUES: usize = 100_000;
@@ -25,7 +25,7 @@ const COLLEAGUES: usize = 100_000;
 const FOLLOWED_ACCOUNTS: usize = 100;
 /// Maximum domains whose names a node keeps.
 const NAMED_DOMAINS: usize = 10_000;
-/// Maximum aliases of a domain with which other names are compared.
+/// Maximum aliases of a company's domains with which other names are compared.
 const COMPARED_ALIASES: usize = 100;
 /// Time after which the names of a domain are read again, when the next message arrives.
 const NAMES_LIFETIME: Duration = Duration::from_secs(10);
@@ -34,10 +34,10 @@ const LIFETIME_PER_ACCOUNT: Duration = Duration::from_millis(50);
 /// How long the first message for a domain waits for its names.
 const NAMES_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// The names of one domain.
+/// The names of a company, or of a domain that belongs to none.
 #[derive(Debug, Default)]
 pub(super) struct OwnNames {
-    /// The domain's name, then its aliases.
+    /// The names of the domains, then their aliases.
     pub(super) domains: Vec<ComparedName>,
     /// The [`person_keys`] of each account's name.
     pub(super) people: HashSet<u64>,
@@ -48,7 +48,7 @@ pub(super) struct OwnNames {
 }
 
 impl OwnNames {
-    /// Returns whether a host is in the domain or one of its aliases.
+    /// Returns whether a host is in one of the domains or aliases.
     pub(super) fn has_host(&self, host: &str) -> bool {
         self.domains.iter().any(|one| is_same_or_below(host, &one.name))
     }
@@ -93,9 +93,16 @@ struct Entry {
     read_at: Instant,
 }
 
+/// The domains of a company share one entry.
+#[derive(PartialEq, Eq, Hash)]
+enum Owner {
+    Company(String),
+    Domain(DomainId),
+}
+
 /// The names of the domains that have recently got mail.
 #[derive(Default)]
-pub(super) struct OwnNamesCache(Mutex<HashMap<DomainId, Entry>>);
+pub(super) struct OwnNamesCache(Mutex<HashMap<Owner, Entry>>);
 
 impl OwnNamesCache {
     /// Returns the names of a domain. Fails if their first read fails. Returns only the domain's own name while that
@@ -114,19 +121,22 @@ impl OwnNamesCache {
     }
 
     fn subscribe(&self, directory: &Directory, domain: &Arc<Domain>) -> watch::Receiver<Known> {
+        let owner = domain.company.clone().map_or(Owner::Domain(domain.id), Owner::Company);
         let mut entries = self.0.lock();
-        if entries.len() >= NAMED_DOMAINS && !entries.contains_key(&domain.id) {
+        if entries.len() >= NAMED_DOMAINS && !entries.contains_key(&owner) {
             entries.clear();
         }
-        let is_new = !entries.contains_key(&domain.id);
+        let is_new = !entries.contains_key(&owner);
         let new = || Entry { names: watch::Sender::new(None), read_at: Instant::now() };
-        let entry = entries.entry(domain.id).or_insert_with(new);
+        let entry = entries.entry(owner).or_insert_with(new);
         let known = entry.names.borrow().clone();
         let must_retry = matches!(known, Some(Err(_))) && !directory.is_cut_off();
         let earlier = known.and_then(Result::ok);
         let accounts = earlier.as_ref().map_or(0, |names| names.accounts.len() as u32);
-        let is_due =
-            must_retry || entry.read_at.elapsed() >= NAMES_LIFETIME + LIFETIME_PER_ACCOUNT * accounts;
+        let has_joined = earlier.as_ref().is_some_and(|names| !names.has_host(domain.name.as_str()));
+        let is_due = must_retry
+            || has_joined
+            || entry.read_at.elapsed() >= NAMES_LIFETIME + LIFETIME_PER_ACCOUNT * accounts;
         // A read in progress holds a second sender.
         if is_new || is_due && entry.names.sender_count() == 1 {
             entry.read_at = Instant::now();
@@ -164,8 +174,13 @@ async fn refresh(
 /// Reads the names. If few accounts have changed since `earlier` was read, reads only those.
 async fn read(directory: &Directory, domain: &Domain, earlier: Option<&OwnNames>) -> Result<OwnNames> {
     let position = Some(directory.log_position().await?);
-    let aliases = directory.alias_domains_of(domain.id).await?;
-    let all = [&domain.name].into_iter().chain(aliases.iter().take(COMPARED_ALIASES));
+    let mut company = directory.company_domains(domain.id).await?;
+    company.compact_sort_by_key(|one| one.id);
+    let mut aliases = Vec::new();
+    for one in &company {
+        aliases.extend(directory.alias_domains_of(one.id).await?);
+    }
+    let all = company.iter().map(|one| &one.name).chain(aliases.iter().take(COMPARED_ALIASES));
     let domains = all.map(|name| ComparedName::new(name.as_str())).collect();
     let mut names = OwnNames { domains, position, ..OwnNames::default() };
     if let Some(earlier) = earlier
@@ -177,14 +192,16 @@ async fn read(directory: &Directory, domain: &Domain, earlier: Option<&OwnNames>
                 names.accounts.remove(id);
             }
             for (account, _) in directory.accounts_with_roles(ids).await?.into_iter().flatten() {
-                if account.domain == domain.id {
+                if company.iter().any(|one| one.id == account.domain) {
                     names.add(&account);
                 }
             }
             tokio::task::yield_now().await;
         }
     } else {
-        add_all(directory, domain, &mut names).await?;
+        for one in &company {
+            add_all(directory, one, &mut names).await?;
+        }
     }
     names.people = names.accounts.values().flatten().copied().collect();
     Ok(names)
