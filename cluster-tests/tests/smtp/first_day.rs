@@ -41,7 +41,7 @@ fn new_domain_holds_executables() {
     assert_eq!(json(&server, &["quarantine", "list"]).as_array().expect("a list").len(), 3);
 
     server.cli(&["domain", "set", DOMAIN, "--no-hold-executables"]);
-    send_from(&server, "bob@far.test", &named("invoice.pdf.exe"));
+    send_from(&server, "bob@far.test", &named("setup.exe"));
     assert_eq!(counts(&server), [2, 0]);
 
     let found = ApiCaller::token(&server).get("/checks?hosts=false");

@@ -9,7 +9,7 @@ use super::customers::{Customers, EVE};
 use crate::support::incoming::{flags, json};
 use crate::support::mail;
 
-const IMAGE: &str = "Subject: setup\r\nContent-Type: application/octet-stream; name=setup.iso";
+const IMAGE: &str = "Subject: setup\r\nContent-Type: application/octet-stream; name=setup.dmg";
 
 /// Waits until the quarantine has so many messages.
 fn await_quarantined(customers: &Customers, count: usize, path: &str) {
@@ -26,7 +26,7 @@ fn rules_hold_other_customer_on_every_path() {
     let customers = Customers::start(&["ann", "bob"], "");
     let server = &customers.server;
     let ann = address("ann");
-    server.cli(&["domain", "set", DOMAIN, "--rule", "quarantine attachment .iso"]);
+    server.cli(&["domain", "set", DOMAIN, "--rule", "quarantine attachment .dmg"]);
     server.cli(&["alias", "add", "alias@other.test", &ann]);
     server.cli(&["group", "add", "list@other.test", "--owner", EVE, "--member", &ann]);
     server.open_group("list@other.test");
@@ -66,7 +66,7 @@ fn rules_refuse_other_customer_unless_switched_off() {
     let mut customers = Customers::start(&["ann"], "");
     let ann = address("ann");
     let fields = format!("From: {EVE}\r\n{IMAGE}");
-    let refusing = "refuse attachment .iso";
+    let refusing = "refuse attachment .dmg";
     customers.server.cli(&["domain", "set", DOMAIN, "--rule", refusing]);
     let reply = customers.submit_fields(EVE, &[&ann], &fields);
     assert!(reply.starts_with("550 5.7.1") && reply.contains("attachment-rule-1"), "{reply}");

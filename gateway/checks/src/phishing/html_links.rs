@@ -2,7 +2,7 @@
 
 use std::cell::LazyCell;
 
-use sterna_gateway_message::html::{self, Appearance, Token, Visibility};
+use sterna_gateway_message::html::{self, Appearance, Tag, Token, Visibility};
 use sterna_gateway_message::search::displayed_text;
 
 /// Maximum length of a link's text that is kept, in octets. A longer text is no host name.
@@ -40,8 +40,17 @@ impl Anchor {
     }
 }
 
-/// Calls `found` for each link, in order.
-pub(super) fn each_anchor(document: &str, mut found: impl FnMut(Anchor)) {
+/// Returns whether a tag is a field for a password.
+pub(super) fn is_password_field(tag: Tag<'_>) -> bool {
+    let is_password = |(name, value): (&str, &str)| {
+        name.eq_ignore_ascii_case("type") && value.eq_ignore_ascii_case("password")
+    };
+    tag.is("input") && tag.attributes().any(is_password)
+}
+
+/// Calls `found` for each link, in order. Returns whether the document has a field for a password.
+pub(super) fn each_anchor(document: &str, mut found: impl FnMut(Anchor)) -> bool {
+    let mut asks_password = false;
     let base = LazyCell::new(|| base_of(document));
     let mut visibility = Visibility::default();
     let mut open: Option<Anchor> = None;
@@ -54,6 +63,7 @@ pub(super) fn each_anchor(document: &str, mut found: impl FnMut(Anchor)) {
         };
         visibility.follow(tag);
         if !tag.is("a") {
+            asks_password |= is_password_field(tag);
             continue;
         }
         open.take().into_iter().for_each(&mut found);
@@ -68,6 +78,7 @@ pub(super) fn each_anchor(document: &str, mut found: impl FnMut(Anchor)) {
         }
     }
     open.into_iter().for_each(found);
+    asks_password
 }
 
 /// Returns the address in the first `base` that has one, wherever it stands, or else the empty text.

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures::future::join_all;
-use sterna_gateway_message::header;
+use sterna_gateway_message::{header, outline, unwrap};
 use sterna_gateway_net::budget;
 use sterna_gateway_net::dns::Resolver;
 use sterna_gateway_smtp::codec::SmtpAddress;
@@ -18,7 +18,8 @@ use sterna_storage_types::{DomainName, Result};
 use tokio::time::Instant;
 
 use super::display_name::person_keys;
-use super::links::Links;
+use super::files;
+use super::links::{LINKED_TEXT_OCTETS, Links};
 use super::lookalike::{ComparedName, site};
 use super::own_names::{OwnNames, OwnNamesCache};
 use super::services::Originators;
@@ -26,7 +27,7 @@ use super::signs::{Origin, Sign, excuse_authenticated};
 use crate::blocklist::{BlocklistConfig, Blocklists};
 use crate::domain_verdicts::DOMAIN_VERDICTS;
 use crate::gather::MessageToCheck;
-use crate::sign_codes::{COLLEAGUE_NAME, LINK_MISMATCH, LOOKALIKE_DOMAIN};
+use crate::sign_codes::{COLLEAGUE_NAME, COMPANY_NAME, Findings, LOOKALIKE_DOMAIN};
 
 /// Maximum names of one message that are looked up in each domain block list.
 ///
@@ -34,6 +35,10 @@ use crate::sign_codes::{COLLEAGUE_NAME, LINK_MISMATCH, LOOKALIKE_DOMAIN};
 const LISTED_NAMES: usize = 30;
 /// Timeout for these lookups.
 const DOMAIN_LISTS_TIMEOUT: Duration = Duration::from_secs(5);
+/// Maximum size of a message in which opaque signatures and `winmail.dat` are opened, in octets.
+///
+/// Past the limit: the links and files within these are not checked for phishing.
+const LINKED_WRAPPER_OCTETS: usize = 1 << 20;
 /// Size from which a message is read beside the async workers, in octets.
 const LONG_READ_OCTETS: usize = 32 * 1024;
 /// Number of own domains and aliases from which a message is compared with them beside the async workers.
@@ -61,7 +66,10 @@ struct Content {
     originators: Originators,
     /// The domains of the senders, then the hosts of the links.
     names: Vec<(ComparedName, Origin)>,
-    links: Links,
+    /// The signs in the senders that are the same for all recipients.
+    of_senders: Findings,
+    /// The signs in links, forms and files.
+    of_body: Findings,
     /// The keys of the recipient's name, if the message has only one.
     reader: HashSet<u64>,
 }
@@ -103,29 +111,52 @@ impl Content {
 
     fn read(message: &[u8], sender: Option<DomainName>) -> Self {
         let originators = Originators::of(&message[..header::length(message)]);
-        let links = Links::of(message);
+        let of_senders = originators.findings();
+        let (links, of_body) = read_body(message);
         let senders = originators.domains().cloned().chain(sender).map(|host| (host, Origin::Sender));
-        let hosts = senders.chain(links.hosts.iter().map(|host| (host.clone(), Origin::Link)));
+        let hosts = senders.chain(links.hosts.iter().map(|host| (host.clone(), Origin::Content)));
         let hosts = hosts.filter(|(host, _)| host.as_str().parse::<Ipv4Addr>().is_err());
         let names = hosts.map(|(host, origin)| (ComparedName::new(host.as_str()), origin)).collect();
-        Self { originators, names, links, reader: HashSet::new() }
+        Self { originators, names, of_senders, of_body, reader: HashSet::new() }
     }
 
     fn signs(&self, domain: &Domain, own: &OwnNames) -> Vec<Sign> {
         let colleague = self.originators.colleague(own, &self.reader);
-        let colleague =
-            colleague.map(|(name, origin)| (COLLEAGUE_NAME, origin, format!("{name:?} writes from outside")));
+        let borrowed = colleague
+            .map(|(name, origin)| (COLLEAGUE_NAME, origin, name))
+            .or_else(|| Some((COMPANY_NAME, Origin::Sender, self.originators.company(own)?)))
+            .map(|(kind, origin, name)| (kind, origin, format!("{name:?}")));
         let mut outside = self.names.iter().filter(|(one, _)| !own.has_host(&one.name));
         let lookalike = outside.find_map(|(one, origin)| {
             let resembled = own.domains.iter().find(|own| one.resembles(own))?;
             Some((LOOKALIKE_DOMAIN, *origin, format!("{} resembles {}", one.name, resembled.name)))
         });
-        let mismatch = self.links.mismatch.as_ref().map(|(named, host)| {
-            (LINK_MISMATCH, Origin::Link, format!("a link shows {named} and leads to {host}"))
-        });
-        let found = [colleague, lookalike, mismatch].into_iter().flatten();
-        found.map(|(kind, origin, evidence)| Sign::new(domain.id, kind, origin, evidence)).collect()
+        let mut signs = Vec::new();
+        for (kind, origin, evidence) in [borrowed, lookalike].into_iter().flatten() {
+            signs.push(Sign::new(domain.id, kind, origin, &evidence));
+        }
+        for (found, origin) in [(&self.of_senders, Origin::Sender), (&self.of_body, Origin::Content)] {
+            signs
+                .extend(found.0.iter().map(|(kind, evidence)| Sign::new(domain.id, *kind, origin, evidence)));
+        }
+        signs
     }
+}
+
+/// Reads the parts of a message, and those that the webmail unwraps.
+fn read_body(message: &[u8]) -> (Links, Findings) {
+    let mut links = Links::default();
+    let mut found = Findings::default();
+    let mut read = |entity: &[u8]| {
+        let Some(structure) = outline(entity, 8, &|_| true) else { return false };
+        files::inspect(entity, &structure, &mut found);
+        links.add_texts(entity, &structure, &mut found);
+        sterna_gateway_message::files::wrappers(&structure).next().is_some()
+    };
+    if read(message) && message.len() <= LINKED_WRAPPER_OCTETS {
+        read(&unwrap::within(message, LINKED_TEXT_OCTETS));
+    }
+    (links, found)
 }
 
 impl Inspector {
@@ -249,5 +280,32 @@ mod tests {
         assert_eq!(threads(&format!("{long} <ann@far.example>"), "Hello."), 1);
         assert_eq!(threads(&format!("Ann Miller <{long}@far.example>"), "Hello."), 1);
         assert_eq!(threads(&format!("{ann}\r\nReply-To: <{long}@far.example>"), "Hello."), 1);
+    }
+
+    const HEADER: &str = "Content-Type: text/html\r\n\r\n";
+
+    fn misleading_host(message: &[u8]) -> Option<String> {
+        let (_, evidence) = read_body(message).1.0.pop()?;
+        evidence.strip_prefix("bank.com leads to ").map(str::to_owned)
+    }
+
+    #[test]
+    fn relative_links_lead_to_base() {
+        let message = format!("{HEADER}<a href=login>bank.com</a><base href=https://evil.test/>");
+        assert_eq!(misleading_host(message.as_bytes()).as_deref(), Some("evil.test"));
+        let message = format!("{HEADER}<base href=https://b.test/><a href=mailto:a@bank.com>bank.com</a>");
+        assert_eq!(misleading_host(message.as_bytes()), None);
+    }
+
+    #[test]
+    fn links_within_opaque_signatures_are_read() {
+        let entity = format!("{HEADER}<a href=https://evil.test/>bank.com</a>");
+        let mut message = b"Content-Type: application/pkcs7-mime\r\n\r\n".to_vec();
+        // SignedData, up to the length of its content.
+        message.extend(b"\x30\x80\x06\x09\x2a\x86\x48\x86\xf7\x0d\x01\x07\x02\xa0\x80\x30\x80\x02\x01\x01");
+        message.extend(b"\x31\x00\x30\x80\x06\x09\x2a\x86\x48\x86\xf7\x0d\x01\x07\x01\xa0\x80\x04");
+        message.push(entity.len() as u8);
+        message.extend(entity.bytes());
+        assert_eq!(misleading_host(&message).as_deref(), Some("evil.test"));
     }
 }

@@ -1,21 +1,20 @@
-//! Finds the hosts to which the links of a message lead, and links whose text names another host.
+//! Finds the hosts to which the links of a message lead, and links that mislead.
+
+use std::net::Ipv4Addr;
 
 use sterna_gateway_message::search::folded;
-use sterna_gateway_message::{Kind, Structure, charset, files, outline, transfer_encoding, unwrap};
+use sterna_gateway_message::{Kind, Structure, charset, transfer_encoding};
 use sterna_storage_types::{CompactSort, DomainName};
 
 use super::html_links::{Anchor, each_anchor};
-use super::lookalike::site;
+use super::lookalike::{imitates_latin, site};
 use super::web_address::{after_scheme, final_host};
+use crate::sign_codes::{Findings, LINK_DISGUISED, LINK_MISMATCH, PASSWORD_FORM};
 
 /// Maximum encoded text of a message in which links are looked for, in octets.
 ///
 /// Past the limit: links in further text of a message are not checked for phishing.
-const LINKED_TEXT_OCTETS: usize = 1 << 20;
-/// Maximum size of a message in which opaque signatures and `winmail.dat` are searched for links, in octets.
-///
-/// Past the limit: the links within these are not checked for phishing.
-const LINKED_WRAPPER_OCTETS: usize = 1 << 20;
+pub(super) const LINKED_TEXT_OCTETS: usize = 1 << 20;
 /// Maximum links of a message that are examined.
 ///
 /// Past the limit: further links of a message are not checked for phishing.
@@ -33,27 +32,12 @@ const COMMON_TOP_LEVELS: [&str; 16] =
 pub(super) struct Links {
     /// The distinct hosts to which they lead.
     pub(super) hosts: Vec<DomainName>,
-    /// For the first misleading link, the host that its text names, and the host to which it leads.
-    pub(super) mismatch: Option<(DomainName, DomainName)>,
     examined: usize,
 }
 
 impl Links {
-    /// Reads the texts of a message, and those that the webmail unwraps.
-    pub(super) fn of(message: &[u8]) -> Self {
-        let mut links = Self::default();
-        let Some(structure) = outline(message, 8, &|_| true) else { return links };
-        links.add_texts(message, &structure);
-        if message.len() <= LINKED_WRAPPER_OCTETS && files::wrappers(&structure).next().is_some() {
-            let entity = unwrap::within(message, LINKED_TEXT_OCTETS);
-            let Some(inner) = outline(&entity, 8, &|_| true) else { return links };
-            links.add_texts(&entity, &inner);
-        }
-        links
-    }
-
     /// Reads the text parts of a message, those in HTML first.
-    fn add_texts(&mut self, message: &[u8], structure: &Structure<'_>) {
+    pub(super) fn add_texts(&mut self, message: &[u8], structure: &Structure<'_>, found: &mut Findings) {
         let mut parts: Vec<_> = structure.parts().iter().filter(|part| part.kind == Kind::Text).collect();
         parts.compact_sort_by_key(|part| !part.is_type("text", "html"));
         let mut left = LINKED_TEXT_OCTETS;
@@ -63,9 +47,13 @@ impl Links {
             left -= body.len();
             let Some(octets) = transfer_encoding::decode_part(&part.encoding, body) else { continue };
             let text = charset::decode(part.parameter("charset").unwrap_or_default(), &octets);
-            match part.is_type("text", "html") {
-                true => each_anchor(&text, |anchor| self.add_anchor(&anchor)),
-                false => self.add_plain(&text),
+            if part.is_type("text", "html") {
+                let asks_password = each_anchor(&text, |anchor| self.add_anchor(&anchor, found));
+                if asks_password {
+                    found.add(PASSWORD_FORM, "in the text");
+                }
+            } else {
+                self.add_plain(&text, found);
             }
             if left == 0 {
                 break;
@@ -73,34 +61,49 @@ impl Links {
         }
     }
 
-    fn add_anchor(&mut self, anchor: &Anchor) {
-        let Some(host) = self.add(&anchor.target).filter(|_| self.mismatch.is_none()) else { return };
+    fn add_anchor(&mut self, anchor: &Anchor, found: &mut Findings) {
+        let Some(host) = self.add(&anchor.target, found) else { return };
         let mut named = anchor.texts().filter_map(|text| named_host(text));
-        let other = named.find(|named| site(named.as_str()) != site(host.as_str()));
-        self.mismatch = other.map(|named| (named, host));
+        if let Some(other) = named.find(|named| site(named.as_str()) != site(host.as_str())) {
+            found.add(LINK_MISMATCH, &format!("{other} leads to {host}"));
+        }
     }
 
-    fn add_plain(&mut self, text: &str) {
+    fn add_plain(&mut self, text: &str, found: &mut Findings) {
         let is_end = |one: char| one.is_whitespace() || "<>()[]\",;，。".contains(one);
         for word in text.split(is_end).filter(|word| word.contains(':')) {
             let start = word.find("://").and_then(|at| word[..at].to_ascii_lowercase().rfind("http"));
             if let Some(start) = start {
-                self.add(word[start..].trim_end_matches(['.', '!', ':', '\'']));
+                self.add(word[start..].trim_end_matches(['.', '!', ':', '\'']), found);
             }
         }
     }
 
     /// Adds the host to which a web address leads, and returns it.
-    fn add(&mut self, url: &str) -> Option<DomainName> {
+    fn add(&mut self, url: &str, found: &mut Findings) -> Option<DomainName> {
         let rest = after_scheme(url.trim()).filter(|_| self.examined < EXAMINED_LINKS)?;
         self.examined += 1;
         let host = final_host(rest)?;
+        if is_disguised(rest, host.as_str()) {
+            found.add(LINK_DISGUISED, host.as_str());
+        }
         let of_site = self.hosts.iter().filter(|known| site(known.as_str()) == site(host.as_str())).count();
         if self.hosts.len() < LINK_HOSTS && of_site < SITE_HOSTS && !self.hosts.contains(&host) {
             self.hosts.push(host.clone());
         }
         Some(host)
     }
+}
+
+/// Returns whether an address without its scheme has a host name in the place of a user name, or leads to a public IP
+/// address or to a name that only looks like Latin letters.
+fn is_disguised(rest: &str, host: &str) -> bool {
+    let user = rest.split(['/', '\\', '?', '#']).next().and_then(|authority| authority.split_once('@'));
+    let is_public =
+        |ip: Ipv4Addr| !(ip.is_private() || ip.is_loopback() || ip.is_link_local() || ip.is_unspecified());
+    user.is_some_and(|(user, _)| named_host(user).is_some())
+        || host.parse().is_ok_and(is_public)
+        || imitates_latin(host)
 }
 
 /// Returns the host that the text of a link names, if the text is a web address or a host name.
@@ -111,35 +114,4 @@ fn named_host(text: &str) -> Option<DomainName> {
     let host = final_host(rest).filter(|_| is_address || !text.contains('@'))?;
     let (_, top) = host.as_str().rsplit_once('.')?;
     (is_address || COMMON_TOP_LEVELS.contains(&top)).then_some(host)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    const HEADER: &str = "Content-Type: text/html\r\n\r\n";
-
-    fn misleading_host(message: &[u8]) -> Option<String> {
-        Links::of(message).mismatch.map(|(_, host)| host.as_str().to_owned())
-    }
-
-    #[test]
-    fn relative_links_lead_to_base() {
-        let message = format!("{HEADER}<a href=login>bank.com</a><base href=https://evil.test/>");
-        assert_eq!(misleading_host(message.as_bytes()).as_deref(), Some("evil.test"));
-        let message = format!("{HEADER}<base href=https://b.test/><a href=mailto:a@bank.com>bank.com</a>");
-        assert_eq!(misleading_host(message.as_bytes()), None);
-    }
-
-    #[test]
-    fn links_within_opaque_signatures_are_read() {
-        let entity = format!("{HEADER}<a href=https://evil.test/>bank.com</a>");
-        let mut message = b"Content-Type: application/pkcs7-mime\r\n\r\n".to_vec();
-        // SignedData, up to the length of its content.
-        message.extend(b"\x30\x80\x06\x09\x2a\x86\x48\x86\xf7\x0d\x01\x07\x02\xa0\x80\x30\x80\x02\x01\x01");
-        message.extend(b"\x31\x00\x30\x80\x06\x09\x2a\x86\x48\x86\xf7\x0d\x01\x07\x01\xa0\x80\x04");
-        message.push(entity.len() as u8);
-        message.extend(entity.bytes());
-        assert_eq!(misleading_host(&message).as_deref(), Some("evil.test"));
-    }
 }

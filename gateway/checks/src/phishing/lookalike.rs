@@ -9,12 +9,16 @@ const REGISTRY_LABELS: [&str; 10] = ["ac", "co", "com", "edu", "go", "gov", "ne"
 /// Shortest label for which a typing error, or another top-level domain, counts. Shorter labels have too many
 /// honest neighbours.
 const DISTINCT_LABEL_CHARACTERS: usize = 6;
+/// Shortest label for which [`ADDED_WORDS`] count.
+const NAMED_LABEL_CHARACTERS: usize = 3;
+/// Letters that must be added to a label that is not distinct, unless the name has a hyphen: `audit` is not `aud-it`.
+const ADDED_LETTERS: usize = 5;
 /// Sites that name hosts after their customers' domains, and at which a customer cannot put up a page of its own.
 const TENANT_SITES: &str = "atlassian.net cloudflare.net edgekey.net edgesuite.net freshdesk.com list-manage.com \
     mimecast.com okta.com outlook.com pphosted.com salesforce.com service-now.com sharepoint.com \
     slack.com webex.com zendesk.com zoom.us";
 /// Words that phishers add to the name of a firm.
-const ADDED_WORDS: &str = "account accounts admin auth billing corp desk gmbh help helpdesk hr inc invoice it llc \
+pub(super) const ADDED_WORDS: &str = "account accounts admin auth billing corp desk gmbh help helpdesk hr inc invoice it llc \
     login ltd password payroll portal secure security service signin sso support verify webmail";
 /// Digits and Cyrillic and Greek letters, and the Latin letters that they resemble.
 const CONFUSABLE: [(&str, char); 20] = [
@@ -57,6 +61,14 @@ pub(super) fn skeleton(text: &str) -> String {
     letters.replace("rn", "m").replace("vv", "w")
 }
 
+/// Returns whether a host has Greek or Cyrillic letters, and reads like a name in Latin ones.
+pub(super) fn imitates_latin(host: &str) -> bool {
+    host.contains("xn--") && {
+        let (shown, _) = idna::domain_to_unicode(host);
+        shown.contains(|one: char| ('\u{370}'..='\u{52f}').contains(&one)) && skeleton(&shown).is_ascii()
+    }
+}
+
 /// A domain name, prepared for comparisons.
 #[derive(Debug)]
 pub(super) struct ComparedName {
@@ -80,6 +92,12 @@ impl ComparedName {
         site(&self.name).split('.').next() == Some(word)
     }
 
+    /// Returns whether a skeleton without dots and hyphens is that of its site, or of the site's first label.
+    pub(super) fn is_spelled(&self, letters: &str) -> bool {
+        let suffix = self.label.iter().try_fold(letters, |rest, letter| rest.strip_prefix(*letter));
+        suffix.is_some_and(|suffix| suffix.is_empty() || suffix == skeleton(&self.suffix.replace('.', "")))
+    }
+
     /// Returns whether this name belongs to another owner than `own`, and a reader may take it for `own`.
     pub(super) fn resembles(&self, own: &Self) -> bool {
         if site(&self.name) == site(&own.name) || is_same_or_below(&self.name, &own.name) {
@@ -87,10 +105,13 @@ impl ComparedName {
         }
         let is_distinct = own.label.len() >= DISTINCT_LABEL_CHARACTERS;
         let has_same_suffix = self.suffix == own.suffix;
+        let is_set_apart =
+            site(&self.name).contains('-') || self.label.len() >= own.label.len() + ADDED_LETTERS;
+        let is_named = is_distinct || is_set_apart && own.label.len() >= NAMED_LABEL_CHARACTERS;
         self.embeds(own)
             || self.label == own.label && (has_same_suffix || is_distinct)
             || has_same_suffix && is_distinct && differs_by_one(&self.label, &own.label)
-            || is_distinct && self.adds_words_to(own)
+            || is_named && self.adds_words_to(own)
     }
 
     /// Returns whether it has the whole of `own` before its suffix, as in `www.example.org.evil.test` and

@@ -1,11 +1,13 @@
 //! Signs of phishing in mail from other servers (docs/admin/phishing.md).
 //!
 //! Reading order: `lookalike` (compares names), `web_address`, `html_links` and `links` (the links of a message),
-//! `display_name` (a colleague's name among other words), `role_names`,
+//! `files` (its attachments), `display_name` (a colleague's name among other words), `role_names`, `firm_names`,
 //! `own_names` (what a domain is called, and its people), `signs` (the effect on the verdict),
 //! `services` (senders that may name a colleague), `inspector`.
 
 mod display_name;
+mod files;
+mod firm_names;
 mod html_links;
 mod inspector;
 mod links;

@@ -6,7 +6,7 @@ use super::display_name::{DEPARTMENTS, SERVICE_WORDS, TITLES, has_word};
 use super::lookalike::ComparedName;
 
 /// Words that make a name that of a role, in the form of [`comparable`].
-const ROLES: &str = "abteilung account accounting accounts administration administrator admissions assistance \
+pub(super) const ROLES: &str = "abteilung account accounting accounts administration administrator admissions assistance \
     atencion atendimento billing booking bookings buchhaltung care careers center centre client cliente clientes \
     clienti clients communications compliance contact customer customers department desk enquiries equipe equipo \
     finance help helpdesk hotline info information inquiries invoices kundenbetreuung kundendienst kundenservice \

@@ -8,10 +8,12 @@ use sterna_gateway_message::{authors, encoded_word, header};
 use sterna_storage_types::DomainName;
 
 use super::display_name::{Mention, SERVICE_WORDS, has_word, spelled_out};
+use super::firm_names::{borrows_brand, firm_names};
 use super::lookalike::{ComparedName, site};
 use super::own_names::OwnNames;
 use super::signs::Origin;
 use crate::gather::AUTHOR_DOMAINS;
+use crate::sign_codes::{BRAND_NAME, Findings, REPLY_ELSEWHERE};
 
 /// Octets at the start of a display name that are compared.
 const DISPLAY_NAME_OCTETS: usize = 1_000;
@@ -32,14 +34,18 @@ struct Author {
     /// In lower case.
     local_part: String,
     domain: Option<DomainName>,
+    /// The [`firm_names`] in `name`.
+    firms: Vec<String>,
 }
 
 impl Author {
     fn new(mailbox: &HeaderAddress<'_>) -> Self {
         let name = mailbox.name.as_deref().unwrap_or_default();
         let local_part = String::from_utf8_lossy(mailbox.mailbox.as_deref().unwrap_or_default());
+        let name = encoded_word::decode(&name[..name.len().min(DISPLAY_NAME_OCTETS)]).into_owned();
         Self {
-            name: encoded_word::decode(&name[..name.len().min(DISPLAY_NAME_OCTETS)]).into_owned(),
+            firms: firm_names(&name),
+            name,
             local_part: local_part.to_ascii_lowercase(),
             domain: domain_of(mailbox),
         }
@@ -149,6 +155,35 @@ impl Originators {
             Some((author.name.as_str(), if is_reader { Origin::Service } else { origin }))
         });
         found.min_by_key(|(_, origin)| (*origin == Origin::Service, *origin == Origin::PossibleService))
+    }
+
+    /// Returns the display name with which an outside author names the company. Help desks and the like have a host
+    /// that is named after it.
+    pub(super) fn company(&self, own: &OwnNames) -> Option<&str> {
+        let borrows = |author: &&Author| {
+            let named = own.domains.iter().find(|one| author.firms.iter().any(|firm| one.is_spelled(firm)));
+            named.is_some_and(|named| !author.host().split('.').any(|label| named.is_called(label)))
+                && !own.has_host(author.host())
+        };
+        self.authors.iter().find(borrows).map(|author| author.name.as_str())
+    }
+
+    /// Returns the signs that do not depend on the recipient.
+    pub(super) fn findings(&self) -> Findings {
+        let mut found = Findings::default();
+        for author in &self.authors {
+            if borrows_brand(&author.firms, author.host()) {
+                found.add(BRAND_NAME, &format!("{} at {}", author.name, author.host()));
+            }
+            // People have several free mailboxes, and lists put the author into Reply-To.
+            let is_other = |one: &&Author| {
+                one.is_free_mailbox() && one.local_part != author.local_part && one.host() != author.host()
+            };
+            if let Some(other) = self.reply_to.iter().find(is_other).filter(|_| !self.is_list) {
+                found.add(REPLY_ELSEWHERE, other.host());
+            }
+        }
+        found
     }
 
     /// Returns whether replies go to a person at a third party. A stranger can take a colleague's name at an honest

@@ -1,10 +1,9 @@
-//! The signs of phishing, and their effect on a judgement. No built-in sign makes a message junk by itself at
-//! the default threshold; any two do.
+//! The signs of phishing, and their effect on a judgement.
 
 use sterna_storage_types::DomainId;
 
 use crate::decision::{Judgement, Signal, Subject};
-use crate::sign_codes::LINK_MISMATCH;
+use crate::sign_codes::{LINK_MISMATCH, SignKind};
 use crate::spam::{Acquaintance, Advice, Level};
 use crate::verdict::Action;
 
@@ -19,8 +18,8 @@ pub enum Origin {
     /// In the name of an author that may be a service as well as a phisher. If the author is authenticated, the
     /// links with which services count clicks do not add to it.
     PossibleService,
-    /// In a link.
-    Link,
+    /// In a link, a form or a file.
+    Content,
     /// In a domain block list.
     BlockList,
 }
@@ -41,8 +40,9 @@ pub struct Sign {
 }
 
 impl Sign {
-    pub(super) fn new(domain: DomainId, kind: (&str, u32), origin: Origin, evidence: String) -> Self {
-        let (code, score_tenths) = kind;
+    pub(super) fn new(domain: DomainId, kind: SignKind, origin: Origin, evidence: &str) -> Self {
+        let SignKind { code, score_tenths, reason } = kind;
+        let evidence = format!("{reason}: {evidence}");
         Self { domain: Some(domain), code: code.to_owned(), score_tenths, origin, evidence }
     }
 
@@ -58,7 +58,7 @@ impl Sign {
             Origin::Sender | Origin::Service | Origin::PossibleService => {
                 advice.acquaintance != Some(Acquaintance::Contact) && !is_rescued
             }
-            Origin::Link => advice.acquaintance.is_none() && !is_rescued,
+            Origin::Content => advice.acquaintance.is_none() && !is_rescued,
             Origin::BlockList => advice.acquaintance.is_none(),
         }
     }
@@ -68,7 +68,7 @@ impl Sign {
 pub(crate) fn excuse_authenticated(signs: &mut Vec<Sign>) {
     let doubtful = signs.iter().filter(|sign| sign.origin == Origin::PossibleService);
     let domains: Vec<Option<DomainId>> = doubtful.map(|sign| sign.domain).collect();
-    let counts_clicks = |sign: &Sign| sign.code == LINK_MISMATCH.0 && domains.contains(&sign.domain);
+    let counts_clicks = |sign: &Sign| sign.code == LINK_MISMATCH.code && domains.contains(&sign.domain);
     signs.retain(|sign| sign.origin != Origin::Service && !counts_clicks(sign));
 }
 

@@ -25,7 +25,10 @@ const REASONS: [(&[&str], &str); 11] = [
         &["dnsbl-", "dbl-", "no-reverse-dns", "reverse-dns-", "gateway-unreadable"],
         translatable("It comes from a doubtful server, or links to one."),
     ),
-    (&["colleague-name", "lookalike-domain", "link-mismatch"], translatable("It has a sign of phishing.")),
+    (
+        &["colleague-name", "company-name", "brand-name", "lookalike-domain", "link-", "password-form"],
+        translatable("It has a sign of phishing."),
+    ),
     (&["blocked-sender"], translatable("You have blocked the sender.")),
     (&["junk-"], translatable("The sender has sent junk before.")),
 ];
