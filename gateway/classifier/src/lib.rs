@@ -2,7 +2,7 @@
 //! (`docs/develop/decisions/0033`).
 //!
 //! Reading order: `content` (what is read of a message), `reading`, `sequences`, `features`, `model`, `labels`,
-//! `training`, `committee`.
+//! `training`, `committee`, `starting` (the model before any training).
 //! `languages` recognizes mail in an unknown language, with `wording`, `vocabulary` and `known_junk`.
 //! `unpadded` removes such text for a second judgement, with `scripts` and `passages` (`docs/develop/decisions/0068`).
 
@@ -19,6 +19,7 @@ mod passages;
 mod reading;
 mod scripts;
 mod sequences;
+mod starting;
 #[cfg(test)]
 mod tests;
 mod training;
@@ -30,4 +31,5 @@ pub use committee::{Committee, EXAMPLE_GROUPS, Opinion, group_accounts};
 pub use content::{CLASSIFIED_OCTETS, Content, JUDGED_OCTETS};
 pub use features::Features;
 pub use model::{Basis, Model};
+pub use starting::{STARTING_DOUBT, starting_margin};
 pub use training::{CLASS_EXAMPLES, Class, Counts, Example, MIN_GOOD_EXAMPLES, MIN_JUNK_EXAMPLES, train};

@@ -6,7 +6,7 @@ use super::content::Content;
 use super::features::{Features, feature_value};
 use super::languages::Languages;
 use super::sequences::{BODY, FEATURES, HEADER, SECTIONS, each_feature};
-use super::wording::word_letters;
+use super::wording::{Wording, word_letters};
 
 /// Maximum length of a word in an explanation, in characters.
 const WORD_CHARACTERS: usize = 16;
@@ -87,10 +87,7 @@ impl Model {
     /// Judges the whole message. If it may be padded, also judges what remains without the padding. The higher margin
     /// counts, so text that raises the threshold of the first judgement or dilutes its score does not help junk.
     pub(crate) fn judge(&self, features: &Features) -> Judgement {
-        let doubt = self
-            .languages
-            .as_ref()
-            .map_or(0.0, |languages| languages.doubt(&features.wording, &features.sections[BODY]));
+        let doubt = self.doubt(&features.wording, features);
         let threshold = self.threshold + doubt * (FOREIGN_THRESHOLD - self.threshold).max(0.0);
         let whole = Judgement {
             margin: self.scores(features).iter().sum::<f32>() - threshold,
@@ -102,6 +99,11 @@ impl Model {
         }
         let known = self.unpadded(features).and_then(|sections| self.judge_known(&sections));
         known.filter(|known| known.margin > whole.margin).unwrap_or(whole)
+    }
+
+    /// Returns 0 for a text in a known language, and up to 1 for others.
+    pub(crate) fn doubt(&self, wording: &Wording, features: &Features) -> f32 {
+        self.languages.as_ref().map_or(0.0, |languages| languages.doubt(wording, &features.sections[BODY]))
     }
 
     fn unpadded(&self, features: &Features) -> Option<[String; SECTIONS]> {
@@ -123,7 +125,7 @@ impl Model {
     }
 
     /// Returns the score of each section.
-    fn scores(&self, features: &Features) -> [f32; SECTIONS] {
+    pub(crate) fn scores(&self, features: &Features) -> [f32; SECTIONS] {
         std::array::from_fn(|section| {
             let features = &features.sections[section];
             let sum: i32 =

@@ -1,6 +1,11 @@
 //! What the spam filter says about a message for one recipient, and the scores that follow.
 
+use sterna_gateway_classifier::STARTING_DOUBT;
+
 use super::reputation::{Level, Standing};
+
+/// Share of the junk score for a text that is a little below the starting model's threshold, in percent.
+const DOUBT_PERCENT: u32 = 40;
 
 /// Why a message is never junk by its content.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -24,6 +29,8 @@ pub struct Advice {
     pub standing: Option<Standing>,
     /// How far the content is above the classifier's threshold; `None` while the classifier is silent.
     pub margin: Option<f32>,
+    /// The same for the starting model, which judges only while the classifier is silent.
+    pub starting_margin: Option<f32>,
 }
 
 impl Advice {
@@ -42,6 +49,7 @@ impl Advice {
         }
         let mut scores = Vec::new();
         let mut margin = self.margin;
+        let mut starting_margin = self.starting_margin;
         if let Some(Standing { level, is_own, is_junk }) = self.standing {
             // The shares of the junk score are in percent. The shift moves the classifier's threshold.
             let (codes, percent, shift) = match level {
@@ -55,9 +63,14 @@ impl Advice {
                 if is_junk { junk_score_tenths * percent / 100 } else { 0 },
             ));
             margin = margin.map(|margin| if is_junk { margin + shift } else { margin - shift });
+            starting_margin = starting_margin.map(|margin| if is_junk { margin } else { margin - shift });
         }
         if margin.is_some_and(|margin| margin.is_finite() && margin > 0.0) {
             scores.push(("classifier", junk_score_tenths));
+        }
+        if let Some(margin) = starting_margin.filter(|margin| *margin > -STARTING_DOUBT) {
+            let percent = if margin > 0.0 { 100 } else { DOUBT_PERCENT };
+            scores.push(("suspect-wording", junk_score_tenths * percent / 100));
         }
         scores
     }
@@ -79,5 +92,17 @@ mod tests {
         assert_eq!(scores(Level::Domain, true, true, -0.1), [("junk-domain", 20), ("classifier", 50)]);
         assert_eq!(scores(Level::Domain, true, false, 0.1), [("good-domain", 0)]);
         assert_eq!(scores(Level::Network, false, false, 0.5), [("good-network", 0), ("classifier", 50)]);
+    }
+
+    #[test]
+    fn starting_model_yields_to_what_was_learned() {
+        let suspect = Advice { starting_margin: Some(0.1), ..Advice::default() };
+        assert_eq!(suspect.scores(50), [("suspect-wording", 50)]);
+        let known = Advice { acquaintance: Some(Acquaintance::Contact), ..suspect };
+        assert_eq!(known.scores(50), [("known-sender", 0)]);
+        let good =
+            |level| Advice { standing: Some(Standing { level, is_own: true, is_junk: false }), ..suspect };
+        assert_eq!(good(Level::Address).scores(50), [("good-address", 0)]);
+        assert_eq!(good(Level::Domain).scores(50), [("good-domain", 0), ("suspect-wording", 20)]);
     }
 }

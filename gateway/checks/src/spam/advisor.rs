@@ -5,7 +5,9 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures::{StreamExt, stream};
-use sterna_gateway_classifier::{Basis, Committee, Content, Features, JUDGED_OCTETS, Model, Opinion};
+use sterna_gateway_classifier::{
+    Basis, Committee, Content, Features, JUDGED_OCTETS, Model, Opinion, starting_margin,
+};
 use sterna_gateway_message::header;
 use sterna_gateway_net::budget;
 use sterna_storage_auxiliary::spam::{Knowledge, Learner, Owner, SpamStore};
@@ -116,6 +118,7 @@ impl Advisor {
             sender,
             deadline: Instant::now() + ADVICE_TIMEOUT,
             content: OnceCell::new(),
+            starting_margin: OnceCell::new(),
             junk_opinion: OnceCell::new(),
             failure: OnceCell::new(),
         }
@@ -179,13 +182,15 @@ impl Advisor {
     }
 }
 
-/// The judging of one message. Its content is read at most once, and only if a recipient has a model.
+/// The judging of one message. Its content is read at most once for all learned models, and once for the
+/// starting model.
 pub struct Consultation<'c> {
     advisor: &'c Advisor,
     head: Bytes,
     sender: Sender,
     deadline: Instant,
     content: OnceCell<Option<(Content, Features)>>,
+    starting_margin: OnceCell<Option<Option<f32>>>,
     /// The first opinion that has counted against the message, and the recipient for which it was formed.
     junk_opinion: OnceCell<(Opinion, (DomainId, Option<AccountId>))>,
     /// The first temporary failure of the store.
@@ -278,6 +283,10 @@ impl Consultation<'_> {
             true => None,
             false => self.features().await.and_then(|features| committee.judge(features)),
         };
+        let starting_margin = match committee.is_silent() && acquaintance.is_none() {
+            true => self.starting_margin.get_or_init(|| self.read(starting_margin)).await.flatten(),
+            false => None,
+        };
         (
             Advice {
                 is_allowed,
@@ -285,6 +294,7 @@ impl Consultation<'_> {
                 acquaintance,
                 standing,
                 margin: opinion.as_ref().map(|opinion| opinion.margin),
+                starting_margin,
             },
             opinion,
         )
@@ -296,15 +306,17 @@ impl Consultation<'_> {
             let features = content.features();
             (content, features)
         };
-        let content = self.content.get_or_init(|| async {
-            if self.head.len() < LONG_MESSAGE_OCTETS {
-                return std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| read(&self.head))).ok();
-            }
-            // After a timeout the work may outlive the consultation, and must not keep the whole message alive.
-            let head = self.head.to_vec();
-            budget::spawn_compute(move || read(&head)).await.ok()
-        });
-        content.await.as_ref().map(|(_, features)| features)
+        self.content.get_or_init(|| self.read(read)).await.as_ref().map(|(_, features)| features)
+    }
+
+    /// Calls `read` with the message, and returns `None` if it panics.
+    async fn read<T: Send + 'static>(&self, read: fn(&[u8]) -> T) -> Option<T> {
+        if self.head.len() < LONG_MESSAGE_OCTETS {
+            return std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| read(&self.head))).ok();
+        }
+        // After a timeout the work may outlive the consultation, and must not keep the whole message alive.
+        let head = self.head.to_vec();
+        budget::spawn_compute(move || read(&head)).await.ok()
     }
 }
 
