@@ -32,3 +32,4 @@ mod spam_learning;
 mod spam_padding;
 mod spam_reports;
 mod strict_relay;
+mod untrained;

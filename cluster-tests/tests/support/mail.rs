@@ -101,9 +101,14 @@ pub(crate) fn send_text(port: u16, recipient: &str, subject: &str, text: &str) -
 
 /// Connects to IMAP with TLS and logs `account` in.
 pub(crate) fn log_in(server: &TestServer, account: &str) -> LineClient {
+    log_in_as(server, &address(account))
+}
+
+/// As [`log_in`], with a whole address.
+pub(crate) fn log_in_as(server: &TestServer, login: &str) -> LineClient {
     let mut wire = LineClient::connect_tls(server.port(Service::Imaps), server.authority());
     wire.expect("* OK");
-    command(&mut wire, &format!("LOGIN {} \"{PASSWORD}\"", address(account)));
+    command(&mut wire, &format!("LOGIN {login} \"{PASSWORD}\""));
     wire
 }
 
