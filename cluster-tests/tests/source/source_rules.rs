@@ -201,6 +201,8 @@ const WALL_CLOCK: &[(&str, &str)] = &[
     ("storage/directory/src/model/role.rs", "validity of a role from an identity provider"),
     ("gateway/login/src/authenticator/console_login.rs", "validity of a role from an identity provider"),
     ("node/operations/src/webhooks/owner.rs", "validity of tokens"),
+    ("node/operations/src/hsts.rs", "validity of certificates"),
+    ("node/operations/src/issued.rs", "validity of certificates"),
     ("storage/directory/src/addresses/former_places.rs", "personal aliases that expire"),
     ("storage/bodies/src/write/writer.rs", "body ids, which contain the time"),
     ("storage/transfer/src/standby/copy_queue.rs", "the age of a body, from its id"),
