@@ -174,8 +174,9 @@ fn one_node_runs_doctor_at_two_and_alerts() {
         settings: format!("[doctor]\n[bodies]\nfolder = {:?}\n", bodies.path()),
         ..Options::default()
     };
-    let cluster = TestCluster::start_with(&[], &options);
+    let cluster = TestCluster::start_with(&["root"], &options);
     let [first, second, third] = &cluster.nodes;
+    first.cli(&["account", "role", &format!("root@{DOMAIN}"), "--whole-server"]);
     assert!(refused(first, &["doctor", "--last"]).contains("no result is stored yet"));
 
     clock.set(offset + 3600);
@@ -203,6 +204,11 @@ fn one_node_runs_doctor_at_two_and_alerts() {
         second.get(Service::Monitoring, "/metrics").filter(|(_, page)| page.contains(&metric))
     });
     assert_eq!(logged("doctor finished"), 3);
+
+    // Another node knows that the problems have been sent.
+    assert!(json(second, &["doctor", "--store"])["started"].is_i64());
+    mail::wait_for_empty_queue(second);
+    assert_eq!(mail::count(second, "root"), 1);
 }
 
 #[test]

@@ -51,9 +51,17 @@ fn mail_goes_only_to_hosts_with_matching_certificate() {
     });
     assert!(waiting.contains("friend@bad.test") && sink.messages().len() == 1, "{waiting}");
 
-    server.restart_with("[outbound]\n", "[outbound]\ndane = false\n");
-    mail::submit(&server, "ann", &["friend@bad.test"], "Subject: without DANE\r\n\r\nHello.\r\n");
-    wait_for("the delivery", || sink.messages().iter().any(|one| one.contains("without DANE")).then_some(()));
+    // The second address leads to the same name server, but is no loopback address.
+    let alone = "\"]\n[outbound]\n";
+    let with_other = format!("\", \"0.0.0.0:{}{alone}", names.address().port());
+    let turned_off = format!("{alone}dane = false\n");
+    for (from, to, subject) in
+        [(alone, with_other.as_str(), "not local"), (with_other.as_str(), turned_off.as_str(), "turned off")]
+    {
+        server.restart_with(from, to);
+        mail::submit(&server, "ann", &["friend@bad.test"], &format!("Subject: {subject}\r\n\r\nHello.\r\n"));
+        wait_for(subject, || sink.messages().iter().any(|one| one.contains(subject)).then_some(()));
+    }
 }
 
 /// Makes a certificate with `openssl`, followed by that of the authority in `folder`. It is of X.509 version 1 if it
