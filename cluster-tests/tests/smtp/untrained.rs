@@ -15,12 +15,13 @@ use zip::write::SimpleFileOptions;
 
 use crate::support::incoming::{checking_server, send};
 use crate::support::mail::{self, command};
-use crate::support::spam::{self, OFFERS, OFFICE, STRANGER};
+use crate::support::spam::{self, OFFICE, STRANGER};
 
 const ANN: &str = "ann@acme.example";
 const SCAM: &str = "Dear friend, I am a barrister and my late client has left 8 million dollars without an heir. \
     I need a trustworthy foreign partner to claim the funds, and you will receive 40 percent. Kindly send your \
     full name, bank details and a copy of your passport, and keep this strictly confidential.";
+const CHINESE_SCAM: &str = "尊敬的用户，您的账户已被冻结，请立即点击链接填写银行卡号和密码完成认证，即可免费领取补贴，逾期将被永久注销。";
 
 /// Starts a server with Ann Miller in a domain of the company Acme, and Tom Baker in another.
 fn start(names: &NameServer) -> TestServer {
@@ -212,6 +213,7 @@ fn starting_model_sees_past_padding() {
         (json!({ "text": SCAM }), "Junk suspect-wording"),
         (json!({ "text": format!("{padding}{SCAM} {padding}") }), "Junk suspect-wording"),
         (json!({ "text": padding }), "INBOX"),
+        (json!({ "text": format!("{padding}{CHINESE_SCAM}") }), "Junk suspect-wording"),
     ]);
 }
 
@@ -221,9 +223,10 @@ fn own_training_replaces_starting_model() {
     let server = checking_server(&names, &["ann"], "");
     let scam = format!("\r\n{SCAM}");
     assert!(spam::send(&server, STRANGER, &["ann"], &scam).filed(&server, "ann").is_junk);
-    spam::fill_enough(&server, "ann", &format!("{OFFICE} {SCAM}"), OFFERS);
+    spam::fill_enough(&server, "ann", OFFICE, SCAM);
     server.cli(&["spam", "learn", &address("ann")]);
-    spam::await_reason(&server, STRANGER, "ann", &scam, "X-Spam-Status: No");
+    let filed = spam::await_reason(&server, STRANGER, "ann", &scam, "classifier");
+    assert!(!filed.status.contains("suspect-wording"), "{filed:?}");
 }
 
 /// Prints how many of the messages that were sent have missed INBOX, and why. Returns their share in percent.
