@@ -626,6 +626,26 @@ fn bounce_of_deleted_writer_stays_with_shared_alias() {
 }
 
 #[test]
+fn bounce_of_forwarding_leaver_reaches_no_successor() {
+    let (mut old, new) = relaying();
+    let [bob, cai, info] = ["bob", "cai", "info"].map(address);
+    for account in [&bob, &cai] {
+        new.cli(&["account", "set", account, "--no-on-old-server"]);
+    }
+    new.cli(&["account", "set", &cai, "--forward", "cai@far.test", "--keep-copy"]);
+    new.cli(&["alias", "add", &info, &cai]);
+    old.cli(&["account", "delete", &address("ann"), "--yes"]);
+    old.stop();
+    let id = send_as_and_hold(&new, "info", "");
+    new.cli(&["alias", "set", &info, &bob]);
+    new.cli(&["account", "delete", &cai, "--yes"]);
+    old.run();
+    release_and_count_waiting(&new, &id);
+    mail::wait_for_empty_queue(&new);
+    assert_eq!(mail::count(&new, "bob"), 0);
+}
+
+#[test]
 fn bounce_reaches_writer_who_has_left_alias() {
     let server = with_group();
     let [bob, cai, sales] = ["bob", "cai", "sales"].map(address);

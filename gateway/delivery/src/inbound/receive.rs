@@ -17,7 +17,7 @@ use sterna_gateway_smtp::Peer;
 use sterna_gateway_smtp::codec::parameter::{BodyKind, DsnReturn, MailParameters, SenderTls};
 use sterna_gateway_smtp::codec::{EnhancedCode, Reply, ReversePath, SmtpAddress};
 use sterna_gateway_smtp::session::{ReceivedMessage, Transaction};
-use sterna_storage_directory::{Account, Addressee, Directory, Resolution};
+use sterna_storage_directory::{Account, Addressee, Directory};
 use sterna_storage_mail::queue::SentRecipients;
 use sterna_storage_types::{AccountId, Address, DomainId, Error, QueueId, Timestamp, boxed, spans};
 
@@ -319,7 +319,10 @@ impl PendingMessage {
         let mut routes = routing::routes(directory, path, &envelope).await.map_err(failed)?;
         routes.authors = self.authors;
         envelope.routes = Some(routes);
-        record_sender(directory, &mut envelope).boxed().await.map_err(failed)?;
+        record_sender(directory, &mut envelope, self.sent_as.as_ref().map(|owner| owner.id))
+            .boxed()
+            .await
+            .map_err(failed)?;
         let mut sent = None;
         if let (Counted::Sender, Some(Submitter { account, domain, recipients_per_day })) =
             (path.counted(), self.submitter)
@@ -624,8 +627,13 @@ pub fn queued_reply(id: QueueId) -> Reply {
     Reply::with_text(250, EnhancedCode(2, 0, 0), format!("OK, queued as {id}"))
 }
 
-/// Sets [`Envelope::sender_account`] and [`Envelope::sender_kind`].
-async fn record_sender(directory: &Directory, envelope: &mut Envelope) -> Result<(), Error> {
+/// Sets [`Envelope::sender_account`] and [`Envelope::sender_kind`]. `sent_as` is the shared mailbox or the person for
+/// which the message is submitted.
+async fn record_sender(
+    directory: &Directory,
+    envelope: &mut Envelope,
+    sent_as: Option<AccountId>,
+) -> Result<(), Error> {
     let address = envelope.sender.as_ref().and_then(SmtpAddress::address);
     let Some((submitter, address)) = envelope.origin.account.zip(address) else { return Ok(()) };
     match directory.addressee(&address).await? {
@@ -635,23 +643,30 @@ async fn record_sender(directory: &Directory, envelope: &mut Envelope) -> Result
         }
         // These lookups fail on a node that is cut off, if they find nothing.
         Some(Addressee::After(_)) | None => {
-            let resolved = directory.resolve(&address).await;
-            let Ok(Resolution::Deliver { accounts, forwards, .. }) = resolved else { return Ok(()) };
-            if accounts.len() + forwards.len() > 1 {
-                envelope.sender_kind = SenderKind::SharedAlias;
-            }
-            // The submitter may also use the alias of a shared mailbox.
-            let candidates: Vec<_> =
-                std::iter::once(submitter).chain(accounts.iter().map(|one| one.id)).collect();
-            for id in candidates {
+            for id in std::iter::once(submitter).chain(sent_as) {
                 if directory.may_send_as(id, &address).await.unwrap_or(false) {
                     envelope.sender_account = Some(id);
                     break;
                 }
             }
+            if is_shared_alias(directory, &address).await {
+                envelope.sender_kind = SenderKind::SharedAlias;
+            }
         }
     }
     Ok(())
+}
+
+/// Returns whether an address, which may have a `+detail`, is an alias with several targets.
+async fn is_shared_alias(directory: &Directory, address: &Address) -> bool {
+    let base = address.local_part().split_once('+').map(|(base, _)| base);
+    let base = base.and_then(|base| Address::new(base, address.domain().clone()).ok());
+    for name in std::iter::once(address.clone()).chain(base) {
+        if let Ok(Some(alias)) = directory.alias(&name).await {
+            return alias.targets.len() > 1;
+        }
+    }
+    false
 }
 
 #[cfg(test)]
