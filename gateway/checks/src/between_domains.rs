@@ -1,18 +1,17 @@
-//! Applies a domain's rules and phishing checks to mail that reaches it from another domain of this system. Another
-//! customer is an outsider, whether it submits the message, or passes it on by a script or a group.
+//! Applies a domain's rules and phishing checks to mail that another domain of this system passes on to it, by a
+//! script or a group, after [`Judge`](crate::Judge) has judged it for its first recipients.
 
 use std::sync::Arc;
 
 use bytes::Bytes;
 use sterna_gateway_message::offload;
 use sterna_storage_directory::{Directory, Domain, RuleAction};
-use sterna_storage_types::{Address, DomainId, DomainName, Error, Result, boxed};
+use sterna_storage_types::{Address, Error, Result, boxed};
 
 use super::decision::{Judgement, Signal, Subject};
-use super::phishing::{self, Inspector, PassedSenders, Sign};
+use super::phishing::{self, Inspector, PassedSenders};
 use super::policy::PolicyConfig;
 use super::rules::{MatchedRule, RuleView, Senders};
-use super::spam::Advice;
 use super::spam_fields::spam_status;
 use super::verdict::{Action, DomainVerdict, Verdict};
 
@@ -34,11 +33,6 @@ pub struct PassedMessage {
     pub sender: Option<Address>,
     /// Whether a login, SPF or DMARC confirms `sender`.
     pub is_sender_confirmed: bool,
-    /// The domain of the author, if a login confirms it.
-    pub author_domain: Option<DomainName>,
-    /// The advice for each recipient, with its domain; may be empty. A sign of phishing counts for a domain unless
-    /// the advice for all its recipients excuses it.
-    pub advice: Vec<(DomainId, Advice)>,
 }
 
 #[boxed]
@@ -62,18 +56,16 @@ impl DomainChecks {
         message: PassedMessage,
         domains: Vec<(Arc<Domain>, Verdict)>,
     ) -> Result<Vec<DomainVerdict>> {
-        let PassedMessage { octets, sender, is_sender_confirmed, author_domain, advice } = message;
+        let PassedMessage { octets, sender, is_sender_confirmed } = message;
         let (domains, verdicts): (Vec<_>, Vec<_>) = domains.into_iter().unzip();
         let sender_domain = sender.as_ref().map(|sender| sender.domain().clone());
-        let confirmed =
-            author_domain.clone().or_else(|| sender_domain.clone().filter(|_| is_sender_confirmed));
+        let confirmed = sender_domain.clone().filter(|_| is_sender_confirmed);
         let passed = PassedSenders { sender: sender_domain, confirmed };
-        let mut signs = self.0.inspector.inspect_passed(directory, &domains, &octets, passed).await?;
-        signs.retain(|sign| !is_excused(sign, &advice));
+        let signs = self.0.inspector.inspect_passed(directory, &domains, &octets, passed).await?;
         let senders = Senders {
             envelope: sender,
             is_envelope_confirmed: is_sender_confirmed,
-            confirmed_author_domain: author_domain.map(|name| name.as_str().to_owned()),
+            confirmed_author_domain: None,
         };
         let ruling = domains.clone();
         let rules = offload::run(octets, move |octets| {
@@ -94,13 +86,6 @@ impl DomainChecks {
         }
         Ok(found)
     }
-}
-
-/// Returns whether the sign counts for none of the recipients in its domain.
-fn is_excused(sign: &Sign, advice: &[(DomainId, Advice)]) -> bool {
-    let mut concerned = advice.iter().filter(|(domain, _)| sign.domain == Some(*domain)).peekable();
-    concerned.peek().is_some()
-        && concerned.all(|(_, one)| one.is_allowed == Some(true) || !sign.counts_for(one))
 }
 
 /// Returns the judgement after a rule, or `None` if the rule accepts the message.

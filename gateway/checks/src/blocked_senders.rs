@@ -1,7 +1,6 @@
 //! Applies the lists of blocked senders of the accounts that a message reaches only after its arrival, by a group or
 //! a script.
 
-use std::net::IpAddr;
 use std::sync::Arc;
 
 use sterna_storage_auxiliary::spam::SpamStore;
@@ -27,11 +26,6 @@ impl BlockedSenders {
     /// Returns `None` if the settings switch the checks off.
     pub fn new(policy: &PolicyConfig, store: SpamStore) -> Option<Self> {
         policy.enabled.then(|| Self { store, policy: Arc::new(policy.clone()) })
-    }
-
-    /// Returns whether the lists apply to mail from this client of port 25, although it has no verdict.
-    pub fn apply_to_unjudged(&self, client: IpAddr) -> bool {
-        self.policy.has_only_rules_for(client)
     }
 
     /// Returns the verdict for those of the accounts that have blocked the sender, if there are any. `earlier` is

@@ -10,7 +10,7 @@ use super::domain_names::is_same_or_below;
 use super::facts::{Addressees, Facts, ReverseName};
 use super::policy::{FailureAction, ListedAction, MalwareAction, PolicyConfig, UnforwardedAction};
 use super::rules::MatchedRule;
-use super::signatures::ArcResult;
+use super::signatures::{ArcResult, SignatureResult};
 use super::spam::Advice;
 use super::spf::SpfResult;
 use super::verdict::{Action, Verdict, VirusScan};
@@ -19,6 +19,9 @@ use crate::gather::AUTHOR_DOMAINS;
 
 /// The code for [`Facts::has_hidden_client`].
 const HIDDEN_CLIENT: &str = "gateway-unreadable";
+
+/// The code for a failed lookup whose answer could have made the message junk.
+const DNS_FAILURE: &str = "dns-failure";
 
 /// A fact that raises or lowers the spam score of a message.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -195,9 +198,10 @@ fn action<'a>(
     if let Some(scan) = facts.scans.iter().find(|scan| defers(&scan.result)) {
         return (Action::Defer, find(&|signal| signal.code.starts_with(scan.filter)));
     }
-    match score_tenths >= policy.junk_score_tenths() {
-        true => (Action::Junk, signals.first()),
-        false => (Action::Accept, allowance.or(signals.first())),
+    match find(&|signal| signal.code == DNS_FAILURE) {
+        _ if score_tenths >= policy.junk_score_tenths() => (Action::Junk, signals.first()),
+        Some(failure) => (Action::Defer, Some(failure)),
+        None => (Action::Accept, allowance.or(signals.first())),
     }
 }
 
@@ -253,6 +257,18 @@ fn has_trusted_seal(facts: &Facts, policy: &PolicyConfig) -> bool {
     facts.arc.result == ArcResult::Pass && is_trusted && found_pass()
 }
 
+/// Returns whether a lookup has failed that could have confirmed the author. A forger controls the DNS of other domains.
+fn has_failed_lookup(facts: &Facts) -> bool {
+    let author = facts.dmarc.domain.as_str();
+    let is_related = |domain: &str| is_same_or_below(domain, author) || is_same_or_below(author, domain);
+    facts.dmarc.result == DmarcResult::TempError
+        || (facts.spf.result == SpfResult::TempError && is_related(&facts.spf.domain))
+        || facts
+            .dkim
+            .iter()
+            .any(|one| matches!(one.result, SignatureResult::TempError(_)) && is_related(&one.domain))
+}
+
 fn sender_signals(facts: &Facts, policy: &PolicyConfig) -> Vec<Signal> {
     let signal = |code: &str, score_tenths, is_refusable| Signal {
         code: code.to_owned(),
@@ -264,13 +280,16 @@ fn sender_signals(facts: &Facts, policy: &PolicyConfig) -> Vec<Signal> {
         FailureAction::Junk => signal(code, policy.junk_score_tenths(), false),
         FailureAction::Refuse => signal(code, policy.junk_score_tenths(), may_refuse),
     };
-    let is_unknown = facts.dmarc.result == DmarcResult::TempError || facts.spf.result == SpfResult::TempError;
+    let is_enforced = matches!(facts.dmarc.policy, Some(Policy::Quarantine | Policy::Reject));
+    let could_be_junk = (facts.is_own_domain && policy.own_domain_unauthenticated != FailureAction::Accept)
+        || (is_enforced && policy.dmarc_fail != FailureAction::Accept);
     let mut signals = Vec::new();
     match (facts.dmarc.result, facts.dmarc.policy) {
         (DmarcResult::Fail, Some(domain @ (Policy::Quarantine | Policy::Reject))) => {
             signals.push(failure("dmarc-fail", policy.dmarc_fail, domain == Policy::Reject));
         }
-        _ if facts.is_own_domain && !is_unknown => {
+        _ if could_be_junk && has_failed_lookup(facts) => signals.push(signal(DNS_FAILURE, 0, false)),
+        _ if facts.is_own_domain => {
             signals.push(failure("own-domain", policy.own_domain_unauthenticated, true));
         }
         (DmarcResult::Fail, _) => signals.push(signal("dmarc-fail-unenforced", 10, false)),
@@ -474,8 +493,19 @@ mod tests {
                     ..nameless()
                 },
                 &strict,
-                Action::Accept,
-                "no-reverse-dns",
+                Action::Defer,
+                "dns-failure",
+            ),
+            (
+                "DNS failure of the forger's domain",
+                Facts {
+                    spf: SpfFact { domain: "evil.example".into(), ..spf(SpfResult::TempError) },
+                    is_own_domain: true,
+                    ..plain()
+                },
+                &defaults,
+                Action::Junk,
+                "own-domain",
             ),
             (
                 "listed",
@@ -526,7 +556,7 @@ mod tests {
             assert_eq!((verdict.action, verdict.reason.as_str()), (action, reason), "{name}");
             assert_eq!(
                 verdict.score_tenths >= policy.junk_score_tenths(),
-                action != Action::Accept,
+                matches!(action, Action::Junk | Action::Refuse),
                 "{name}"
             );
         }

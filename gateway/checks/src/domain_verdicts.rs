@@ -12,23 +12,28 @@ use super::verdict::{Action, DomainVerdict};
 pub const DOMAIN_VERDICTS: usize = 100;
 
 /// Returns one overall judgement for the message, and a separate verdict for each domain that judges the
-/// message differently. Returns `None` if `judged` is empty.
+/// message differently. Returns `None` if there is no judgement.
 ///
 /// The message is deferred if any domain defers it, and refused only if all domains refuse it. If only some
-/// domains refuse it, the message is accepted, and the refusing domains treat it as junk.
-pub(super) fn combine(judged: Vec<(DomainId, Judgement)>) -> Option<(Judgement, Vec<DomainVerdict>)> {
+/// domains refuse it, the message is accepted, and the refusing domains treat it as junk. The overall judgement of
+/// accepted mail is `common`, or else that of the first domain.
+pub(super) fn combine(
+    judged: Vec<(DomainId, Judgement)>,
+    common: Option<Judgement>,
+) -> Option<(Judgement, Vec<DomainVerdict>)> {
     let action = |judgement: &Judgement| judgement.verdict.action;
     if let Some((_, deferred)) = judged.iter().find(|(_, one)| action(one) == Action::Defer) {
         return Some((deferred.clone(), Vec::new()));
     }
-    let is_refused = judged.iter().all(|(_, one)| action(one) == Action::Refuse);
+    let is_refused =
+        judged.iter().map(|(_, one)| one).chain(&common).all(|one| action(one) == Action::Refuse);
     let mut settled = judged.into_iter().map(|(domain, mut one)| {
         if one.verdict.action == Action::Refuse && !is_refused {
             one.verdict.action = Action::Junk;
         }
         (domain, one)
     });
-    let (_, first) = settled.next()?;
+    let first = common.or_else(|| Some(settled.next()?.1))?;
     // The signals count too: X-Spam-Status names them, and they may come from a domain's rules or users.
     let others = settled.filter(|(_, one)| *one != first).take(DOMAIN_VERDICTS);
     let others = others.map(|(domain, one)| DomainVerdict {
@@ -66,11 +71,11 @@ mod tests {
             (&[Junk], Junk, &[]),
         ] {
             let all = (1..).map(DomainId).zip(actions.iter().copied().map(judged)).collect();
-            let (first, different) = combine(all).expect("judged");
+            let (first, different) = combine(all, None).expect("judged");
             assert_eq!(first.verdict.action, message, "{actions:?}");
             let different: Vec<_> = different.iter().map(|one| (one.domain.0, one.verdict.action)).collect();
             assert_eq!(different, others, "{actions:?}");
         }
-        assert!(combine(Vec::new()).is_none());
+        assert!(combine(Vec::new(), None).is_none());
     }
 }

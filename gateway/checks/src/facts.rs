@@ -8,7 +8,7 @@ use super::signatures::{ArcChain, DkimSignature};
 use super::spf::SpfResult;
 use crate::filters::Scan;
 
-/// Facts about a message from another server.
+/// Facts about a message.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Facts {
     /// The client's address.
@@ -32,7 +32,7 @@ pub struct Facts {
     pub dmarc: DmarcOutcome,
     /// Number of domains in From; a well-formed message has one.
     pub author_domains: usize,
-    /// Whether the domain in From belongs to this system and publishes a DMARC or SPF record.
+    /// Whether the domain in From belongs to this system.
     pub is_own_domain: bool,
     /// Whether the domain of the envelope sender or of an author does not exist, or accepts no mail (RFC 7505).
     pub has_unknown_sender: bool,
@@ -40,30 +40,6 @@ pub struct Facts {
     pub has_hidden_client: bool,
     /// What the recipients have in common.
     pub addressees: Addressees,
-}
-
-impl Facts {
-    /// Returns the facts about mail from the operator's own machines. Nothing counts against it, and its From is
-    /// believed. `author` is the domain there, if there is exactly one.
-    pub(super) fn of_own_machine(client: IpAddr, author: Option<&str>, addressees: Addressees) -> Self {
-        let domain = author.unwrap_or_default().to_owned();
-        Self {
-            client,
-            reverse_name: ReverseName::TempError,
-            spf: SpfFact { result: SpfResult::None, domain: String::new(), is_helo: true },
-            dkim: Vec::new(),
-            listings: Vec::new(),
-            allowances: Vec::new(),
-            scans: Vec::new(),
-            arc: ArcChain::default(),
-            dmarc: DmarcOutcome { domain, is_aligned: author.is_some(), ..DmarcOutcome::default() },
-            author_domains: 1,
-            is_own_domain: false,
-            has_unknown_sender: false,
-            has_hidden_client: false,
-            addressees,
-        }
-    }
 }
 
 /// What the recipients of a message have in common.

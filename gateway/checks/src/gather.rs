@@ -4,7 +4,7 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use bytes::Bytes;
-use futures::future::join_all;
+use futures::future::{OptionFuture, join_all};
 use sterna_gateway_message::{authors, header};
 use sterna_gateway_net::NegotiatedTls;
 use sterna_gateway_net::dns::Resolver;
@@ -14,11 +14,12 @@ use sterna_storage_types::{AccountId, DomainId, DomainName, Timestamp};
 use tokio::time::{Instant, timeout_at};
 use tracing::Instrument;
 
+use super::arrival::{Arrival, Check};
 use super::blocklist::Blocklists;
 use super::dmarc::{self, DmarcOutcome, DmarcResult, Identifier};
 use super::facts::{Addressees, Facts, ReverseName, SpfFact};
 use super::gateways::Passage;
-use super::signatures::{self, DkimSignature, Service, SignatureResult};
+use super::signatures::{self, ArcChain, DkimSignature, Service, SignatureResult};
 use super::spf::{self, SpfRequest, SpfResult};
 use crate::filters::{Filters, ScanRequest};
 
@@ -41,6 +42,10 @@ const CLIENT_NAMES: usize = 3;
 pub struct MessageToCheck<'a> {
     /// The queue id.
     pub id: &'a str,
+    /// Who has sent the message.
+    pub arrival: Arrival,
+    /// The address of the account that has logged in, for the filters.
+    pub login: Option<&'a str>,
     /// The client's address. For mail through a gateway, this and the client's names are those in `passage`, if it
     /// has them.
     pub client: IpAddr,
@@ -67,6 +72,8 @@ pub struct MessageToCheck<'a> {
     pub accounts: &'a [(DomainId, Option<AccountId>)],
     /// Number of the entries of `accounts` before the members.
     pub addressed: usize,
+    /// Whether a recipient is at another system.
+    pub has_outside_recipient: bool,
     /// What the recipients have in common.
     pub addressees: Addressees,
     /// What the message is used for.
@@ -103,34 +110,102 @@ pub(super) struct Sources {
     pub(super) checks_sender_domains: bool,
 }
 
-/// Gathers the facts. A lookup that is not finished after `CHECKS_TIMEOUT` counts as failed. SPF is evaluated
-/// only if the client's address `is_believed`.
-pub(super) async fn gather(
-    sources: &Sources,
-    message: MessageToCheck<'_>,
-    authors: &[DomainName],
-    own_domains: &[DomainName],
-    is_believed: bool,
-) -> Facts {
+/// What [`gather`] is told beside the message.
+#[derive(Clone, Copy)]
+pub(super) struct Inquiry<'a> {
+    /// The domains in From.
+    pub(super) authors: &'a [DomainName],
+    /// Whether SPF is evaluated for the client's address.
+    pub(super) is_believed: bool,
+    /// Whether the spam filters get the message, and not only the virus scanner.
+    pub(super) finds_spam: bool,
+}
+
+/// Gathers the facts for the checks that apply. A lookup that is not finished after `CHECKS_TIMEOUT` counts as failed.
+pub(super) async fn gather(sources: &Sources, message: MessageToCheck<'_>, inquiry: Inquiry<'_>) -> Facts {
+    let Inquiry { authors, is_believed, finds_spam } = inquiry;
     let deadline = Instant::now() + CHECKS_TIMEOUT;
     let Sources { resolver, blocklists, allow_lists, filters, .. } = sources;
-    let MessageToCheck { client, octets, service, received, .. } = message;
-    let (scans, reverse_name, listings, allowances, spf, dkim, arc, has_unknown_sender) = tokio::join!(
+    let MessageToCheck { arrival, client, octets, service, received, .. } = message;
+    let of_address = arrival.has(Check::Address).then(|| {
+        Box::pin(async {
+            tokio::join!(
+                timeout_at(deadline, reverse_name(resolver, client))
+                    .instrument(span("check", "reverse name")),
+                blocklists.listings_until(resolver, client, deadline).instrument(span("check", "blocklists")),
+                allow_lists
+                    .listings_until(resolver, client, deadline)
+                    .instrument(span("check", "allow lists")),
+                spf(resolver, message, is_believed, deadline).instrument(span("check", "spf")),
+                timeout_at(deadline, Box::pin(has_unknown_sender(sources, message.sender, authors))),
+            )
+        })
+    });
+    let of_signatures = arrival.has(Check::Signatures).then_some(async {
+        tokio::join!(
+            signatures::verify_dkim(resolver, octets, service, received, deadline)
+                .instrument(span("check", "dkim")),
+            signatures::verify_arc(resolver, octets, received, deadline).instrument(span("check", "arc")),
+        )
+    });
+    let (scans, of_address, of_signatures) = tokio::join!(
         // Each filter has a timeout of its own.
-        filters.scan(scan_request(message)),
-        timeout_at(deadline, reverse_name(resolver, client)).instrument(span("check", "reverse name")),
-        blocklists.listings_until(resolver, client, deadline).instrument(span("check", "blocklists")),
-        allow_lists.listings_until(resolver, client, deadline).instrument(span("check", "allow lists")),
-        spf(resolver, message, is_believed, deadline).instrument(span("check", "spf")),
-        signatures::verify_dkim(resolver, octets, service, received, deadline)
-            .instrument(span("check", "dkim")),
-        signatures::verify_arc(resolver, octets, received, deadline).instrument(span("check", "arc")),
-        timeout_at(deadline, Box::pin(has_unknown_sender(sources, message.sender, authors))),
+        filters.scan(scan_request(message), finds_spam),
+        OptionFuture::from(of_address),
+        OptionFuture::from(of_signatures),
     );
-    // DMARC gets its own deadline, so that slow lookups for the envelope sender's domain cannot prevent the
-    // lookup of the author's policy.
+    let mut facts = Facts { scans, ..stated_facts(message, authors) };
+    let Some((dkim, arc)) = of_signatures else { return facts };
+    (facts.dkim, facts.arc) = (dkim, arc);
+    if let Some((reverse_name, listings, allowances, spf, has_unknown_sender)) = of_address {
+        facts.reverse_name = reverse_name.unwrap_or(ReverseName::TempError);
+        (facts.listings, facts.allowances, facts.spf) = (listings, allowances, spf);
+        facts.has_unknown_sender = has_unknown_sender.unwrap_or(false);
+        facts.dmarc = dmarc(resolver, authors, &facts).await;
+    } else if facts.dkim.iter().any(|signature| signature.result == SignatureResult::Pass) {
+        // SPF might have passed, so a failure says nothing.
+        let outcome = dmarc(resolver, authors, &facts).await;
+        if outcome.is_aligned || outcome.result == DmarcResult::TempError {
+            facts.dmarc = DmarcOutcome { reported: None, ..outcome };
+        }
+    }
+    facts
+}
+
+/// Returns the facts that need no lookup: nothing counts against the message, and its way in may confirm its senders.
+fn stated_facts(message: MessageToCheck<'_>, authors: &[DomainName]) -> Facts {
+    let login = message.arrival.login();
+    let is_believed = !message.arrival.has(Check::Signatures);
+    let is_aligned = is_believed && authors.len() == 1 && login.is_none_or(|login| login.is_author_confirmed);
+    let (domain, _) = spf_identity(message);
+    let spf = match login {
+        Some(_) => SpfFact { result: SpfResult::Pass, domain, is_helo: false },
+        None => SpfFact { result: SpfResult::None, domain, is_helo: is_believed || message.sender.is_none() },
+    };
+    let author = authors.first().map_or("", DomainName::as_str).to_owned();
+    Facts {
+        client: message.client,
+        reverse_name: ReverseName::TempError,
+        spf,
+        dkim: Vec::new(),
+        listings: Vec::new(),
+        allowances: Vec::new(),
+        scans: Vec::new(),
+        arc: ArcChain::default(),
+        dmarc: DmarcOutcome { domain: author, is_aligned, ..DmarcOutcome::default() },
+        author_domains: if is_believed { 1 } else { authors.len() },
+        is_own_domain: login.is_some_and(|login| login.names_other_domain),
+        has_unknown_sender: false,
+        has_hidden_client: false,
+        addressees: message.addressees,
+    }
+}
+
+/// Evaluates DMARC for the authors. It gets its own deadline, so that slow lookups for the envelope sender's domain
+/// cannot prevent the lookup of the author's policy.
+async fn dmarc(resolver: &Resolver, authors: &[DomainName], facts: &Facts) -> DmarcOutcome {
     let deadline = Instant::now() + DMARC_TIMEOUT;
-    let identifiers = identifiers(&spf, &dkim);
+    let identifiers = identifiers(&facts.spf, &facts.dkim);
     let outcomes = join_all(authors.iter().take(AUTHOR_DOMAINS).map(async |author| {
         let failed = || DmarcOutcome {
             result: DmarcResult::TempError,
@@ -141,27 +216,7 @@ pub(super) async fn gather(
             .await
             .unwrap_or_else(|_| failed())
     }));
-    let dmarc = worst(outcomes.instrument(span("check", "dmarc")).await);
-    // If a domain of this system publishes neither DMARC nor SPF, its mail is not expected to be
-    // authenticated.
-    let is_own_domain = !own_domains.is_empty()
-        && (dmarc.policy.is_some() || publishes_spf(resolver, own_domains, deadline).await);
-    Facts {
-        client,
-        reverse_name: reverse_name.unwrap_or(ReverseName::TempError),
-        spf,
-        dkim,
-        scans,
-        listings,
-        allowances,
-        arc,
-        dmarc,
-        author_domains: authors.len(),
-        is_own_domain,
-        has_unknown_sender: has_unknown_sender.unwrap_or(false),
-        has_hidden_client: false,
-        addressees: message.addressees,
-    }
+    worst(outcomes.instrument(span("check", "dmarc")).await)
 }
 
 /// Returns whether the domain of the envelope sender or of an author cannot get mail.
@@ -188,12 +243,6 @@ async fn is_unknown(resolver: &Resolver, domain: &str) -> bool {
     }
 }
 
-/// Returns whether any of the domains has an SPF record.
-async fn publishes_spf(resolver: &Resolver, domains: &[DomainName], deadline: Instant) -> bool {
-    let lookups = domains.iter().map(|domain| spf::has_record(resolver, domain.as_str()));
-    timeout_at(deadline, join_all(lookups)).await.is_ok_and(|found| found.contains(&true))
-}
-
 /// Returns the outcome that is least favourable to the message.
 fn worst(outcomes: Vec<DmarcOutcome>) -> DmarcOutcome {
     let rank = |outcome: &DmarcOutcome| match outcome.result {
@@ -215,11 +264,22 @@ fn scan_request(message: MessageToCheck<'_>) -> ScanRequest<'_> {
         tls,
         host,
         helo_name,
-        login: None,
+        login: message.login,
         sender,
         recipients,
         received_field,
         message: octets,
+    }
+}
+
+/// Returns the domain and the local part that SPF checks.
+fn spf_identity(message: MessageToCheck<'_>) -> (String, &str) {
+    match message.sender {
+        Some(sender) => match sender.domain() {
+            MailDomain::Name(name) => (name.as_str().to_owned(), sender.local_part()),
+            literal @ MailDomain::Literal(_) => (literal.to_string(), sender.local_part()),
+        },
+        None => (message.helo_name.to_ascii_lowercase(), ""),
     }
 }
 
@@ -230,13 +290,7 @@ async fn spf(
     deadline: Instant,
 ) -> SpfFact {
     let MessageToCheck { client, helo_name, sender, .. } = message;
-    let (domain, local_part) = match sender {
-        Some(sender) => match sender.domain() {
-            MailDomain::Name(name) => (name.as_str().to_owned(), sender.local_part()),
-            literal @ MailDomain::Literal(_) => (literal.to_string(), sender.local_part()),
-        },
-        None => (helo_name.to_ascii_lowercase(), ""),
-    };
+    let (domain, local_part) = spf_identity(message);
     // The gateway's own address is often in the record of the domain that a forger wants to use.
     if !is_believed {
         return SpfFact { result: SpfResult::None, domain, is_helo: sender.is_none() };

@@ -1,38 +1,42 @@
-//! Judges a message from another server: gathers facts, decides, and writes the header fields that record the
+//! Judges a message, by whichever way it has arrived: gathers facts, decides, and writes the header fields that record the
 //! results.
 
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use bytes::Bytes;
 use sterna_gateway_message::{header, offload};
 use sterna_gateway_net::dns::Resolver;
 use sterna_gateway_net::ip_network::Network;
 use sterna_gateway_smtp::codec::{MailDomain, ReversePath, SmtpAddress};
 use sterna_storage_directory::{Directory, Domain, QuarantineDigest, RuleAction};
 use sterna_storage_kv::Database;
-use sterna_storage_types::{AccountId, DomainId, DomainName, Result, boxed};
+use sterna_storage_types::{AccountId, DomainId, DomainName, Result, Timestamp, boxed};
+use tokio::time::Instant;
 
+use super::arrival::{Arrival, Check};
 use super::blocklist::Blocklists;
 use super::decision::{
     Judgement, decide_with_advice, decide_with_rule, fails_dmarc_elsewhere, is_author_confirmed,
     is_sender_confirmed,
 };
+use super::domain_names::is_same_or_below;
 use super::domain_verdicts::combine;
 use super::facts::{Addressees, Facts, ReverseName};
 use super::gateway_facts::Vouching;
 use super::gateways::{Entry, Passage};
-use super::gather::{MessageToCheck, Sources, author_domains, gather, reverse_name};
+use super::gather::{CHECKS_TIMEOUT, Inquiry, MessageToCheck, Sources, author_domains, gather, reverse_name};
 use super::observation::{Observation, observe};
 use super::phishing::{self, Inspector, Sign};
 use super::policy::{DomainPolicy, Greylisting, PolicyConfig, UnforwardedAction};
 use super::rules::{MatchedRule, RuleView, Senders};
-use super::signatures::SignatureResult;
+use super::signatures::{self, Service, SignatureResult};
 use super::spam::{Acquaintance, Advice, Advisor, Forwarders, Sender, has_failed_dmarc};
 use super::spf::SpfResult;
 use super::verdict::{AccountVerdict, Action, DomainVerdict, Verdict, VirusScan};
 use super::{account_verdicts, gateway_facts, greylist, header_fields, spam_fields};
-use crate::filters::{Filters, FiltersConfig};
+use crate::filters::{Filters, FiltersConfig, Scan};
 use crate::gather::AUTHOR_DOMAINS;
 
 /// Timeout for the lookup of a client's name, for which filters and milters wait.
@@ -41,16 +45,18 @@ const CLIENT_NAME_TIMEOUT: Duration = Duration::from_secs(10);
 /// Addresses of this system through which a message is followed back. Each round may use another node.
 const OWN_HOPS: usize = 4;
 
-/// How long mail from the operator's machines waits for its recipients' lists. Other mail waits as long.
+/// How long a message waits for its recipients' blocked senders. The spam filter's advice has the same timeout.
 const BLOCKED_SENDERS_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Judges mail from other servers.
+/// Judges mail. Cheap to clone.
 #[derive(Clone)]
 pub struct Judge {
     sources: Arc<Sources>,
     inspector: Arc<Inspector>,
     directory: Directory,
-    policy: PolicyConfig,
+    policy: Arc<PolicyConfig>,
+    /// Whether the spam filters see the mail of accounts.
+    filters_outgoing: bool,
     /// Host names of this server. The first one is used in the header fields that the server adds.
     names: Vec<DomainName>,
     advisor: Option<Advisor>,
@@ -82,6 +88,8 @@ pub struct Judged {
     pub observation: Option<Observation>,
     /// The signs of phishing that were found.
     pub signs: Vec<Sign>,
+    /// The results of the external filters.
+    pub scans: Vec<Scan>,
 }
 
 impl Judged {
@@ -131,15 +139,6 @@ impl Judged {
         judged
     }
 
-    /// Returns the result for a submitted message whose sender these accounts have blocked.
-    pub fn blocked(judged: Option<Self>, accounts: Vec<AccountId>, policy: &PolicyConfig) -> Self {
-        let mut judged = judged.unwrap_or_else(|| Self::unchecked(Verdict::of_submitted()));
-        let verdict =
-            account_verdicts::blocked(accounts, Verdict::of_submitted(), policy.junk_score_tenths());
-        judged.account_verdicts.push(verdict);
-        judged
-    }
-
     /// Returns the result for a message that has a verdict although no checks have run.
     pub fn unchecked(verdict: Verdict) -> Self {
         Self {
@@ -154,6 +153,7 @@ impl Judged {
             fails_dmarc_elsewhere: false,
             observation: None,
             signs: Vec::new(),
+            scans: Vec::new(),
         }
     }
 }
@@ -180,11 +180,20 @@ impl Judge {
     ) -> Self {
         let blocklists = Blocklists::new(&policy.dnsbl);
         let allow_lists = Blocklists::new(&policy.dnswl);
+        let filters_outgoing = filters.outgoing;
         let filters = Filters::new(filters);
         let checks_sender_domains = policy.unknown_sender_tenths() > 0;
         let sources = Arc::new(Sources { resolver, blocklists, allow_lists, filters, checks_sender_domains });
         let inspector = Arc::new(Inspector::new(&policy.dbl));
-        Self { sources, inspector, directory, policy, names, advisor: None }
+        Self {
+            sources,
+            inspector,
+            directory,
+            policy: Arc::new(policy),
+            filters_outgoing,
+            names,
+            advisor: None,
+        }
     }
 
     /// Makes the judge apply the users' lists, and what the built-in spam filter has learned.
@@ -200,19 +209,46 @@ impl Judge {
         self.inspector.lists().test_switched_off(resolver).await;
     }
 
-    /// Returns whether mail from this client is judged.
-    pub fn applies_to(&self, client: IpAddr) -> bool {
-        self.policy.enabled && !self.trusts(client)
+    /// Returns what a client of port 25 is.
+    pub fn arrival(&self, client: IpAddr) -> Arrival {
+        self.policy.arrival(client)
     }
 
-    /// Returns whether this client is one of the operator's machines. It is trusted to have checked the mail already.
-    pub fn trusts(&self, client: IpAddr) -> bool {
-        self.policy.trusts(client)
+    /// Returns whether the table and the settings ask for a check.
+    pub fn runs(&self, arrival: Arrival, check: Check) -> bool {
+        let is_filtered = arrival.login().is_some() && self.filters_outgoing;
+        let is_on = match (arrival, check) {
+            (_, Check::Viruses) => {
+                (self.policy.enabled || is_filtered) && self.sources.filters.has_virus_scanner()
+            }
+            (Arrival::Account(_), Check::SpamFilters) => is_filtered,
+            (Arrival::PrivateAddress, Check::Rules) => {
+                self.policy.enabled && self.policy.rules_for_private_networks
+            }
+            _ => self.policy.enabled,
+        };
+        is_on && arrival.has(check)
     }
 
-    /// Returns whether mail from this client goes to [`Self::apply_rules`] instead of being judged.
-    pub fn has_only_rules_for(&self, client: IpAddr) -> bool {
-        self.policy.has_only_rules_for(client)
+    /// Returns whether [`Self::judge`] has anything to do. Whatever has another check has one of these too.
+    pub fn has_checks(&self, arrival: Arrival) -> bool {
+        [Check::Viruses, Check::SpamFilters, Check::BlockedSenders]
+            .into_iter()
+            .any(|check| self.runs(arrival, check))
+    }
+
+    /// Returns whether the only domain in From has signed a message; `None` if a key could not be looked up.
+    pub async fn is_signed_by_author(&self, message: &Bytes, now: Timestamp) -> Option<bool> {
+        let authors = author_domains(message);
+        let [author] = authors.as_slice() else { return Some(false) };
+        let deadline = Instant::now() + CHECKS_TIMEOUT;
+        let mut found =
+            signatures::verify_dkim(&self.sources.resolver, message, Service::Mail, now, deadline).await;
+        found.retain(|signature| is_same_or_below(author.as_str(), &signature.domain));
+        let is_signed = found.iter().any(|signature| signature.result == SignatureResult::Pass);
+        let has_failed =
+            found.iter().any(|signature| matches!(signature.result, SignatureResult::TempError(_)));
+        (is_signed || !has_failed).then_some(is_signed)
     }
 
     /// Returns whether this client is a declared gateway.
@@ -277,38 +313,36 @@ impl Judge {
             && greylist::must_wait(store, client, sender).await
     }
 
-    /// Judges a message. A check that cannot be completed does not count against the message. Fails only if
-    /// the directory cannot return the policy, the rules or the names of a recipient domain, or a recipient's
-    /// lists of senders.
-    pub async fn judge(&self, message: MessageToCheck<'_>) -> Result<Judged> {
+    /// Judges a message. Returns `None` if its From is believed and nothing counts against it. Fails only if the
+    /// directory cannot return the policy, the rules or the names of a recipient domain, or a recipient's lists of
+    /// senders.
+    pub async fn judge(&self, message: MessageToCheck<'_>) -> Result<Option<Judged>> {
+        let arrival = message.arrival;
+        let runs = |check| self.runs(arrival, check);
         let authors = author_domains(message.octets);
-        let mut own_domains = Vec::new();
-        for author in authors.iter().take(AUTHOR_DOMAINS) {
-            let domain = match self.directory.receiving_domain(author).await {
-                // The replica of a node that is cut off cannot confirm that a domain is foreign.
-                Err(error) if error.is_temporary() && !self.directory.is_cut_off() => return Err(error),
-                found => found.ok().flatten(),
-            };
-            if let Some(domain) = domain {
-                own_domains.push(author.clone());
-                // A forger chooses a subdomain without an SPF record, so that of its domain counts too.
-                if matches!(self.directory.domain(author).await, Ok(None)) {
-                    own_domains.push(domain.name.clone());
-                }
-            }
-        }
+        let is_own_domain = runs(Check::Signatures) && self.has_own_author(&authors).await?;
         let is_for_others = Box::pin(self.exceeds_gateway_domains(message, &authors)).await?;
         let is_believed = !is_for_others && message.passage.is_none_or(Passage::is_reliable);
-        let inspect = Box::pin(self.inspector.inspect(&self.sources.resolver, &self.directory, message));
-        let (mut facts, signs) =
-            tokio::join!(gather(&self.sources, message, &authors, &own_domains, is_believed), inspect);
+        let guarded = self.guarded_domains(message).await?;
+        let inspect = async {
+            let message = MessageToCheck { domains: &guarded, ..message };
+            match runs(Check::Phishing) {
+                true => {
+                    Box::pin(self.inspector.inspect(&self.sources.resolver, &self.directory, message)).await
+                }
+                false => Ok(Vec::new()),
+            }
+        };
+        let inquiry = Inquiry { authors: &authors, is_believed, finds_spam: runs(Check::SpamFilters) };
+        let (mut facts, signs) = tokio::join!(gather(&self.sources, message, inquiry), inspect);
         let mut signs = signs?;
+        facts.is_own_domain = (facts.is_own_domain || is_own_domain) && self.policy.enabled;
         let is_from_user = match (message.passage, authors.as_slice()) {
             (Some(passage), [author]) => {
                 // A user of this system can choose From by resending or by a script, but not the envelope sender.
                 let sender = message.sender.as_ref().and_then(SmtpAddress::address);
                 is_believed
-                    && !own_domains.is_empty()
+                    && is_own_domain
                     && passage.is_from_user_in(author)
                     && (!passage.was_relayed || sender.is_some_and(|sender| sender.domain() == author))
             }
@@ -330,8 +364,22 @@ impl Judge {
         if is_author_confirmed {
             phishing::excuse_authenticated(&mut signs);
         }
-        let Consulted { mut advice, mut features, features_owner } =
-            Box::pin(self.consult(&facts, message)).await?;
+        // Contacts and allowed senders excuse signs. Few messages have one, so only they pay for that advice.
+        let consulted = if runs(Check::Learned) || (is_author_confirmed && !signs.is_empty()) {
+            Box::pin(self.consult(&facts, message)).await?
+        } else {
+            Box::pin(self.consult_blocked_senders(message, is_author_confirmed)).await?
+        };
+        let Consulted { mut advice, mut features, features_owner } = consulted;
+        if !runs(Check::Learned) {
+            features.clear();
+            for (one, (_, account)) in advice.iter_mut().zip(message.accounts) {
+                (one.margin, one.standing) = (None, one.standing.filter(|standing| !standing.is_junk));
+                // Users may block their own domain and still write to themselves.
+                one.is_allowed
+                    .take_if(|_| arrival.login().is_some_and(|login| Some(login.account) == *account));
+            }
+        }
         if is_from_user {
             // The content of a colleague's mail is not judged, on whichever server it is submitted.
             advice.iter_mut().for_each(|one| one.acquaintance = Some(Acquaintance::Contact));
@@ -339,11 +387,20 @@ impl Judge {
         }
         let (judgement, domain_verdicts, account_verdicts) =
             self.decide_for(&facts, &signs, message, &advice).await?;
-        let header = header_fields::fields(
-            self.names.first().map_or("localhost", DomainName::as_str),
-            &facts,
-            &judgement,
-        );
+        let is_clean = |verdict: &Verdict| verdict.action == Action::Accept && verdict.score_tenths == 0;
+        let header = if runs(Check::Signatures) {
+            header_fields::fields(
+                self.names.first().map_or("localhost", DomainName::as_str),
+                &facts,
+                &judgement,
+            )
+        } else if !is_clean(&judgement.verdict) {
+            spam_fields::spam_status(&judgement)
+        } else if domain_verdicts.iter().all(|one| is_clean(&one.verdict)) && account_verdicts.is_empty() {
+            return Ok(None);
+        } else {
+            String::new()
+        };
         let Judgement { verdict, .. } = judgement;
         let observation = observe(&facts, verdict.action, message.octets);
         let fails_dmarc_elsewhere = fails_dmarc_elsewhere(&facts);
@@ -351,7 +408,7 @@ impl Judge {
             ReverseName::Confirmed(name) => Some(name),
             _ => None,
         };
-        Ok(Judged {
+        Ok(Some(Judged {
             verdict,
             domain_verdicts,
             account_verdicts,
@@ -363,7 +420,33 @@ impl Judge {
             fails_dmarc_elsewhere,
             observation,
             signs,
-        })
+            scans: facts.scans,
+        }))
+    }
+
+    /// Returns whether an author is in or below a domain of this system.
+    async fn has_own_author(&self, authors: &[DomainName]) -> Result<bool> {
+        for author in authors.iter().take(AUTHOR_DOMAINS) {
+            match self.directory.receiving_domain(author).await {
+                Ok(Some(_)) => return Ok(true),
+                // The replica of a node that is cut off cannot confirm that a domain is foreign.
+                Err(error) if error.is_temporary() && !self.directory.is_cut_off() => return Err(error),
+                Ok(None) | Err(_) => {}
+            }
+        }
+        Ok(false)
+    }
+
+    /// Returns the recipients' domains for which the sender is an outsider. Their rules and phishing checks apply.
+    async fn guarded_domains(&self, message: MessageToCheck<'_>) -> Result<Vec<DomainId>> {
+        let Some(login) = message.arrival.login() else { return Ok(message.domains.to_vec()) };
+        let mut guarded = Vec::new();
+        for id in message.domains.iter().filter(|_| self.policy.checks_between_domains) {
+            if !self.directory.are_colleagues(login.domain, *id).await? {
+                guarded.push(*id);
+            }
+        }
+        Ok(guarded)
     }
 
     /// Returns whether an author or the envelope sender is in or below a domain of this system that a gateway on the
@@ -392,43 +475,31 @@ impl Judge {
         Ok(false)
     }
 
-    /// Applies only the rules of the recipients' domains and the recipients' blocked senders. Returns `None` if they
-    /// find nothing against the message. Fails like [`Self::judge`].
-    pub async fn apply_rules(&self, message: MessageToCheck<'_>) -> Result<Option<Judged>> {
-        let authors = author_domains(message.octets);
-        let author = authors.first().filter(|_| authors.len() == 1).map(DomainName::as_str);
-        let facts = Facts::of_own_machine(message.client, author, message.addressees);
-        let blocking = self.blocking_accounts(message).await?;
+    /// Like [`Self::consult`], but reads only the blocked senders.
+    async fn consult_blocked_senders(
+        &self,
+        message: MessageToCheck<'_>,
+        is_authenticated: bool,
+    ) -> Result<Consulted> {
+        let mut blocking = Vec::new();
+        if let Some(advisor) =
+            self.advisor.as_ref().filter(|_| self.runs(message.arrival, Check::BlockedSenders))
+        {
+            let sender = Sender {
+                is_authenticated,
+                envelope: message.sender.as_ref().and_then(SmtpAddress::address),
+                ..Sender::claimed(&message.octets[..header::length(message.octets)])
+            };
+            let accounts = message.accounts.iter().filter_map(|(_, account)| *account).collect();
+            let read =
+                tokio::time::timeout(BLOCKED_SENDERS_TIMEOUT, advisor.blocking(&sender, accounts)).await;
+            blocking = read.unwrap_or_else(|_| Ok(Vec::new()))?;
+        }
         let advise = |(_, account): &(DomainId, Option<AccountId>)| Advice {
             is_allowed: account.is_some_and(|id| blocking.contains(&id)).then_some(false),
             ..Advice::default()
         };
-        let advice: Vec<Advice> = message.accounts.iter().map(advise).collect();
-        let (judgement, domain_verdicts, account_verdicts) =
-            self.decide_for(&facts, &[], message, &advice).await?;
-        let is_clean = judgement.verdict.action == Action::Accept
-            && domain_verdicts.iter().all(|one| one.verdict.action == Action::Accept)
-            && account_verdicts.is_empty();
-        if is_clean {
-            return Ok(None);
-        }
-        let header = spam_fields::spam_status(&judgement);
-        let unchecked = Judged::unchecked(judgement.verdict);
-        Ok(Some(Judged { domain_verdicts, account_verdicts, header, is_author_confirmed: true, ..unchecked }))
-    }
-
-    /// Returns those of the message's `accounts` that have blocked its sender.
-    async fn blocking_accounts(&self, message: MessageToCheck<'_>) -> Result<Vec<AccountId>> {
-        let Some(advisor) = &self.advisor else { return Ok(Vec::new()) };
-        let sender = Sender {
-            is_authenticated: true,
-            envelope: message.sender.as_ref().and_then(SmtpAddress::address),
-            ..Sender::claimed(&message.octets[..header::length(message.octets)])
-        };
-        let accounts: Vec<AccountId> = message.accounts.iter().filter_map(|(_, account)| *account).collect();
-        let blocking =
-            tokio::time::timeout(BLOCKED_SENDERS_TIMEOUT, advisor.blocking(&sender, accounts)).await;
-        blocking.unwrap_or_else(|_| Ok(Vec::new()))
+        Ok(Consulted { advice: message.accounts.iter().map(advise).collect(), ..Consulted::default() })
     }
 
     /// Returns the spam filter's advice for each of the message's `accounts`, and the words that weigh most.
@@ -439,7 +510,8 @@ impl Judge {
         // No list or forwarder vouches for an author of this system, or for one that it has found to be forged.
         let is_suspect = !is_authenticated
             && (facts.is_own_domain || facts.author_domains != 1 || has_failed_dmarc(section, 0));
-        let has_client = message.passage.is_none_or(|passage| matches!(passage.entry, Entry::Client { .. }));
+        let has_client = message.arrival.has(Check::Address)
+            && message.passage.is_none_or(|passage| matches!(passage.entry, Entry::Client { .. }));
         let sender = Sender {
             is_authenticated,
             envelope: message.sender.as_ref().and_then(SmtpAddress::address),
@@ -471,16 +543,30 @@ impl Judge {
         for id in message.domains {
             domains.push(self.directory.domain_by_id(*id).await?);
         }
-        let mut rules = matched_rules(&domains, facts, message).await.into_iter();
+        let login = message.arrival.login();
+        let mut ruling = Ruling::default();
+        if self.runs(message.arrival, Check::Rules) {
+            let guarded = self.guarded_domains(message).await?;
+            ruling.recipients =
+                domains.iter().map(|one| one.clone().filter(|one| guarded.contains(&one.id))).collect();
+            if let Some(login) = login {
+                ruling.sender = self.directory.domain_by_id(login.domain).await?;
+            }
+        }
+        let (sender_rule, rules) = matched_rules(ruling, facts, message).await;
+        let mut rules = rules.into_iter();
         let mut of_accounts = Vec::new();
         let holds_junk = facts.addressees == Addressees::WithoutMailbox
             && self.policy.junk_without_mailbox == UnforwardedAction::Hold;
-        let is_own = message.passage.is_none() && self.has_only_rules_for(message.client);
+        let is_own = matches!(message.arrival, Arrival::PrivateAddress | Arrival::LocalUser);
         let decide = |(id, domain): (&DomainId, &Option<Arc<Domain>>)| {
             let mut policy = self
                 .policy
                 .of_domain(&domain.as_ref().map_or_else(DomainPolicy::default, |domain| domain.policy()));
-            let mut rule = rules.next().flatten();
+            let mut rule = sender_rule.clone().or(rules.next().flatten());
+            if is_own {
+                policy.junk_without_mailbox = UnforwardedAction::Refuse;
+            }
             // Junk that is held, or in a quarantine without digests, expires unseen. Checks that are on by default
             // must not send mail there on a mere suspicion, and one's own machines can be told by a refusal.
             let is_quarantined = rule.as_ref().is_some_and(|rule| rule.action == RuleAction::Quarantine);
@@ -514,9 +600,14 @@ impl Judge {
             account_verdicts::add(&mut of_accounts, &usual, accounts);
             (*id, usual)
         };
-        let judged = message.domains.iter().zip(&domains).map(decide).collect();
+        let judged: Vec<(DomainId, Judgement)> = message.domains.iter().zip(&domains).map(decide).collect();
+        let without_domain = || decide_with_rule(facts, &self.policy, sender_rule.clone());
+        // An account's mail also reaches other systems and its own groups, which must not get a customer's verdict.
+        let is_taken = message.has_outside_recipient
+            || judged.iter().any(|(_, one)| one.verdict.action != Action::Refuse);
+        let common = (login.is_some() && is_taken).then(without_domain);
         let (judgement, of_domains) =
-            combine(judged).unwrap_or_else(|| (decide_with_rule(facts, &self.policy, None), Vec::new()));
+            combine(judged, common).unwrap_or_else(|| (without_domain(), Vec::new()));
         Ok((judgement, of_domains, of_accounts))
     }
 
@@ -536,15 +627,26 @@ fn forwarders(facts: &Facts) -> Forwarders {
     }
 }
 
-/// Returns, for each domain, the first of its rules that the message matches. The result is empty if no
-/// domain has rules.
+/// The domains whose rules apply to a message.
+#[derive(Default)]
+struct Ruling {
+    /// That of the account that sends it.
+    sender: Option<Arc<Domain>>,
+    /// One entry for each domain of its recipients.
+    recipients: Vec<Option<Arc<Domain>>>,
+}
+
+/// Returns the rule that decides for the sender's domain, and those for the recipients' domains. The list is empty if
+/// no domain has rules.
 async fn matched_rules(
-    domains: &[Option<Arc<Domain>>],
+    ruling: Ruling,
     facts: &Facts,
     message: MessageToCheck<'_>,
-) -> Vec<Option<MatchedRule>> {
-    if domains.iter().flatten().all(|domain| domain.rules.is_empty() && !domain.hold_executables) {
-        return Vec::new();
+) -> (Option<MatchedRule>, Vec<Option<MatchedRule>>) {
+    if ruling.recipients.iter().flatten().all(|domain| domain.rules.is_empty() && !domain.hold_executables)
+        && ruling.sender.as_ref().is_none_or(|domain| !domain.hold_executables)
+    {
+        return (None, Vec::new());
     }
     let is_author_aligned = facts.dmarc.is_aligned && facts.author_domains == 1;
     let senders = Senders {
@@ -552,10 +654,10 @@ async fn matched_rules(
         is_envelope_confirmed: is_sender_confirmed(facts),
         confirmed_author_domain: is_author_aligned.then(|| facts.dmarc.domain.clone()),
     };
-    let domains = domains.to_vec();
     let matched = offload::run(message.octets.clone(), move |octets| {
         let view = RuleView::new(octets, &senders);
-        domains.iter().map(|domain| view.match_in(domain.as_ref()?)).collect()
+        let of_recipients = ruling.recipients.iter().map(|domain| view.match_in(domain.as_ref()?)).collect();
+        (ruling.sender.as_ref().and_then(|domain| view.match_from(domain)), of_recipients)
     });
     matched.await.unwrap_or_default()
 }

@@ -1,11 +1,12 @@
-//! Judges mail from other servers: facts are gathered in parallel, then a pure function decides.
+//! Judges mail: facts are gathered in parallel, then a pure function decides.
 //!
-//! Reading order: [`judge`], `gather` (all lookups), [`facts`], [`rules`] (the rules of a domain),
+//! Reading order: `arrival` (which checks apply), [`judge`], `gather` (all lookups), [`facts`], [`rules`] (the rules of a domain),
 //! [`decision`], [`verdict`]. The individual checks are in [`spf`], [`signatures`] (DKIM, ARC) and [`dmarc`].
 //! [`filters`] has the clients of the programs that scan mail, and [`spam`] the built-in filter. [`gateways`] finds
 //! the client of mail that another server has passed on.
 
 mod account_verdicts;
+mod arrival;
 mod between_domains;
 mod blocked_senders;
 pub mod blocklist;
@@ -38,6 +39,7 @@ pub mod verdict;
 
 pub mod filters;
 
+pub use arrival::{Arrival, Check, Login};
 pub use between_domains::{DomainChecks, PassedMessage};
 pub use blocked_senders::BlockedSenders;
 pub use domain_names::is_same_or_below;

@@ -8,10 +8,11 @@ use sterna_gateway_net::ip_network::Network;
 pub use sterna_storage_directory::{DomainPolicy, FailureAction, ListedAction};
 use sterna_storage_types::DomainName;
 
+use super::arrival::Arrival;
 use super::blocklist::BlocklistConfig;
 use super::gateways::GatewayConfig;
 
-/// The own networks of an installation that has not set `unchecked_networks`.
+/// Loopback, and the private networks (RFC 1918, RFC 4193).
 static PRIVATE_NETWORKS: LazyLock<[Network; 6]> = LazyLock::new(|| {
     ["127.0.0.0/8", "::1", "10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "fc00::/7"]
         .map(|network| network.parse().expect("a valid network"))
@@ -27,10 +28,9 @@ pub struct PolicyConfig {
     pub learning: bool,
     /// Whether a domain's rules and phishing checks also apply to mail from the other domains of this system.
     pub checks_between_domains: bool,
-    /// Networks that are exempt from all checks; `None` stands for the private networks.
+    /// The operator's own machines, whose mail is only scanned for viruses. If it is set, loopback is no private address.
     pub unchecked_networks: Option<Vec<Network>>,
-    /// Whether the domains' rules and the users' blocked senders apply to the private networks, unless
-    /// `unchecked_networks` is set.
+    /// Whether the domains' rules apply to mail from private addresses.
     pub rules_for_private_networks: bool,
     /// Servers that pass on the mail of others. Their mail is checked, whatever `unchecked_networks` says.
     pub gateway: Vec<GatewayConfig>,
@@ -101,7 +101,8 @@ pub enum UnforwardedAction {
 pub enum ResentAction {
     /// Sender is set to the account.
     Sender,
-    /// As `Sender`, but the message is refused if such an address is in a domain of this system.
+    /// As `Sender`, but the message is refused if such an address is in a domain of this system, unless its author's
+    /// signature verifies.
     Refuse,
 }
 
@@ -136,7 +137,7 @@ impl Default for PolicyConfig {
             gateway: Vec::new(),
             dmarc_fail: FailureAction::Junk,
             own_domain_unauthenticated: FailureAction::Junk,
-            resent_mail: ResentAction::Sender,
+            resent_mail: ResentAction::Refuse,
             arc_sealers: Vec::new(),
             malware: MalwareAction::Refuse,
             junk_score: 5.0,
@@ -169,7 +170,7 @@ impl PolicyConfig {
         (self.unknown_sender_score * 10.0).round().clamp(0.0, 1_000.0) as u32
     }
 
-    /// Returns the networks of the operator's own machines.
+    /// Returns the networks that a gateway's Received fields may name between itself and the sender.
     pub fn own_networks(&self) -> &[Network] {
         self.unchecked_networks.as_deref().unwrap_or(PRIVATE_NETWORKS.as_slice())
     }
@@ -179,17 +180,16 @@ impl PolicyConfig {
         self.enabled && self.gateway.iter().any(|gateway| gateway.has(client))
     }
 
-    /// Returns whether this client is one of the operator's own machines, and no gateway.
-    pub fn trusts(&self, client: IpAddr) -> bool {
-        !self.is_gateway(client) && self.own_networks().iter().any(|network| network.contains(client))
-    }
-
-    /// Returns whether only rules and blocked senders apply to the mail of this client.
-    pub fn has_only_rules_for(&self, client: IpAddr) -> bool {
-        self.enabled
-            && self.rules_for_private_networks
-            && self.unchecked_networks.is_none()
-            && self.trusts(client)
+    /// Returns what a client of port 25 is.
+    pub fn arrival(&self, client: IpAddr) -> Arrival {
+        let is_in = |networks: &[Network]| networks.iter().any(|network| network.contains(client));
+        match &self.unchecked_networks {
+            _ if self.is_gateway(client) => Arrival::Server,
+            Some(own) if is_in(own) => Arrival::OwnMachine,
+            Some(_) if client.to_canonical().is_loopback() => Arrival::Server,
+            _ if is_in(PRIVATE_NETWORKS.as_slice()) => Arrival::PrivateAddress,
+            _ => Arrival::Server,
+        }
     }
 
     /// Returns the effective policy of a domain: these settings, overridden by the settings in `domain`.

@@ -28,6 +28,9 @@ pub const HELD_REFUSAL: &str = "backscatter-rule-quarantine";
 /// The reason code of mail that [`Domain::hold_executables`] puts into quarantine.
 const HELD_EXECUTABLE: &str = "attachment-rule-executable-quarantine";
 
+/// The reason code of mail that an account may not send because of [`Domain::hold_executables`].
+const SENT_EXECUTABLE: &str = "executable-attachment";
+
 /// The files that Windows or Java runs when a user opens them, as in a rule for attachments.
 const EXECUTABLES: &str = ".appx .bat .chm .cmd .com .cpl .dll .exe .hta .jar .js .jse .lnk .msc .msi .msix .msp .pif \
     .ps1 .reg .scf .scr .vbe .vbs .wsf .wsh .xll application/hta application/vnd.microsoft.portable-executable \
@@ -83,6 +86,14 @@ impl<'m> RuleView<'m> {
             return rule;
         }
         Some(MatchedRule { action: RuleAction::Quarantine, code: HELD_EXECUTABLE.to_owned() })
+    }
+
+    /// Returns the rule that decides about mail from an account of the domain. The sender is told at once.
+    pub(super) fn match_from(&self, domain: &Domain) -> Option<MatchedRule> {
+        let is_refused = domain.hold_executables
+            && self.has_executable()
+            && self.first_match(&domain.rules).is_none_or(|rule| rule.action != RuleAction::Accept);
+        is_refused.then(|| MatchedRule { action: RuleAction::Refuse, code: SENT_EXECUTABLE.to_owned() })
     }
 
     /// Returns the first rule that matches. If a message is too large or complex to be tested against a rule,

@@ -134,7 +134,7 @@ impl TestServer {
         let mx = Live::new(Mx {
             recipients: recipients.clone(),
             acceptor: deliverer.clone().into(),
-            judge,
+            judge: judge.clone(),
             probing,
             rates: RateLimits::new(Live::default()),
             observer: Observer::default(),
@@ -144,15 +144,14 @@ impl TestServer {
         let submission = Live::new(Submission {
             may_send_meetings: None,
             intake: None,
-            advisor: None,
-            outgoing_filter: None,
+            judge,
             milters: Milters::default(),
             authenticator,
             recipients,
             acceptor: deliverer.into(),
             signers,
             recipients_per_day: 2000,
-            policy: PolicyConfig::default(),
+            resent_mail: PolicyConfig::default().resent_mail,
         });
 
         let (tls, connector) = certificate();

@@ -233,7 +233,7 @@ pub(crate) fn sending_workers(
     if let Some(client) = context.push.clone() {
         workers.push(push_worker(mail, directory, context.groupware.clone(), client, context.budget.clone()));
     }
-    workers.extend(pickup::worker(config, context));
+    workers.extend(pickup::worker(config, context)?);
     if config.reports.send {
         workers.push(mail_delivery::report_sender(config, context)?.worker(context.drain.clone()));
     }

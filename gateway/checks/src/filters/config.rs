@@ -19,7 +19,7 @@ pub struct FiltersConfig {
     /// Milters, in the order in which they see a message.
     #[serde(deserialize_with = "milters")]
     pub milter: Vec<FilterConfig>,
-    /// Whether the filters also scan the mail that accounts submit.
+    /// Whether the spam filters and milters also see the mail that accounts submit. The virus scanner always does.
     pub outgoing: bool,
     /// The filters that are trained with the messages that users move to and from Junk.
     pub learning: LearningConfig,

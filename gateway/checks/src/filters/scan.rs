@@ -72,9 +72,17 @@ impl Filters {
         self.0.iter().any(|filter| filter.protocol != Protocol::Clamd)
     }
 
-    /// Scans a message. Never fails: a filter that fails or times out yields `NotScanned`.
-    pub async fn scan(&self, request: ScanRequest<'_>) -> Vec<Scan> {
-        join_all(self.0.iter().map(async |filter| Scan {
+    /// Returns whether a virus scanner is configured.
+    pub fn has_virus_scanner(&self) -> bool {
+        self.0.iter().any(|filter| filter.protocol == Protocol::Clamd)
+    }
+
+    /// Scans a message for viruses, and for spam if `finds_spam` is set. Never fails: a filter that fails or times out
+    /// yields `NotScanned`.
+    pub async fn scan(&self, request: ScanRequest<'_>, finds_spam: bool) -> Vec<Scan> {
+        let chosen: Vec<&Filter> =
+            self.0.iter().filter(|one| finds_spam || one.protocol == Protocol::Clamd).collect();
+        join_all(chosen.into_iter().map(async |filter| Scan {
             filter: filter.protocol.name(),
             result: filter.scan(request).instrument(span("check", filter.protocol.name())).await,
         }))

@@ -180,7 +180,9 @@ impl Inspector {
         for id in message.domains.iter().take(DOMAIN_VERDICTS) {
             domains.extend(directory.domain_by_id(*id).await?.filter(|one| one.phishing_checks));
         }
-        if domains.is_empty() && self.lists.is_empty() {
+        // A block list must not learn the links in an account's mail.
+        let asks_lists = !self.lists.is_empty() && message.login.is_none();
+        if domains.is_empty() && !asks_lists {
             return Ok(Vec::new());
         }
         let sender = message.sender.as_ref().and_then(SmtpAddress::address).map(|one| one.domain().clone());
@@ -191,7 +193,9 @@ impl Inspector {
             content.reader.extend(person_keys(&account.name).into_iter().flatten());
         }
         let own_names = join_all(domains.iter().map(|domain| self.own_names.of(directory, domain)));
-        let (own_names, mut signs) = tokio::join!(own_names, self.listings(resolver, &content));
+        let listings =
+            async { if asks_lists { self.listings(resolver, &content).await } else { Vec::new() } };
+        let (own_names, mut signs) = tokio::join!(own_names, listings);
         let own_names = own_names.into_iter().collect::<Result<Vec<_>>>()?;
         signs.extend(content.compare(domains, own_names).await);
         Ok(signs)

@@ -117,12 +117,6 @@ async fn evaluate(resolver: &Resolver, request: SpfRequest<'_>, given: Option<Ve
     SpfTrial { result, lookups: evaluation.terms }
 }
 
-/// Returns whether a domain has an SPF record; `false` if the lookup fails.
-#[boxed]
-pub async fn has_record(resolver: &Resolver, domain: &str) -> bool {
-    resolver.txt(domain).await.is_ok_and(|records| records.iter().any(|text| is_spf(text)))
-}
-
 /// Parses arbitrary input as a record and expands its macros, for fuzzing.
 #[cfg(any(test, fuzzing, feature = "testing"))]
 pub(crate) fn parse_any(text: &[u8]) {

@@ -11,4 +11,4 @@ mod tests;
 
 #[cfg(any(test, fuzzing, feature = "testing"))]
 pub(super) use evaluation::parse_any;
-pub use evaluation::{SpfRequest, SpfResult, SpfTrial, check_host, has_record, try_record};
+pub use evaluation::{SpfRequest, SpfResult, SpfTrial, check_host, try_record};

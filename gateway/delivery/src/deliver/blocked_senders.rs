@@ -6,7 +6,7 @@ use sterna_gateway_message::header;
 use sterna_gateway_smtp::codec::{ReversePath, SmtpAddress};
 use sterna_storage_types::Result;
 
-use super::envelope::{DeliveryTarget, Envelope};
+use super::envelope::{DeliveryTarget, Envelope, LOCAL_PROTOCOL};
 
 /// A message as it has arrived, before a mailing list has changed its From and its envelope sender.
 pub(crate) struct Original<'a> {
@@ -14,12 +14,10 @@ pub(crate) struct Original<'a> {
     pub(crate) octets: &'a [u8],
 }
 
-/// Returns whether the lists apply: to mail that was judged or submitted, or that has only passed the rules on port 25.
-fn is_covered(lists: &BlockedSenders, envelope: &Envelope) -> bool {
+/// Returns whether the lists apply: to mail that has a verdict, or that an account or `sendmail` has submitted.
+fn is_covered(envelope: &Envelope) -> bool {
     let origin = &envelope.origin;
-    let has_passed_rules =
-        !origin.protocol.contains("LMTP") && origin.peer.is_some_and(|peer| lists.apply_to_unjudged(peer));
-    envelope.verdict.is_some() || origin.account.is_some() || has_passed_rules
+    envelope.verdict.is_some() || origin.account.is_some() || origin.protocol == LOCAL_PROTOCOL
 }
 
 /// Checks the recipients from the position `first` on. Call it after their domains have given their verdicts.
@@ -29,7 +27,7 @@ pub(crate) async fn apply(
     envelope: &mut Envelope,
     first: usize,
 ) -> Result<()> {
-    let Some(lists) = lists.filter(|lists| is_covered(lists, envelope)) else { return Ok(()) };
+    let Some(lists) = lists.filter(|_| is_covered(envelope)) else { return Ok(()) };
     let mut accounts = Vec::new();
     for recipient in &envelope.recipients[first..] {
         // A user's list must not replace the verdict of a domain, which may put the message into quarantine.

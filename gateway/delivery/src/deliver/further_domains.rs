@@ -25,7 +25,11 @@ pub(crate) async fn check<Memory>(
     let mut further: BTreeSet<DomainId> = BTreeSet::new();
     for recipient in &envelope.recipients {
         if let DeliveryTarget::Local { domain, .. } = recipient.target {
-            further.insert(domain);
+            // The sender's company is no outsider.
+            match envelope.submitter_domain {
+                Some(own) if directory.are_colleagues(own, domain).await? => {}
+                _ => _ = further.insert(domain),
+            }
         }
     }
     for id in checked {
@@ -62,7 +66,7 @@ pub(crate) async fn object_to(
 }
 
 /// Returns those of the domains that have asked for a check, each with its verdict so far.
-pub(crate) async fn concerned(
+async fn concerned(
     directory: &Directory,
     ids: BTreeSet<DomainId>,
     verdict_for: &(dyn Fn(DomainId) -> Option<Verdict> + Sync),
@@ -82,13 +86,11 @@ fn passed(envelope: &Envelope, octets: Bytes) -> PassedMessage {
         sender: envelope.sender.as_ref().and_then(SmtpAddress::address),
         is_sender_confirmed: envelope.sending_account().is_some()
             || envelope.verdict.as_ref().is_some_and(|verdict| verdict.is_sender_confirmed),
-        author_domain: None,
-        advice: Vec::new(),
     }
 }
 
 /// Replaces the verdicts of the domains in `found`. The message is accepted, so a refusal makes it junk.
-pub(crate) fn record(verdicts: &mut Vec<DomainVerdict>, found: Vec<DomainVerdict>) {
+fn record(verdicts: &mut Vec<DomainVerdict>, found: Vec<DomainVerdict>) {
     for mut own in found {
         if own.verdict.action == Action::Refuse {
             own.verdict.action = Action::Junk;

@@ -6,6 +6,7 @@ use std::net::{Ipv4Addr, SocketAddr};
 
 use bytes::Bytes;
 use futures::FutureExt;
+use sterna_gateway_checks::{Action, Arrival, Judge};
 use sterna_gateway_message::local_mail::{self, Completion};
 use sterna_gateway_net::budget::{self, Reservation};
 use sterna_gateway_smtp::Peer;
@@ -13,10 +14,11 @@ use sterna_gateway_smtp::codec::parameter::{BodyKind, MailParameters, RcptParame
 use sterna_gateway_smtp::codec::{EnhancedCode, ForwardPath, Reply, SmtpAddress};
 use sterna_gateway_smtp::session::{AcceptedRcpt, Helo, RcptCommand, ReceivedMessage, Transaction};
 use sterna_storage_kv::idempotency;
-use sterna_storage_types::{Address, DomainId, DomainName, QueueId, Timestamp, boxed};
+use sterna_storage_types::{Address, DomainId, DomainName, Live, QueueId, Timestamp, boxed};
 
 use super::acceptor::Acceptor;
 use super::group_rules::Submitted;
+use super::judging::Client;
 use super::message_trace::MessageTrace;
 use super::receive::PendingMessage;
 use super::recipients::{Admission, RELAYING_DENIED, RecipientLookup, RecipientResolver};
@@ -63,6 +65,8 @@ pub struct LocalSubmission {
     pub recipients: RecipientResolver,
     /// Stores the mail.
     pub acceptor: Acceptor,
+    /// Judges the mail.
+    pub judge: Live<Judge>,
     /// The domains' DKIM keys.
     pub signers: SignerCache,
     /// The name of the machine, which may differ from the server's.
@@ -153,8 +157,22 @@ impl LocalSubmission {
         }
         let submitted = Submitted::Outside { is_trusted: mail.is_trusted };
         message.check_groups(self.recipients.directory(), submitted).await?;
-        let traced = MessageTrace::new(self.acceptor.trace(), &message, &peer, None);
-        let accepted = message.accept(&self.recipients, &self.acceptor, &peer).await;
+        let mut traced = MessageTrace::new(self.acceptor.trace(), &message, &peer, None);
+        let arrival = if mail.is_trusted { Arrival::OwnMachine } else { Arrival::LocalUser };
+        let from = Client { arrival, peer: &peer, name: None, login: None };
+        message.judge(&self.judge.load(), &self.recipients, from).await?;
+        // A refused message returns to its user, which cannot fail too.
+        if let Some(judged) = message.judged.as_mut().filter(|_| mail.refusal.is_some())
+            && judged.verdict.action == Action::Refuse
+        {
+            judged.verdict.action = Action::Junk;
+            judged.domain_verdicts.clear();
+        }
+        traced.note_verdicts(&message);
+        let accepted = match message.check_verdict() {
+            Ok(()) => message.accept(&self.recipients, &self.acceptor, &peer).await,
+            Err(refusal) => Err(refusal),
+        };
         traced.record(self.acceptor.trace(), accepted.as_ref().map(|_| ()));
         accepted
     }

@@ -1,23 +1,21 @@
 //! Decides which mail the SMTP server accepts in each of its roles: MX, LMTP and submission.
 
 pub mod acceptor;
-mod blocked_senders;
 mod footer;
 mod footer_reach;
 mod group_rules;
+mod judging;
 pub mod local_mail;
 pub mod meeting_mail;
 mod message_trace;
 mod milter_changes;
 pub mod mx;
-mod other_domains;
 pub mod outgoing_filter;
 pub mod probing_limit;
 pub mod rate_limits;
 pub mod receive;
 pub mod recipients;
 mod report_address;
-mod resent;
 mod routing;
 pub mod sender_check;
 mod sent_copy;

@@ -4,10 +4,8 @@
 use std::net::IpAddr;
 use std::sync::Arc;
 
-use bytes::Bytes;
-use sterna_gateway_checks::facts::Addressees;
 use sterna_gateway_checks::filters::milter::{MilterClient, MilterSession, Milters};
-use sterna_gateway_checks::{Action, Judge, Judged, MessageToCheck, Observation};
+use sterna_gateway_checks::{Action, Arrival, Check, Judge, Judged, Observation};
 use sterna_gateway_login::sasl::{Credentials, NextChallenge};
 use sterna_gateway_net::Connection;
 use sterna_gateway_net::budget::Reservation;
@@ -15,19 +13,18 @@ use sterna_gateway_smtp::codec::{EnhancedCode, ForwardPath, Reply};
 use sterna_gateway_smtp::driver::{self, ServerContext};
 use sterna_gateway_smtp::session::{RcptCommand, ReceivedMessage, RefusedMessage, Role, Transaction};
 use sterna_gateway_smtp::{Peer, Policy};
-use sterna_storage_directory::is_role;
-use sterna_storage_types::{AccountId, DomainId, Live, QueueId, boxed};
+use sterna_storage_types::{Live, QueueId, boxed};
 
 use super::acceptor::Acceptor;
 use super::group_rules::{self, Submitted};
+use super::judging::Client;
 use super::message_trace::{self, MessageTrace, Refusal};
 use super::milter_changes::MilterOutcome;
 use super::probing_limit::ProbingLimit;
 use super::rate_limits::{RateLimits, Source};
 use super::receive::{PendingMessage, queued_reply};
-use super::recipients::{Admission, RecipientLookup, RecipientResolver, recipient_domains};
-use super::{report_address, teams};
-use crate::deliver::envelope::AuthorCheck;
+use super::recipients::{Admission, RecipientLookup, RecipientResolver};
+use super::report_address;
 use crate::deliver::expand::ResolvedRecipient;
 use crate::deliver::paths::DeliveryPath;
 use crate::deliver::storage_reply::{self, TRY_AGAIN};
@@ -101,12 +98,12 @@ impl Policy for MxPolicy {
             self.milters = latest.milter_session(self.role);
             self.mx = latest;
         }
-        if self.mx.judge.trusts(peer.address.ip()) {
+        let arrival = self.arrival(peer.address.ip());
+        if !arrival.has(Check::SpamFilters) {
             return Ok(());
         }
-        let needs_name =
-            !self.milters.is_empty() || self.role == Role::Mx && self.mx.judge.needs_client_name();
-        if needs_name && self.client_name.is_none() {
+        let needs_name = !self.milters.is_empty() || self.mx.judge.needs_client_name();
+        if needs_name && arrival.has(Check::Address) && self.client_name.is_none() {
             self.client_name = Box::pin(self.mx.judge.client_name(peer.address.ip())).await;
         }
         let client = MilterClient {
@@ -270,7 +267,7 @@ impl MxPolicy {
 
     /// Returns whether the limits for one client apply. A gateway passes on the mail of many.
     fn has_limits(&self, client: IpAddr) -> bool {
-        self.role == Role::Mx && self.mx.judge.applies_to(client) && !self.mx.judge.is_gateway(client)
+        self.mx.judge.runs(self.arrival(client), Check::Address) && !self.mx.judge.is_gateway(client)
     }
 
     fn record_refusal(
@@ -304,7 +301,7 @@ impl MxPolicy {
     /// Accepts a message that has passed the checks, unless groups among its recipients refuse it.
     async fn accept(&self, peer: &Peer, mut message: PendingMessage) -> Result<QueueId, Reply> {
         let directory = self.mx.recipients.directory();
-        let is_trusted = self.role != Role::Mx || self.mx.judge.trusts(peer.address.ip());
+        let is_trusted = self.arrival(peer.address.ip()) == Arrival::OwnMachine;
         message.check_groups(directory, Submitted::Outside { is_trusted }).await?;
         let bounced = message.bounced_members(directory).await?;
         let id = message.accept(&self.mx.recipients, &self.mx.acceptor, peer).await?;
@@ -334,111 +331,34 @@ impl MxPolicy {
         }
     }
 
-    /// Runs the checks that apply to a message. Returns `None` if there are none, or if only rules apply and find
-    /// nothing. Mail over LMTP is not checked, because the sending program has already done that.
-    async fn run_checks(&self, peer: &Peer, message: &mut PendingMessage) -> Result<Option<Judged>, Reply> {
-        let judge = &self.mx.judge;
-        let is_judged = judge.applies_to(peer.address.ip());
-        if self.role != Role::Mx || !(is_judged || judge.has_only_rules_for(peer.address.ip())) {
-            return Ok(None);
-        }
-        let host = self.mx.recipients.host().as_str();
-        let client = message.client_address(peer);
-        let is_direct = client == peer.address.ip();
-        let client_name = match is_direct {
-            true => self.client_name.clone(),
-            false if judge.needs_client_name() => judge.client_name(client).await,
-            false => None,
-        };
-        let received_field = message.received_field(host, peer, self.client_name.as_deref());
-        let octets = Bytes::from(std::mem::take(&mut message.octets));
-        let recipients = message.transaction.recipient_mailboxes();
-        let id = message.id.to_string();
-        let domains = recipient_domains(&message.transaction);
-        let mut accounts = recipient_accounts(&message.transaction);
-        let addressed = accounts.len();
-        if is_judged {
-            let members =
-                teams::judged_members(self.mx.recipients.directory(), &message.transaction, &accounts).await;
-            accounts.extend(members);
-        }
-        let checked = MessageToCheck {
-            id: &id,
-            domains: &domains,
-            accounts: &accounts,
-            addressed,
-            service: report_address::service(&message.transaction),
-            addressees: addressees(&message.transaction),
-            client,
-            passage: message.passage.as_deref(),
-            holds_refused: message.passage.is_some() && should_hold(&message.transaction),
-            client_name: client_name.as_deref(),
-            tls: peer.tls.as_ref().filter(|_| is_direct),
-            host,
-            recipients: &recipients,
-            received_field: &received_field,
-            helo_name: message.helo_name(),
-            sender: &message.transaction.sender,
-            octets: &octets,
-            received: message.received,
-        };
-        let judged = match is_judged {
-            true => judge.judge(checked).await.map(Some),
-            false => judge.apply_rules(checked).await,
-        };
-        // The checks have dropped their clones of `octets`, so this conversion does not copy it.
-        message.octets = Vec::from(octets);
-        let mut judged = judged.map_err(|error| {
-            // Meaning: the storage did not answer; the sender tries again.
-            // Remedy: see the lines on storage.
-            tracing::warn!(id = %message.id, %error, "message not accepted");
-            TRY_AGAIN
-        })?;
-        if let Some(judged) = judged.as_mut().filter(|_| !is_direct) {
-            // This server's Received field names the gateway.
-            judged.client_name.clone_from(&self.client_name);
-        }
-        Ok(judged)
+    /// Returns who the client is. A program that uses LMTP has checked the mail already.
+    fn arrival(&self, client: IpAddr) -> Arrival {
+        if self.role == Role::Mx { self.mx.judge.arrival(client) } else { Arrival::OwnMachine }
     }
 
-    /// Judges a message from another server, and acts on the verdict.
+    /// Judges a message, and acts on the verdict.
     async fn judge(&self, peer: &Peer, message: &mut PendingMessage) -> Result<(), Reply> {
-        let judge = &self.mx.judge;
-        let Some(judged) = Box::pin(self.run_checks(peer, message)).await? else { return Ok(()) };
-        let verdict = judged.verdict.clone();
-        if judge.applies_to(peer.address.ip()) {
-            message.author_check =
-                if judged.is_author_confirmed { AuthorCheck::Confirmed } else { AuthorCheck::Failed };
-        }
-        message.judged = Some(judged);
+        let arrival = self.arrival(peer.address.ip());
+        let from = Client { arrival, peer, name: self.client_name.as_deref(), login: None };
+        message.judge(&self.mx.judge, &self.mx.recipients, from).await?;
+        let Some(Judged { verdict, .. }) = &message.judged else { return Ok(()) };
+        let action = verdict.action;
         let score = f64::from(verdict.score_tenths) / 10.0;
         let client = message.client_address(peer);
         // Meaning: the [check](docs/admin/spam-filtering.md#what-decides) of a message from another server
         // has ended.
-        tracing::info!(id = %message.id, action = ?verdict.action, reason = %verdict.reason, score, %client, "judged");
-        metrics::judged(verdict.action);
-        match verdict.action {
-            Action::Accept | Action::Junk => {
-                if self.is_greylisted(peer, message).await {
-                    // Meaning: the client must send the message again
-                    // ([settings](docs/admin/spam-filtering.md#settings)).
-                    tracing::info!(id = %message.id, "greylisted");
-                    return Err(GREYLISTED);
-                }
-                self.observe(message);
-                // Invitations from the operator's machines follow the verdict of a filter there.
-                if message.author_check != AuthorCheck::Unchecked {
-                    judge.remove_forged_results(&mut message.octets);
-                }
-                Ok(())
-            }
-            Action::Defer => Err(TRY_AGAIN),
-            Action::Refuse => {
-                self.observe(message);
-                let text = format!("Message refused by policy ({}), id {}", verdict.reason, message.id);
-                Err(Reply::with_text(550, EnhancedCode(5, 7, 1), text))
-            }
+        tracing::info!(id = %message.id, ?action, reason = %verdict.reason, score, %client, "judged");
+        metrics::judged(action);
+        if matches!(action, Action::Accept | Action::Junk) && self.is_greylisted(peer, message).await {
+            // Meaning: the client must send the message again
+            // ([settings](docs/admin/spam-filtering.md#settings)).
+            tracing::info!(id = %message.id, "greylisted");
+            return Err(GREYLISTED);
         }
+        if action != Action::Defer {
+            self.observe(message);
+        }
+        message.check_verdict()
     }
 
     /// Counts a judged message for the DMARC report to the domain in From.
@@ -476,44 +396,6 @@ impl MxPolicy {
             domain: Some(domain),
         }))
     }
-}
-
-/// Returns the start of [`MessageToCheck::accounts`]. Accounts that only forward are among them.
-fn recipient_accounts(transaction: &Transaction<Admission>) -> Vec<(DomainId, Option<AccountId>)> {
-    let mut found = Vec::new();
-    for Admission { wanted, domain } in transaction.recipients.iter().map(|recipient| &recipient.admission) {
-        let before = found.len();
-        let accounts = wanted.accounts.iter().chain(&wanted.external.accounts);
-        found.extend(accounts.map(|account| (account.domain, Some(account.id))));
-        if found.len() == before || !wanted.groups.is_empty() {
-            found.extend(domain.map(|domain| (domain, None)));
-        }
-    }
-    found.sort_unstable();
-    found.dedup();
-    found
-}
-
-fn addressees(transaction: &Transaction<Admission>) -> Addressees {
-    let all = || transaction.recipients.iter().map(|recipient| &recipient.admission.wanted);
-    let is_role = |wanted: &ResolvedRecipient| is_role(wanted.address.local_part());
-    if all().all(is_role) {
-        Addressees::Roles
-    } else if all().all(|wanted| wanted.has_no_mailbox() && !is_role(wanted)) {
-        Addressees::WithoutMailbox
-    } else {
-        Addressees::Other
-    }
-}
-
-/// Returns whether a gateway would bounce the message after a refusal, and no recipient's mail is relayed to another
-/// server, which no quarantine prevents.
-fn should_hold(transaction: &Transaction<Admission>) -> bool {
-    let is_relayed = |wanted: &ResolvedRecipient| {
-        wanted.remote_addresses.len() > wanted.groups.len() + wanted.external.addresses.len()
-    };
-    transaction.sender.is_some()
-        && !transaction.recipients.iter().any(|one| is_relayed(&one.admission.wanted))
 }
 
 fn delivered(path: &ForwardPath, id: &str) -> Reply {

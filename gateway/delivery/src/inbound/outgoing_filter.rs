@@ -1,17 +1,14 @@
-//! Filters the mail that accounts submit. If an account repeatedly sends spam, for example because its
+//! Refuses submitted mail in which a filter finds spam or malware. If an account repeatedly sends spam, for example because its
 //! password was stolen, the account is blocked from sending for a while, and its queued mail is put on hold.
 
-use std::sync::Arc;
-
-use bytes::Bytes;
-use sterna_gateway_checks::filters::{Filters, FiltersConfig, ScanRequest, ScanResult};
+use sterna_gateway_checks::filters::ScanResult;
 use sterna_gateway_smtp::Peer;
 use sterna_gateway_smtp::codec::{EnhancedCode, Reply};
 use sterna_storage_auxiliary::counters::SharedCounters;
 use sterna_storage_directory::Account;
 use sterna_storage_kv::record::Record;
 use sterna_storage_mail::queue::{Entry, Queue};
-use sterna_storage_types::{AccountId, DomainName, OperationId, boxed};
+use sterna_storage_types::{AccountId, OperationId, boxed};
 
 use super::acceptor::Acceptor;
 use super::receive::PendingMessage;
@@ -34,113 +31,59 @@ const SUSPENDED: Reply = Reply::new(
     "This account has sent spam and cannot send for up to two hours, or until an administrator sets a new password",
 );
 
-/// Scans submitted mail with the same filters as incoming mail. Cheap to clone.
-#[derive(Clone)]
-pub struct OutgoingFilter {
-    filters: Arc<Filters>,
-    /// This server's name.
-    host: String,
+/// Fails with `450` if the account has sent too much spam or malware, and with `451` if its counter cannot be read.
+pub(super) async fn check_block(acceptor: &Acceptor, account: &Account) -> Result<(), Reply> {
+    let Acceptor::Deliverer(deliverer) = acceptor else { return Ok(()) };
+    match SharedCounters::new(deliverer.database().clone()).total(counter(account.id)).await {
+        Ok(count) if count >= OUTGOING_SPAM => Err(SUSPENDED),
+        Ok(_) => Ok(()),
+        Err(error) => {
+            tracing::debug!(%error, "cannot read the account's spam counter");
+            Err(TRY_AGAIN)
+        }
+    }
 }
 
-impl OutgoingFilter {
-    /// Creates the filter. Returns `None` if the settings do not enable filtering of outgoing mail. `host` is
-    /// this server's name.
-    pub fn new(config: &FiltersConfig, host: &DomainName) -> Option<Self> {
-        config.outgoing.then(|| Self { filters: Arc::new(Filters::new(config)), host: host.to_string() })
+/// Refuses a judged message with `550` if a filter has found spam or malware, and counts it. A message that is too large
+/// for a filter gets `552`, and does not count.
+pub(super) async fn check_scans(
+    acceptor: &Acceptor,
+    peer: &Peer,
+    account: &Account,
+    message: &PendingMessage,
+) -> Result<(), Reply> {
+    let scans = message.judged.as_ref().map_or(&[][..], |judged| &judged.scans);
+    let found = scans.iter().find_map(|scan| match &scan.result {
+        ScanResult::Infected(name) => Some(format!("malware {}", printable(name))),
+        ScanResult::Spam(_) => Some(format!("{} calls it spam", scan.filter)),
+        _ => None,
+    });
+    let Some(found) = found else {
+        let is_too_large = scans.iter().any(|scan| matches!(scan.result, ScanResult::TooLarge(_)));
+        return if is_too_large { Err(TOO_LARGE) } else { Ok(()) };
+    };
+    let id = message.id;
+    let login = &account.address;
+    // Meaning: `account` has sent a message that a filter objects to (`found`).
+    // Remedy: if it was not the user, change the password.
+    tracing::warn!(%id, account = %login, found, peer = %peer.address, "outgoing spam or malware refused");
+    metrics::outgoing_spam();
+    // The message is refused whether or not the counter can be updated, so an error is ignored. If
+    // several messages are scanned at the same time, each of them may find the counter at or above the
+    // limit. That is harmless, because each such message only puts the account's mail on hold again.
+    if let Acceptor::Deliverer(deliverer) = acceptor
+        && let Ok(counts) =
+            SharedCounters::new(deliverer.database().clone()).add(&[(counter(account.id), 1)]).await
+        && counts.iter().any(|count| *count >= OUTGOING_SPAM)
+    {
+        // Meaning: the filters found spam or malware in five of the account's messages within an hour.
+        // Remedy: see [what to do](docs/admin/external-filters.md#outgoing-mail).
+        tracing::error!(account = %login, "account blocked from sending because of spam, queued mail put on hold");
+        metrics::account_suspended();
+        deliverer.drain().spawn(hold_mail_of(deliverer.clone(), account.id));
     }
-
-    /// Scans a message before it is signed and accepted.
-    ///
-    /// # Errors
-    ///
-    /// The error is the reply to the client: `550` for spam and malware, `450` if the account has sent too
-    /// much spam or malware, and `451` if a filter defers the message or the account's counter cannot be read.
-    /// A message that is too large for a filter gets `552`, and does not count as spam.
-    pub(super) async fn check(
-        &self,
-        acceptor: &Acceptor,
-        peer: &Peer,
-        account: &Account,
-        message: &mut PendingMessage,
-    ) -> Result<(), Reply> {
-        let Acceptor::Deliverer(deliverer) = acceptor else { return Ok(()) };
-        let counters = SharedCounters::new(deliverer.database().clone());
-        match counters.total(counter(account.id)).await {
-            Ok(count) if count >= OUTGOING_SPAM => return Err(SUSPENDED),
-            Ok(_) => {}
-            Err(error) => {
-                tracing::debug!(%error, "cannot read the account's spam counter");
-                return Err(TRY_AGAIN);
-            }
-        }
-        let Some(found) = self.scan(peer, account, message).await? else { return Ok(()) };
-        let id = message.id;
-        let login = &account.address;
-        // Meaning: `account` has sent a message that a filter objects to (`found`).
-        // Remedy: if it was not the user, change the password.
-        tracing::warn!(%id, account = %login, found, peer = %peer.address, "outgoing spam or malware refused");
-        metrics::outgoing_spam();
-        // The message is refused whether or not the counter can be updated, so an error is ignored. If
-        // several messages are scanned at the same time, each of them may find the counter at or above the
-        // limit. That is harmless, because each such message only puts the account's mail on hold again.
-        if let Ok(counts) = counters.add(&[(counter(account.id), 1)]).await
-            && counts.iter().any(|count| *count >= OUTGOING_SPAM)
-        {
-            // Meaning: the filters found spam or malware in five of the account's messages within an hour.
-            // Remedy: see [what to do](docs/admin/external-filters.md#outgoing-mail).
-            tracing::error!(
-                account = %login,
-                "account blocked from sending because of spam, queued mail put on hold"
-            );
-            metrics::account_suspended();
-            deliverer.drain().spawn(hold_mail_of(deliverer.clone(), account.id));
-        }
-        let text = format!("Message refused: {found}, id {id}. Ask your administrator if this is a mistake");
-        Err(Reply::with_text(550, EnhancedCode(5, 7, 1), text))
-    }
-
-    /// Scans the message. Returns a human-readable reason to refuse it, if there is one.
-    async fn scan(
-        &self,
-        peer: &Peer,
-        account: &Account,
-        message: &mut PendingMessage,
-    ) -> Result<Option<String>, Reply> {
-        let received_field = message.received_field(&self.host, peer, None);
-        let id = message.id.to_string();
-        let octets = Bytes::from(std::mem::take(&mut message.octets));
-        let transaction = &message.transaction;
-        let recipients = transaction.recipient_mailboxes();
-        let login = account.address.to_string();
-        let scans = self.filters.scan(ScanRequest {
-            id: &id,
-            client: peer.address.ip(),
-            client_name: None,
-            tls: peer.tls.as_ref(),
-            host: &self.host,
-            helo_name: &transaction.client_helo.name,
-            login: Some(&login),
-            sender: &transaction.sender,
-            recipients: &recipients,
-            received_field: &received_field,
-            message: &octets,
-        });
-        let scans = scans.await;
-        // The filters have dropped their clones of `octets`, so this does not copy the message.
-        message.octets = Vec::from(octets);
-        let found = scans.iter().find_map(|scan| match &scan.result {
-            ScanResult::Infected(name) => Some(format!("malware {}", printable(name))),
-            ScanResult::Spam(_) => Some(format!("{} calls it spam", scan.filter)),
-            _ => None,
-        });
-        if found.is_none() && scans.iter().any(|scan| matches!(scan.result, ScanResult::TooLarge(_))) {
-            return Err(TOO_LARGE);
-        }
-        let must_wait = scans.iter().any(|scan| {
-            matches!(scan.result, ScanResult::Defer | ScanResult::NotScanned { defers: true, .. })
-        });
-        if found.is_none() && must_wait { Err(TRY_AGAIN) } else { Ok(found) }
-    }
+    let text = format!("Message refused: {found}, id {id}. Ask your administrator if this is a mistake");
+    Err(Reply::with_text(550, EnhancedCode(5, 7, 1), text))
 }
 
 /// Lets an account that is blocked for spam send again. Nothing that the account can do itself may call this,

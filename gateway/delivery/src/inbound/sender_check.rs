@@ -11,9 +11,9 @@ use sterna_gateway_message::{authors, header};
 use sterna_gateway_smtp::codec::{EnhancedCode as E, Reply, ReversePath};
 use sterna_storage_directory::{Account, Directory, Resolution};
 use sterna_storage_mail::mailstore::{MailStore, MailboxName, Rights};
-use sterna_storage_types::{AccountId, Address, DomainName, Error, Result as StorageResult, boxed};
+use sterna_storage_types::{AccountId, Address, DomainId, DomainName, Error, Result as StorageResult, boxed};
 
-use super::{group_rules, resent};
+use super::group_rules;
 use crate::deliver::storage_reply::TRY_AGAIN;
 
 const NOT_YOUR_SENDER: Reply = Reply::new(550, E(5, 7, 1), "The sender is none of your addresses");
@@ -59,10 +59,19 @@ pub(super) struct Author {
     pub(super) is_on_behalf: bool,
     /// Whether the message is resent, so that From was not checked.
     pub(super) is_resent: bool,
+    /// Whether the author of resent mail in a domain of this system has signed it.
+    pub(super) is_signed: bool,
     /// Whose addresses From and Sender of resent mail have.
     pub(super) named: NamedAuthors,
     /// The other accounts that From and Sender name. Calendar parts of the message count as theirs.
     pub(super) others: Vec<AccountId>,
+}
+
+impl Author {
+    /// Returns whether the login or a signature confirms From.
+    pub(super) fn is_confirmed(&self) -> bool {
+        self.named == NamedAuthors::Own || self.is_signed
+    }
 }
 
 /// The addresses in From and Sender that the account may not use. Of several, the last variant counts.
@@ -161,7 +170,7 @@ impl Sender<'_> {
         let Ok(name) = host.trim_end_matches('.').parse::<DomainName>() else {
             return Ok(NamedAuthors::OwnDomain);
         };
-        let Some(domain) = resent::local_domain(self.directory, &name).await? else {
+        let Some(domain) = local_domain(self.directory, &name).await? else {
             let own = self.account.address.domain().as_str();
             let is_related = own.rsplit('.').take(2).eq(name.as_str().rsplit('.').take(2));
             return Ok(if is_related { NamedAuthors::Related } else { NamedAuthors::Outside });
@@ -174,6 +183,18 @@ impl Sender<'_> {
         }
         Ok(if domain == self.account.domain { NamedAuthors::OwnDomain } else { NamedAuthors::OtherDomain })
     }
+}
+
+/// Returns the domain of this system that `name` is, or is below.
+async fn local_domain(directory: &Directory, name: &DomainName) -> StorageResult<Option<DomainId>> {
+    let names = std::iter::successors(Some(name.as_str()), |name| Some(name.split_once('.')?.1));
+    let names: Vec<DomainName> = names.filter_map(|name| name.parse().ok()).collect();
+    for name in names {
+        if let Some(domain) = directory.domain(&name).await? {
+            return Ok(Some(domain.id));
+        }
+    }
+    Ok(None)
 }
 
 /// Returns the persons that let the account send on their behalf. The right pauses while a person is suspended, or is in
@@ -318,6 +339,7 @@ pub(super) async fn check_header(account: Sender<'_>, message: &[u8]) -> Result<
                     shared: Some(person),
                     is_on_behalf: true,
                     is_resent: false,
+                    is_signed: false,
                     named,
                 });
             }
@@ -334,6 +356,7 @@ pub(super) async fn check_header(account: Sender<'_>, message: &[u8]) -> Result<
             shared,
             is_on_behalf: false,
             is_resent,
+            is_signed: false,
             named,
             others: Vec::new(),
         });

@@ -6,8 +6,8 @@ use std::sync::Arc;
 use bytes::Bytes;
 use futures::FutureExt;
 use sterna_gateway_checks::filters::milter::{MilterClient, MilterSession, Milters};
-use sterna_gateway_checks::spam::{Advisor, Intake};
-use sterna_gateway_checks::{PolicyConfig, ResentAction, remove_forged_results};
+use sterna_gateway_checks::spam::Intake;
+use sterna_gateway_checks::{Arrival, Check, Judge, Login, ResentAction, remove_forged_results};
 use sterna_gateway_login::sasl::{Accepted, Credentials, Mechanisms, NextChallenge, Proof};
 use sterna_gateway_login::session_validity::{self, SessionValidity};
 use sterna_gateway_login::{Authenticator, LoginError, Protocol};
@@ -26,16 +26,14 @@ use sterna_storage_mail::submissions::NewSubmission;
 use sterna_storage_types::{AccountId, Address, DomainName, Live, QueueId, Result as StorageResult, boxed};
 
 use super::acceptor::Acceptor;
-use super::blocked_senders;
 use super::footer;
 use super::group_rules::Submitted;
+use super::judging::Client;
 use super::message_trace::{self, MessageTrace, Refusal};
 use super::milter_changes::MilterOutcome;
-use super::other_domains;
-use super::outgoing_filter::OutgoingFilter;
+use super::outgoing_filter;
 use super::receive::{PendingMessage, Submitter, queued_reply};
-use super::recipients::{Admission, RecipientLookup, RecipientResolver, recipient_domains};
-use super::resent;
+use super::recipients::{Admission, RecipientLookup, RecipientResolver};
 use super::sender_check::{Author, NOT_YOUR_FROM, NamedAuthors, Sender, check_envelope_sender, check_header};
 use super::teams;
 use crate::deliver::envelope::AuthorCheck;
@@ -71,17 +69,15 @@ pub struct Submission {
     pub signers: Arc<dkim::SignerCache>,
     /// Milters that are called for submitted messages.
     pub milters: Milters,
-    /// Scans submitted messages; `None` if they are not scanned.
-    pub outgoing_filter: Option<OutgoingFilter>,
+    /// Judges submitted messages.
+    pub judge: Judge,
     /// Maximum number of recipients at other systems per day. It applies to accounts that have no limit of
     /// their own.
     pub recipients_per_day: u32,
     /// The policy for mail that is resent in the name of others.
-    pub policy: PolicyConfig,
+    pub resent_mail: ResentAction,
     /// Lets the spam filter learn from sent mail; `None` if it does not learn.
     pub intake: Option<Intake>,
-    /// Reads the recipients' lists of blocked senders; `None` if they do not apply.
-    pub advisor: Option<Advisor>,
     /// Checks meetings that are sent in the name of another account; `None` if there are no calendars.
     pub may_send_meetings: Option<MaySendMeetings>,
 }
@@ -405,7 +401,7 @@ impl SubmissionPolicy {
         let directory = self.shared.recipients.directory();
         let author = self.check_author(account, &mut message, traced).await?;
         self.check_meetings(account, &author, &mut message).await?;
-        message.sent_as = author.shared;
+        message.sent_as.clone_from(&author.shared);
         message.author_check = if author.is_resent { AuthorCheck::Failed } else { AuthorCheck::Confirmed };
         message.check_hops()?;
         message.check_groups(directory, Submitted::By(account)).await?;
@@ -424,24 +420,6 @@ impl SubmissionPolicy {
                 return Ok(message.id);
             }
         }
-        if author.named == NamedAuthors::OtherDomain && self.shared.policy.enabled {
-            let domains = recipient_domains(&message.transaction);
-            message.judged =
-                Some(resent::judge(directory, &self.shared.policy, &domains).await.map_err(|_| TRY_AGAIN)?);
-        }
-        if let Acceptor::Deliverer(deliverer) = &self.shared.acceptor
-            && let Some(checks) = &deliverer.domain_checks()
-        {
-            let advisor = self.shared.advisor.as_ref().filter(|_| author.named == NamedAuthors::Own);
-            other_domains::check(checks, advisor, directory, author.address.domain(), &mut message)
-                .boxed()
-                .await?;
-        }
-        if let Some(advisor) = &self.shared.advisor {
-            let is_confirmed = author.named == NamedAuthors::Own;
-            let apply = blocked_senders::apply(advisor, &self.shared.policy, is_confirmed, &mut message);
-            apply.boxed().await.map_err(|_| TRY_AGAIN)?;
-        }
         remove_forged_results(&mut message.octets, std::slice::from_ref(self.shared.recipients.host()));
         apply_cleanup(&mut message, &self.host);
         Box::pin(footer::add(
@@ -452,15 +430,38 @@ impl SubmissionPolicy {
         ))
         .await?;
         encode(&mut message).await?;
-        if let Some(filter) = &self.shared.outgoing_filter {
-            filter.check(&self.shared.acceptor, peer, account, &mut message).await?;
-        }
+        self.judge(peer, account, &author, &mut message).boxed().await?;
         match message.transaction.parameters.hold {
             // The queue signs the message when it releases it.
             Some(hold) => message.options.hold = Some((hold, author.address.clone(), Tenure::of(account))),
-            None => self.sign(&mut message, author.address.domain()).await?,
+            None if author.is_confirmed() => self.sign(&mut message, author.address.domain()).await?,
+            None => {}
         }
         self.accept_and_learn(peer, account, &author.address, message).boxed().await
+    }
+
+    /// Judges a message in the form in which it is sent.
+    async fn judge(
+        &self,
+        peer: &Peer,
+        account: &Account,
+        author: &Author,
+        message: &mut PendingMessage,
+    ) -> Result<(), Reply> {
+        let Submission { judge, recipients, acceptor, .. } = &*self.shared;
+        let arrival = Arrival::Account(Login {
+            account: account.id,
+            domain: account.domain,
+            is_author_confirmed: author.is_confirmed(),
+            names_other_domain: author.named == NamedAuthors::OtherDomain,
+        });
+        if judge.runs(arrival, Check::Viruses) || judge.runs(arrival, Check::SpamFilters) {
+            outgoing_filter::check_block(acceptor, account).await?;
+        }
+        let login = account.address.to_string();
+        message.judge(judge, recipients, Client { arrival, peer, name: None, login: Some(&login) }).await?;
+        outgoing_filter::check_scans(acceptor, peer, account, message).await?;
+        message.check_verdict()
     }
 
     /// Checks the addresses in the header. If From is not the account's, Sender names the account.
@@ -479,8 +480,14 @@ impl SubmissionPolicy {
             author.shared.clone_from(&self.represented);
         }
         let is_local = message.transaction.recipients.iter().any(|one| one.admission.domain.is_some());
-        if self.shared.policy.resent_mail == ResentAction::Refuse && author.named >= NamedAuthors::OwnDomain {
-            return Err(NOT_YOUR_FROM);
+        if author.named >= NamedAuthors::OwnDomain {
+            let octets = Bytes::from(std::mem::take(&mut message.octets));
+            let is_signed = self.shared.judge.is_signed_by_author(&octets, message.received).await;
+            message.octets = Vec::from(octets);
+            author.is_signed = is_signed == Some(true);
+            if self.shared.resent_mail == ResentAction::Refuse && !is_signed.ok_or(TRY_AGAIN)? {
+                return Err(NOT_YOUR_FROM);
+            }
         }
         let needs_sender = author.named.need_sender(&message.octets, is_local);
         if author.is_on_behalf || needs_sender {

@@ -9,7 +9,7 @@ use sterna_storage_mail::submissions::UndoStatus;
 use sterna_storage_types::{Address, Error, OperationId, Result, Timestamp};
 
 use super::worker::Worker;
-use crate::deliver::envelope::Envelope;
+use crate::deliver::envelope::{AuthorCheck, Envelope};
 use crate::deliver::submission::FutureRelease;
 use crate::deliver::{RecipientFailure, journal, reserve_queue_id, signatures, submission_status};
 use crate::inbound::sender_check;
@@ -147,8 +147,12 @@ impl Worker {
         Ok((!is_allowed).then_some(Refusal::ForeignAuthor))
     }
 
-    /// Adds the DKIM signatures. They are made only now, because a key may be withdrawn while the message waits.
+    /// Adds the DKIM signatures, unless the message is resent. They are made only now, because a key may be withdrawn
+    /// while the message waits.
     async fn sign_at_release(&self, entry: &Entry, envelope: &mut Envelope, author: &Address) -> Result<()> {
+        if envelope.author_check == AuthorCheck::Failed {
+            return Ok(());
+        }
         let _memory = self.reserve_memory(entry.body_size).await?;
         let read = async {
             let reader = self.open_message(entry.body).await?;

@@ -5,8 +5,9 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use serde_json::{Value, json};
-use sterna_gateway_checks::PolicyConfig;
+use sterna_gateway_checks::filters::FiltersConfig;
 use sterna_gateway_checks::filters::milter::Milters;
+use sterna_gateway_checks::{Judge, PolicyConfig};
 use sterna_gateway_delivery::deliver::{Deliverer, DelivererParts};
 use sterna_gateway_delivery::inbound::recipients::RecipientResolver;
 use sterna_gateway_delivery::inbound::submission::Submission;
@@ -15,6 +16,7 @@ use sterna_gateway_login::{Authenticator, LoginConfig};
 use sterna_gateway_message::Summary;
 use sterna_gateway_net::Drain;
 use sterna_gateway_net::budget::Budget;
+use sterna_gateway_net::dns::{DnsConfig, Resolver};
 use sterna_gateway_smtp::Peer;
 use sterna_storage_bodies::{BodyStore, BodyStoreConfig};
 use sterna_storage_directory::{Account, Directory, NewAccount, NewDomain};
@@ -54,17 +56,24 @@ async fn start(database: Database, folder: &TempDir) -> JmapContext {
         drain: drain.clone(),
         trace: Trace::default(),
     });
+    let resolver = Resolver::new(&DnsConfig::default()).expect("a resolver");
+    let judge = Judge::new(
+        resolver,
+        directory.clone(),
+        PolicyConfig::default(),
+        &FiltersConfig::default(),
+        Vec::new(),
+    );
     let submission = sterna_storage_types::Live::new(Submission {
         authenticator: authenticator.clone(),
         recipients: RecipientResolver::new(directory.clone(), store.clone(), HOST.parse().expect("a name")),
         acceptor: deliverer.into(),
         signers: Arc::default(),
         milters: Milters::default(),
-        outgoing_filter: None,
+        judge,
         recipients_per_day: 1,
-        policy: PolicyConfig::default(),
+        resent_mail: PolicyConfig::default().resent_mail,
         intake: None,
-        advisor: None,
         may_send_meetings: None,
     });
     let services = JmapServices {

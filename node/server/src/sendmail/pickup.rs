@@ -8,6 +8,7 @@ use std::io::{self, ErrorKind};
 use std::os::unix::fs::MetadataExt as _;
 use std::time::Duration;
 
+use sterna_gateway_checks::spam::Advisor;
 use sterna_gateway_delivery::dkim::SignerCache;
 use sterna_gateway_delivery::inbound::local_mail::{LocalMail, LocalSubmission};
 use sterna_gateway_delivery::inbound::recipients::RecipientResolver;
@@ -23,6 +24,7 @@ use tokio::time::Instant;
 
 use super::spool::{CALL_OCTETS, Call, Entry, Limits, Spool};
 use crate::context::NodeContext;
+use crate::services::{judge, judge_settings};
 
 /// Pause between two looks into the spool.
 const PICKUP_INTERVAL: Duration = Duration::from_secs(1);
@@ -69,18 +71,24 @@ impl From<Reply> for Failure {
 
 /// Returns the worker, if the spool belongs to this process's user. A demo or a trial copy beside the real server must
 /// not take its mail.
-pub(crate) fn worker(config: &Config, context: &NodeContext) -> Option<Worker> {
+pub(crate) fn worker(config: &Config, context: &NodeContext) -> anyhow::Result<Option<Worker>> {
     let folder = &config.sendmail.spool;
-    if config.is_trial || fs::metadata(folder).ok()?.uid() != rustix::process::geteuid().as_raw() {
-        return None;
+    if config.is_trial
+        || !fs::metadata(folder).is_ok_and(|found| found.uid() == rustix::process::geteuid().as_raw())
+    {
+        return Ok(None);
     }
     if let Err(error) = rustix::fs::access(folder, rustix::fs::Access::WRITE_OK) {
         // Meaning: the mail of this machine's programs waits in `folder`.
         // Remedy: add the folder to `ReadWritePaths` of the service, and restart it.
         tracing::warn!(folder = %folder.display(), %error, "cannot write to the spool of sendmail");
-        return None;
+        return Ok(None);
     }
     let stores = &context.stores;
+    let (directory, advisor) = (stores.directory.clone(), Advisor::new(stores.spam.clone(), false));
+    let judge = context
+        .config
+        .derive(judge_settings, move |config| judge(config, directory.clone(), advisor.clone()))?;
     let pickup = Pickup {
         spool: Spool(folder.clone()),
         config: context.config.clone(),
@@ -91,6 +99,7 @@ pub(crate) fn worker(config: &Config, context: &NodeContext) -> Option<Worker> {
                 config.host_name(),
             ),
             acceptor: context.deliverer.clone().into(),
+            judge,
             signers: SignerCache::default(),
             machine: Config::default().host_name(),
         },
@@ -101,7 +110,7 @@ pub(crate) fn worker(config: &Config, context: &NodeContext) -> Option<Worker> {
         let budget = pickup.budget.clone();
         Box::pin(budget.metered(Payer::Node, pickup.round()))
     });
-    Some(
+    Ok(Some(
         worker
             .finishing_round()
             .with_shutdown_timeout(PICKUP_SHUTDOWN_TIMEOUT)
@@ -109,7 +118,7 @@ pub(crate) fn worker(config: &Config, context: &NodeContext) -> Option<Worker> {
             // Meaning: the mail of this machine's programs waits.
             // Remedy: see `error`, and check the rights of `sendmail.spool`.
             .on_failure(FailureLog::Warn("cannot read the spool of sendmail, will retry")),
-    )
+    ))
 }
 
 /// Runs file operations beside the async workers.

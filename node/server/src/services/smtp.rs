@@ -4,13 +4,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::BoxFuture;
-use sterna_gateway_checks::Judge;
+use sterna_gateway_checks::filters::FiltersConfig;
 use sterna_gateway_checks::filters::milter::Milters;
 use sterna_gateway_checks::spam::Advisor;
+use sterna_gateway_checks::{Judge, PolicyConfig};
 use sterna_gateway_delivery::dkim;
 use sterna_gateway_delivery::inbound::acceptor::Acceptor;
 use sterna_gateway_delivery::inbound::mx::Mx;
-use sterna_gateway_delivery::inbound::outgoing_filter::OutgoingFilter;
 use sterna_gateway_delivery::inbound::probing_limit::ProbingLimit;
 use sterna_gateway_delivery::inbound::rate_limits::RateLimits;
 use sterna_gateway_delivery::inbound::recipients::RecipientResolver;
@@ -90,29 +90,28 @@ pub(crate) struct InboundParts {
     pub(crate) observer: Observer,
 }
 
+/// The settings that [`judge`] reads and that can change while the node runs.
+pub(crate) fn judge_settings(config: &Config) -> (PolicyConfig, FiltersConfig, bool, bool) {
+    (config.policy.clone(), config.filters.clone(), config.outbound.ipv6, config.outbound.loopback)
+}
+
+/// Returns the judge of one way in.
+pub(crate) fn judge(config: &Config, directory: Directory, advisor: Advisor) -> anyhow::Result<Judge> {
+    let dns = DnsConfig { retries: 1, ..config.dns.dns_config(&config.outbound) };
+    let mut names = config.public_names();
+    names.push(config.host_name());
+    let judge = Judge::new(Resolver::new(&dns)?, directory, config.policy.clone(), &config.filters, names);
+    Ok(judge.with_spam_filter(advisor))
+}
+
 /// Returns the policy for mail from other servers.
 pub(crate) fn inbound(config: &LiveConfig, parts: InboundParts) -> anyhow::Result<Live<Mx>> {
-    let input = |config: &Config| {
-        (config.policy.clone(), config.filters.clone(), config.outbound.ipv6, config.outbound.loopback)
-    };
-    config.derive(input, move |config| {
+    config.derive(judge_settings, move |config| {
         let InboundParts { recipients, directory, acceptor, advisor, probing, rates, observer } =
             parts.clone();
-        let dns = DnsConfig { retries: 1, ..config.dns.dns_config(&config.outbound) };
-        let mut names = config.public_names();
-        names.push(config.host_name());
-        let judge =
-            Judge::new(Resolver::new(&dns)?, directory, config.policy.clone(), &config.filters, names);
+        let judge = judge(config, directory, advisor)?;
         let milters = Milters::new(&config.filters.milter);
-        Ok(Mx {
-            recipients,
-            acceptor,
-            judge: judge.with_spam_filter(advisor),
-            probing,
-            rates,
-            observer,
-            milters,
-        })
+        Ok(Mx { recipients, acceptor, judge, probing, rates, observer, milters })
     })
 }
 
@@ -121,8 +120,7 @@ fn submission(context: &NodeContext, parts: InboundParts) -> anyhow::Result<Live
     let NodeContext { authenticator, intake, groupware, .. } = context.clone();
     let signers = Arc::new(dkim::SignerCache::default());
     let may_send_meetings = groupware::may_send_meetings(&groupware);
-    let input =
-        |config: &Config| (config.policy.clone(), config.filters.clone(), config.smtp.recipients_per_day);
+    let input = |config: &Config| (judge_settings(config), config.smtp.recipients_per_day);
     context.config.derive(input, move |config| {
         let filters = &config.filters;
         Ok(Submission {
@@ -131,11 +129,10 @@ fn submission(context: &NodeContext, parts: InboundParts) -> anyhow::Result<Live
             acceptor: parts.acceptor.clone(),
             signers: signers.clone(),
             milters: if filters.outgoing { Milters::new(&filters.milter) } else { Milters::default() },
-            outgoing_filter: OutgoingFilter::new(filters, &config.host_name()),
+            judge: judge(config, parts.directory.clone(), parts.advisor.clone())?,
             recipients_per_day: config.smtp.recipients_per_day,
-            policy: config.policy.clone(),
+            resent_mail: config.policy.resent_mail,
             intake: intake.clone(),
-            advisor: config.policy.enabled.then(|| parts.advisor.clone()),
             may_send_meetings: Some(may_send_meetings.clone()),
         })
     })
