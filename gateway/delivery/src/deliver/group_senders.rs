@@ -56,8 +56,8 @@ async fn is_allowed(directory: &Directory, group: &AddressGroup, address: &Addre
         GroupSenders::Named => Ok(false),
         GroupSenders::Members => directory.is_group_member(group, address).await,
         GroupSenders::Domain => {
-            let domain = directory.domain(address.domain()).await?;
-            Ok(domain.is_some_and(|domain| domain.id == group.domain))
+            let Some(domain) = directory.domain(address.domain()).await? else { return Ok(false) };
+            directory.are_colleagues(domain.id, group.domain).await
         }
     }
 }

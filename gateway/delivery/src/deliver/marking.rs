@@ -52,20 +52,21 @@ fn local_domain(envelope: &Envelope, recipient: usize) -> Option<DomainId> {
     }
 }
 
-async fn is_member(directory: &Directory, account: Option<AccountId>, domain: DomainId) -> Result<bool> {
+async fn is_colleague(directory: &Directory, account: Option<AccountId>, domain: DomainId) -> Result<bool> {
     let Some(account) = account else { return Ok(false) };
-    Ok(directory.account(account).await?.is_some_and(|account| account.domain == domain))
+    let Some(account) = directory.account(account).await? else { return Ok(false) };
+    directory.are_colleagues(account.domain, domain).await
 }
 
-/// Returns whether the message's client, or the account for which a script has sent it, is outside the domain.
+/// Returns whether the message's client, or the account for which a script has sent it, is outside the domain's company.
 async fn is_from_outside(directory: &Directory, envelope: &Envelope, domain: DomainId) -> Result<bool> {
-    if envelope.origin.peer.is_some() && !is_member(directory, envelope.origin.account, domain).await? {
+    if envelope.origin.peer.is_some() && !is_colleague(directory, envelope.origin.account, domain).await? {
         return Ok(true);
     }
-    Ok(!is_member(directory, envelope.sending_account(), domain).await?)
+    Ok(!is_colleague(directory, envelope.sending_account(), domain).await?)
 }
 
-/// Returns the positions of the domain's recipients to which accounts of other domains redirect the message.
+/// Returns the positions of the domain's recipients to which accounts of other companies redirect the message.
 async fn redirected_from_outside(
     directory: &Directory,
     envelope: &Envelope,
@@ -76,7 +77,7 @@ async fn redirected_from_outside(
     let own = (0..envelope.recipients.len()).filter(|at| local_domain(envelope, *at) == Some(domain));
     let split = routes.split(own);
     for (route, positions) in split {
-        if route.path == DeliveryPath::Redirect && !is_member(directory, route.account, domain).await? {
+        if route.path == DeliveryPath::Redirect && !is_colleague(directory, route.account, domain).await? {
             found.extend(positions.into_iter().map(|at| at as u32));
         }
     }

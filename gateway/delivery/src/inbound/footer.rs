@@ -1,4 +1,4 @@
-//! Adds the footer of the author's domain to submitted mail that leaves that domain.
+//! Adds the footer of the author's domain to submitted mail that leaves its company.
 
 use bytes::Bytes;
 use sterna_gateway_message::footer::{self, FOOTER_TEXT_OCTETS};
@@ -16,7 +16,7 @@ use crate::deliver::storage_reply::{TRY_AGAIN, reply_for, without_memory};
 /// Memory for the decoded, converted and encoded forms of a text, as a multiple of its size.
 const FOOTER_MEMORY_FACTOR: usize = 6;
 
-/// Adds the footer of the domain or domain alias `name`, if the message leaves that domain. Call it before
+/// Adds the footer of the domain or domain alias `name`, if the message leaves its company. Call it before
 /// the message is signed.
 pub(super) async fn add(
     resolver: &RecipientResolver,

@@ -1,4 +1,4 @@
-//! Finds out whether a submitted message leaves a domain: directly, or through aliases, groups, forwards and
+//! Finds out whether a submitted message leaves a domain's company: directly, or through aliases, groups, forwards and
 //! scripts. The footer must be added before the message is signed, and so before any of them takes effect.
 
 use std::collections::HashSet;
@@ -25,7 +25,7 @@ const FOOTER_LOOKUPS: usize = 20_000;
 /// Past the limit: the message counts as leaving, and gets the footer.
 const FOOTER_SEARCH_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Returns whether the message reaches an address outside the domain. If that cannot be found out, it may.
+/// Returns whether the message reaches an address outside the domain's company. If that cannot be found out, it may.
 pub(super) async fn leaves(
     resolver: &RecipientResolver,
     acceptor: &Acceptor,
@@ -33,9 +33,6 @@ pub(super) async fn leaves(
     message: &mut PendingMessage,
 ) -> bool {
     let transaction = &message.transaction;
-    if transaction.recipients.iter().any(|one| one.admission.domain != Some(domain)) {
-        return true;
-    }
     let sender = transaction.sender.as_ref().map(ToString::to_string).unwrap_or_default();
     let mut search = Search {
         directory: resolver.directory(),
@@ -80,7 +77,10 @@ impl Search<'_> {
     /// Returns whether a recipient leads to an address outside the domain.
     async fn run(&mut self, transaction: &Transaction<Admission>) -> Result<bool> {
         for recipient in &transaction.recipients {
-            let wanted = &recipient.admission.wanted;
+            let Admission { wanted, domain } = &recipient.admission;
+            if self.is_outside(*domain).await? {
+                return Ok(true);
+            }
             let address = wanted.address.to_string();
             let forwards: Vec<Address> =
                 wanted.remote_addresses.iter().filter_map(SmtpAddress::address).collect();
@@ -105,6 +105,12 @@ impl Search<'_> {
         Ok(false)
     }
 
+    /// Returns whether a domain is foreign (`None`), or belongs to another company.
+    async fn is_outside(&self, domain: Option<DomainId>) -> Result<bool> {
+        let Some(domain) = domain else { return Ok(true) };
+        Ok(!self.directory.are_colleagues(self.domain, domain).await?)
+    }
+
     /// Counts lookups, and returns whether they exceed the limit.
     fn exceeds_limit(&mut self, lookups: usize) -> bool {
         self.lookups += lookups;
@@ -125,12 +131,12 @@ impl Search<'_> {
         // The groups and the mailboxes of a relay domain are among the forwards.
         for forward in forwards {
             let domain = self.directory.receiving_domain(forward.domain()).await?;
-            if domain.map(|domain| domain.id) != Some(self.domain) {
+            if self.is_outside(domain.map(|domain| domain.id)).await? {
                 return Ok(true);
             }
         }
         for account in accounts {
-            if account.domain != self.domain || self.add_redirects(account, address).await? {
+            if self.is_outside(Some(account.domain)).await? || self.add_redirects(account, address).await? {
                 return Ok(true);
             }
         }
