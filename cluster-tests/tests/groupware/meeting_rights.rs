@@ -298,6 +298,7 @@ fn hand_over_overwrites_no_other_version() {
 #[test]
 fn meeting_on_behalf_takes_no_way_out() {
     let server = start(&["ann", "bob", "max"]);
+    server.cli(&["config", "set", "policy.resent_mail", "sender"]);
     let [ann, bob, max, desk, team] = ["ann", "bob", "max", "desk", "team"].map(address);
     calendars::invite(&server, "m");
     server.cli(&["account", "share", &ann, "--with", &max, "--rights", "p"]);

@@ -149,6 +149,7 @@ fn footer_is_added_on_every_way_out() {
     token.ok("POST", "/aliases", &json!({ "address": "pat@other.test", "targets": [bob] }));
     mail::wait_for_empty_queue(&server);
     let before = mail::count(&server, "bob");
+    names.add_text("other.test", "v=spf1 ip4:127.0.0.1 -all");
     send(&server, "pat@other.test", &[&ann], &format!("From: pat@other.test\r\nTo: {ann}\r\n\r\nHello.\r\n"));
     mail::wait_for_messages(&server, "bob", before + 1);
     let note = decoded(&server, "1");

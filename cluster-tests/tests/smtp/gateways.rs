@@ -162,9 +162,12 @@ fn rules_and_lists_apply_to_private_addresses() {
 #[test]
 fn unchecked_networks_skip_the_rules() {
     let names = NameServer::start();
-    for policy in ["rules_for_private_networks = false", "unchecked_networks = [\"127.0.0.9\"]"] {
+    for (policy, sender) in [
+        ("rules_for_private_networks = false", "bob@good.test"),
+        ("unchecked_networks = [\"127.0.0.9\"]", "bore@good.test"),
+    ] {
         let server = start(&names, &format!("[policy]\n{policy}\n"));
-        id_in(&send(&server, "bore@good.test", "ann", PROGRAM));
+        id_in(&send(&server, sender, "ann", PROGRAM));
         assert_eq!(counts(&server), [1, 0]);
         assert_eq!(json(&server, &["quarantine", "list"]), serde_json::json!([]));
     }

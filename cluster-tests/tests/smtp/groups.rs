@@ -178,7 +178,8 @@ fn group_restricts_senders_and_lets_members_send_as_it() {
 
 #[test]
 fn restricted_group_checks_resender_instead_of_from() {
-    let server = TestServer::start(&["ann", "bob"]);
+    let settings = "[policy]\nresent_mail = \"sender\"\n".to_owned();
+    let server = TestServer::start_with(&["ann", "bob"], &Options { settings, ..Options::default() });
     let list = address("dev");
     let ann = address("ann");
     let bob = address("bob");

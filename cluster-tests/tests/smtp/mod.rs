@@ -33,3 +33,4 @@ mod spam_padding;
 mod spam_reports;
 mod strict_relay;
 mod untrained;
+mod ways_in;

@@ -105,7 +105,6 @@ fn one_sign_marks_and_two_make_junk() {
         ("Zoe Miller-Smith <x@far.test>", ""),
         ("Zoe Miller via List <x@far.test>", ""),
         ("Support <x@far.test>", ""),
-        ("Zoe Miller <ceo@example.test>", ""),
         ("x@exmaple.test", "lookalike-domain"),
         ("x@mail.exarnple.test", "lookalike-domain"),
         ("x@ex\u{430}mple.test", "lookalike-domain"),
@@ -118,6 +117,8 @@ fn one_sign_marks_and_two_make_junk() {
         assert_eq!((got.folder, got.codes().as_str()), ("INBOX", expected), "{from}");
         assert_eq!(got.text.contains("$Phishing"), !expected.is_empty(), "{got:?}");
     }
+    let forged = receive(&server, "Zoe Miller <ceo@example.test>", "\r\nHello.");
+    assert!(forged.text.contains("own-domain") && !forged.text.contains("$Phishing"), "{forged:?}");
     server.cli(&["domain", "set", DOMAIN, "--rule", "accept sender far.test"]);
     names.add_text("good.far.test", "v=spf1 ip4:127.0.0.1 -all");
     send(

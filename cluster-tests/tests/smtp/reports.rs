@@ -5,12 +5,13 @@ use sterna_cluster_tests::dns::NameServer;
 use sterna_cluster_tests::server::{Options, TestServer, address};
 
 use super::groups::send;
+use crate::support::incoming::own_machine;
 use crate::support::mail;
 use crate::support::signer::Signer;
 
 #[test]
 fn received_reports_appear_in_tables() {
-    let server = TestServer::start(&["ann"]);
+    let server = TestServer::start_with(&["ann"], &own_machine());
     let send = |text: &str| {
         let mut wire = mail::greet(&server);
         wire.ask("MAIL FROM:<reports@receiver.example>", "250");
@@ -37,7 +38,7 @@ fn received_reports_appear_in_tables() {
 
 #[test]
 fn whole_reports_count_for_domain_they_name() {
-    let server = TestServer::start(&[]);
+    let server = TestServer::start_with(&[], &own_machine());
     server.cli(&["domain", "add", "b.test"]);
     for (domain, sources) in
         [("B.test", 0..2_300), ("news.b.test", 2_300..2_301), ("foreign.test", 2_301..2_302)]
@@ -77,7 +78,7 @@ fn key_for_tls_reports_confirms_only_reports() {
 
 #[test]
 fn report_with_same_id_replaces_no_other() {
-    let server = TestServer::start(&[]);
+    let server = TestServer::start_with(&[], &own_machine());
     for (source, count) in [(1, 5_000), (1, 5_000), (2, 1)] {
         let report = format!(
             "\r\n<feedback><report_metadata><org_name>a</org_name><report_id>9</report_id></report_metadata>\
@@ -95,7 +96,7 @@ fn passing_reports_bring_advice_to_leave_none() {
     names.add_text("_dmarc.example.test", "v=DMARC1; p=none; rua=mailto:sterna-reports@example.test");
     names.add_text("_dmarc.silent.test", "v=DMARC1; p=none");
     let server =
-        TestServer::start_with(&[], &Options { name_server: Some(names.address()), ..Options::default() });
+        TestServer::start_with(&[], &Options { name_server: Some(names.address()), ..own_machine() });
     server.cli(&["domain", "add", "silent.test"]);
     for (domain, count, result, is_advised) in [
         ("silent.test", 500, "pass", false),

@@ -7,10 +7,11 @@ use std::process::Command;
 use serde_json::json;
 use sterna_cluster_tests::host::wait_for;
 use sterna_cluster_tests::programs::{Run, run, run_with};
-use sterna_cluster_tests::server::{HOST_NAME, Options, TestServer, address};
+use sterna_cluster_tests::server::{DOMAIN, HOST_NAME, Options, TestServer, address};
 use tempfile::TempDir;
 
 use crate::cluster::configuration::set;
+use crate::support::incoming::flags;
 use crate::support::mail::{count, queue, wait_for_empty_queue, wait_for_messages};
 
 /// Returns a server that does not trust this process's user, and the folder of its spool. Ann is the postmaster.
@@ -93,4 +94,16 @@ fn sendmail_follows_limits_of_cluster() {
     assert!(!wait_for_messages(&server, "bob", 1)[0].contains("Undelivered"));
     server.kill();
     assert_eq!(call(&server, &to(1), &"123456789\n".repeat(10_001)).status.code(), Some(65));
+}
+
+#[test]
+fn untrusted_user_passes_no_rule() {
+    let (server, _folder) = start();
+    server.cli(&["domain", "set", DOMAIN, "--rule", "refuse attachment .exe"]);
+    let input = "Content-Type: application/octet-stream; name=invoice.exe\n\nx\n";
+    call(&server, &format!("sendmail {}", address("bob")), input).succeeded();
+    wait_for_empty_spool(&server);
+    wait_for_empty_queue(&server);
+    assert_eq!([count(&server, "ann"), count(&server, "bob")], [0, 0]);
+    assert_eq!(flags(&server, "ann", "Junk").len(), 1, "it returns to the postmaster");
 }

@@ -8,6 +8,14 @@ use sterna_cluster_tests::server::{Options, TestServer};
 use super::mail::{self, command};
 use super::many_accounts::QUICK_LOGINS;
 
+/// Settings with which the server believes what this machine sends to port 25.
+pub(crate) const OWN_MACHINE: &str = "[policy]\nunchecked_networks = [\"127.0.0.0/8\"]\n";
+
+/// Returns the default options, with [`OWN_MACHINE`].
+pub(crate) fn own_machine() -> Options {
+    Options { settings: OWN_MACHINE.to_owned(), ..Options::default() }
+}
+
 /// Starts a server that checks mail from this machine too. `policy` continues the section `[policy]`. Unless it says
 /// otherwise, the senders' domains need not exist in `names`.
 pub(crate) fn checking_server(names: &NameServer, accounts: &[&str], policy: &str) -> TestServer {

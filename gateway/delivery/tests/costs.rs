@@ -25,15 +25,16 @@ fn message(number: usize) -> String {
 
 #[test]
 fn delivery_stays_within_its_cost() {
-    assert_cost(PolicyConfig { rules_for_private_networks: false, ..PolicyConfig::default() }, 530, 156_000);
+    let unchecked_networks = Some(vec!["127.0.0.1".parse().expect("a network")]);
+    assert_cost(PolicyConfig { unchecked_networks, ..PolicyConfig::default() }, 1_320, 530, 156_000);
 }
 
 #[test]
 fn delivery_with_rules_stays_within_its_cost() {
-    assert_cost(PolicyConfig::default(), 640, 170_000);
+    assert_cost(PolicyConfig::default(), 1_450, 850, 200_000);
 }
 
-fn assert_cost(policy: PolicyConfig, allocations: u64, octets_allocated: u64) {
+fn assert_cost(policy: PolicyConfig, octets_written: u64, allocations: u64, octets_allocated: u64) {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime");
     let engine = CountingEngine::new();
     let (server, mut client) = runtime.block_on(Box::pin(async {
@@ -61,7 +62,7 @@ fn assert_cost(policy: PolicyConfig, allocations: u64, octets_allocated: u64) {
         keys_read: 5,
         octets_read: 100,
         keys_written: 15,
-        octets_written: 1_320,
+        octets_written,
         commits: 1,
         allocations,
         octets_allocated,

@@ -71,7 +71,13 @@ impl TestServer {
     }
 
     pub(crate) async fn with_budget(budget_octets: usize) -> Self {
-        Self::with(budget_octets, DnsConfig::default(), PolicyConfig::default()).await
+        let unchecked_networks = Some(vec!["127.0.0.0/8".parse().expect("a network")]);
+        Self::with(
+            budget_octets,
+            DnsConfig::default(),
+            PolicyConfig { unchecked_networks, ..PolicyConfig::default() },
+        )
+        .await
     }
 
     pub(crate) async fn with(budget_octets: usize, dns: DnsConfig, policy: PolicyConfig) -> Self {
@@ -151,7 +157,7 @@ impl TestServer {
             acceptor: deliverer.into(),
             signers,
             recipients_per_day: 2000,
-            resent_mail: PolicyConfig::default().resent_mail,
+            resent_mail: sterna_gateway_checks::ResentAction::Sender,
         });
 
         let (tls, connector) = certificate();

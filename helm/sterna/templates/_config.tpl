@@ -110,8 +110,8 @@ credentials: {{ ternary "environment" "instance" (ne $shared.existingSecret "") 
 {{- end -}}
 
 {{/*
-Checks of incoming mail if all clients have the balancer's address. By default, private addresses are trusted and not
-checked. SPF fails for every sender, so a failed DMARC must not decide alone. A limit for one client would stop all.
+Checks of incoming mail if all clients have the balancer's address. If that is a public
+one, SPF fails for every sender, so a failed DMARC must not decide alone. A limit for one client would stop all.
 */}}
 {{- define "sterna.hiddenPolicy" -}}
 unchecked_networks: ["127.0.0.0/8", "::1"]

@@ -35,6 +35,7 @@ fn closed_group_checks_every_path() {
     customers.submit(EVE, &[EVE], "cause");
     is_queued(1);
     put_script(server, EVE, "require \"vacation\"; vacation :subject \"vacation\" \"Away.\";");
+    server.cli(&["domain", "set", "other.test", "--own-domain-unauthenticated", "accept"]);
     customers.deliver(&staff, EVE, "cause");
     is_queued(2);
     put_script(server, EVE, "keep;");

@@ -15,6 +15,7 @@ use crate::support::mail;
 fn resent_mail_from_other_customer_is_junk() {
     require!(needs::program("smtp-sink"));
     let customers = Customers::start(&["ann", "bob"], "");
+    customers.server.cli(&["config", "set", "policy.resent_mail", "sender"]);
     let bob = address("bob");
     let resend = |account: &str, to: &str, fields: &str| {
         let reply = customers.submit_fields(account, &[to], &format!("{fields}\r\nSubject: by {account}"));
@@ -42,6 +43,7 @@ fn resent_mail_from_other_customer_is_junk() {
 fn resent_mail_names_its_sender() {
     require!(needs::program("smtp-sink"));
     let customers = Customers::start(&["ann", "bob", "boss"], "");
+    customers.server.cli(&["config", "set", "policy.resent_mail", "sender"]);
     let [ann, bob, boss] = ["ann", "bob", "boss"].map(address);
     let script = customers.server.data().join("script");
     let text = format!("require \"editheader\"; deleteheader \"Sender\"; redirect \"{bob}\";");
@@ -66,22 +68,6 @@ fn resent_mail_names_its_sender() {
     customers.submit_fields(&ann, &["y@away.test"], &format!("{signed}\r\nFrom: x@away.test\r\nSubject: x"));
     customers.sink.wait_for(1);
     assert!(!customers.sink.messages()[0].contains("\nSender:"), "the author's signature must stay valid");
-}
-
-#[test]
-fn setting_refuses_resent_mail_of_colleagues() {
-    let settings = "[policy]\nresent_mail = \"refuse\"\n".to_owned();
-    let server = TestServer::start_with(&["ann"], &Options { settings, ..Options::default() });
-    let resend = |author: &str, code: &str| {
-        let ann = address("ann");
-        let mut wire = mail::log_in_to_submit(&server, "ann");
-        wire.ask(&format!("MAIL FROM:<{ann}>"), "250");
-        wire.ask(&format!("RCPT TO:<{ann}>"), "250");
-        wire.ask("DATA", "354");
-        wire.ask(&format!("Resent-From: {ann}\r\nFrom: {author}\r\n\r\nHello.\r\n."), code);
-    };
-    resend(&address("boss"), "550");
-    resend("x@away.test", "250");
 }
 
 #[test]

@@ -1,11 +1,11 @@
 //! Says what does not protect incoming mail: a judge of content, a virus scanner, the declaration of a gateway. Mail
 //! arrives without them, so no finding is a problem.
 
-use std::collections::{BTreeMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashSet};
 
 use futures::future::join_all;
-use sterna_gateway_checks::PolicyConfig;
 use sterna_gateway_checks::filters::FiltersConfig;
+use sterna_gateway_checks::{Arrival, PolicyConfig};
 use sterna_node_api::finding::{Finding, SERVER, State};
 use sterna_node_api::{Text, text};
 use sterna_storage_auxiliary::spam::{Owner, SpamStore};
@@ -41,8 +41,11 @@ pub async fn check_protection(protection: Protection<'_>) -> Vec<Finding> {
     let mut findings = Vec::new();
     findings.extend(content(protection).await.ok());
     findings.push(viruses(protection));
-    if protection.policy.enabled {
-        findings.extend(undeclared_gateway(protection.trace).await.ok().flatten());
+    if protection.policy.enabled
+        && let Ok(steps) = latest_steps(protection.trace).await
+    {
+        findings.extend(undeclared_gateway(&steps));
+        findings.extend(undeclared_machines(protection.policy, &steps));
     }
     findings
 }
@@ -95,11 +98,30 @@ fn viruses(protection: Protection<'_>) -> Finding {
     }
 }
 
-/// Returns a finding if four fifths of the latest mail from other servers have one client, and many senders.
-async fn undeclared_gateway(trace: &TraceStore) -> Result<Option<Finding>> {
+async fn latest_steps(trace: &TraceStore) -> Result<Vec<Step>> {
     let ids = trace.search(&Search::default(), READ_MESSAGES).await?.messages;
     let reads: Vec<_> = ids.into_iter().map(|id| trace.steps(id)).collect();
-    let steps: Vec<Step> = join_all(reads).await.into_iter().flatten().flatten().collect();
+    Ok(join_all(reads).await.into_iter().flatten().flatten().collect())
+}
+
+/// Returns a finding if private addresses have sent mail that claims to be from a domain of this system.
+fn undeclared_machines(policy: &PolicyConfig, steps: &[Step]) -> Option<Finding> {
+    let is_private =
+        |client: &&str| client.parse().is_ok_and(|client| policy.arrival(client) == Arrival::PrivateAddress);
+    let forged = steps.iter().filter(|step| detail(step, "reason") == Some("own-domain"));
+    let clients: BTreeSet<&str> =
+        forged.filter_map(|step| detail(step, "client")).filter(is_private).collect();
+    let clients = Vec::from_iter(clients).join(", ");
+    (!clients.is_empty()).then(|| {
+        let text = text!("mail from {clients} names one of your domains as its author, and counts as forged", clients);
+        Finding::new(SERVER, &text!("private addresses"), State::Optional, text).with_cure(text!(
+            "add your own devices to policy.unchecked_networks, and a mail server to [[policy.gateway]]: see docs/admin/spam-filtering.md"
+        ))
+    })
+}
+
+/// Returns a finding if four fifths of the latest mail from other servers have one client, and many senders.
+fn undeclared_gateway(steps: &[Step]) -> Option<Finding> {
     let mut total = 0;
     let mut senders: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
     for step in steps.iter().filter(|step| step.name == "accepted" && detail(step, "login").is_none()) {
@@ -114,12 +136,12 @@ async fn undeclared_gateway(trace: &TraceStore) -> Result<Option<Finding>> {
     let found = senders.into_iter().find(|(_, domains)| {
         5 * domains.len() >= 4 * total && domains.iter().collect::<HashSet<_>>().len() >= GATEWAY_DOMAINS
     });
-    Ok(found.map(|(client, _)| {
+    found.map(|(client, _)| {
         let text = text!("most mail comes through {client}, so its true senders are not checked", client);
         Finding::new(SERVER, &text!("gateway"), State::Optional, text).with_cure(text!(
             "if that is a gateway, add it to [[policy.gateway]]: see docs/admin/gateways.md"
         ))
-    }))
+    })
 }
 
 fn detail<'s>(step: &'s Step, name: &str) -> Option<&'s str> {
