@@ -124,6 +124,8 @@ fn every_way_in_meets_its_checks() {
     ways.into_iter().for_each(|way| expect(way, 4));
     assert_eq!(wrong, [""; 0]);
     assert_eq!(send(&usual, Way::Submission, &ann, far, &format!("From: {ann}\r\n\r\n{MALWARE}")), "550");
+    let program = format!("From: {ann}\r\nContent-Type: application/octet-stream; name=a.exe\r\n\r\nx");
+    assert_eq!(send(&usual, Way::Submission, &ann, "abuse@far.test", &program), "550");
 }
 
 #[test]
@@ -142,6 +144,13 @@ fn private_address_passes_for_no_colleague() {
     assert_eq!(fate(&server, Way::Mx(9), &ann, &bob, &signed), "INBOX");
     // The address may be that of a load balancer, so SPF says nothing.
     assert_eq!(fate(&server, Way::Mx(9), "x@far.test", &bob, "From: x@far.test\r\n\r\nHello."), "INBOX");
+    server.cli(&["group", "set", &list, "--senders", "anyone"]);
+    assert_eq!(
+        fate(&server, Way::Mx(9), "x@far.test", &list, &format!("From: boss@hr.{DOMAIN}\r\n\r\nPay.")),
+        "INBOX"
+    );
+    let copy = mail::messages(&server, "bob").remove(2);
+    assert!(!copy.contains("\r\nFrom: boss@"), "the list would sign it: {copy}");
     let finding = wait_for("the doctor's finding", || {
         let found = ApiCaller::token(&server).get("/checks?hosts=false");
         found.as_array()?.iter().find(|one| one["check"] == "private addresses").cloned()

@@ -374,7 +374,8 @@ impl Judge {
         if !runs(Check::Learned) {
             features.clear();
             for (one, (_, account)) in advice.iter_mut().zip(message.accounts) {
-                (one.margin, one.standing) = (None, one.standing.filter(|standing| !standing.is_junk));
+                (one.margin, one.starting_margin) = (None, None);
+                one.standing.take_if(|standing| standing.is_junk);
                 // Users may block their own domain and still write to themselves.
                 one.is_allowed
                     .take_if(|_| arrival.login().is_some_and(|login| Some(login.account) == *account));
@@ -424,7 +425,7 @@ impl Judge {
         }))
     }
 
-    /// Returns whether an author is in or below a domain of this system.
+    /// Returns whether this system receives the mail for the domain of an author.
     async fn has_own_author(&self, authors: &[DomainName]) -> Result<bool> {
         for author in authors.iter().take(AUTHOR_DOMAINS) {
             match self.directory.receiving_domain(author).await {
@@ -591,7 +592,7 @@ impl Judge {
             let judged: Vec<_> =
                 recipients.map(|((_, account), advice)| (*account, decide(advice))).collect();
             // One account's verdict must not reach others, unless all agree with it.
-            let usual = match judged.first() {
+            let usual = match judged.first().filter(|_| login.is_none()) {
                 Some((None, first)) => first.clone(),
                 Some((_, first)) if judged.iter().all(|(_, one)| one == first) => first.clone(),
                 _ => decide(&Advice::default()),

@@ -88,9 +88,11 @@ impl<'m> RuleView<'m> {
         Some(MatchedRule { action: RuleAction::Quarantine, code: HELD_EXECUTABLE.to_owned() })
     }
 
-    /// Returns the rule that decides about mail from an account of the domain. The sender is told at once.
+    /// Returns the rule that decides about mail from an account of the domain. The sender is told at once, so a
+    /// message that exceeds the limits of the parser is not refused on suspicion.
     pub(super) fn match_from(&self, domain: &Domain) -> Option<MatchedRule> {
         let is_refused = domain.hold_executables
+            && self.parts().is_some()
             && self.has_executable()
             && self.first_match(&domain.rules).is_none_or(|rule| rule.action != RuleAction::Accept);
         is_refused.then(|| MatchedRule { action: RuleAction::Refuse, code: SENT_EXECUTABLE.to_owned() })

@@ -139,7 +139,7 @@ fn recipient_accounts(transaction: &Transaction<Admission>) -> Vec<(DomainId, Op
 fn addressees(transaction: &Transaction<Admission>) -> Addressees {
     let all = || transaction.recipients.iter().map(|recipient| &recipient.admission.wanted);
     let is_role = |wanted: &ResolvedRecipient| is_role(wanted.address.local_part());
-    if all().all(is_role) {
+    if all().all(is_role) && transaction.recipients.iter().all(|one| one.admission.domain.is_some()) {
         Addressees::Roles
     } else if all().all(|wanted| wanted.has_no_mailbox() && !is_role(wanted)) {
         Addressees::WithoutMailbox

@@ -167,6 +167,14 @@ impl LocalSubmission {
         {
             judged.verdict.action = Action::Junk;
             judged.domain_verdicts.clear();
+            // Like all junk, it is not forwarded to other systems.
+            for recipient in &mut message.transaction.recipients {
+                let wanted = &mut recipient.admission.wanted;
+                if wanted.accounts.is_empty() && wanted.groups.is_empty() {
+                    wanted.external.addresses =
+                        wanted.remote_addresses.iter().filter_map(SmtpAddress::address).collect();
+                }
+            }
         }
         traced.note_verdicts(&message);
         let accepted = match message.check_verdict() {

@@ -338,13 +338,17 @@ impl MxPolicy {
 
     /// Judges a message, and acts on the verdict.
     async fn judge(&self, peer: &Peer, message: &mut PendingMessage) -> Result<(), Reply> {
-        let arrival = self.arrival(peer.address.ip());
+        let client = message.client_address(peer);
+        // A private address behind a gateway may hide the sender too.
+        let arrival = match self.arrival(client) {
+            Arrival::PrivateAddress => Arrival::PrivateAddress,
+            _ => self.arrival(peer.address.ip()),
+        };
         let from = Client { arrival, peer, name: self.client_name.as_deref(), login: None };
         message.judge(&self.mx.judge, &self.mx.recipients, from).await?;
         let Some(Judged { verdict, .. }) = &message.judged else { return Ok(()) };
         let action = verdict.action;
         let score = f64::from(verdict.score_tenths) / 10.0;
-        let client = message.client_address(peer);
         // Meaning: the [check](docs/admin/spam-filtering.md#what-decides) of a message from another server
         // has ended.
         tracing::info!(id = %message.id, ?action, reason = %verdict.reason, score, %client, "judged");

@@ -297,7 +297,7 @@ impl PendingMessage {
         let due = acceptor.now();
         let added_header = self.added_header(resolver.host().as_str(), peer);
         let octets = Bytes::from(std::mem::take(&mut self.octets));
-        let checked_domains = Some(self.checked_domains(acceptor));
+        let checked_domains = Some(self.checked_domains());
         let admitted = std::mem::take(&mut self.transaction.recipients);
         let first_domain = admitted.iter().find_map(|recipient| recipient.admission.domain);
         let is_outside: Vec<bool> = admitted.iter().map(|one| one.admission.domain.is_none()).collect();
@@ -346,12 +346,9 @@ impl PendingMessage {
         Ok(message)
     }
 
-    /// Returns [`Envelope::checked_domains`]. A backup region leaves submitted mail to the primary region.
-    fn checked_domains(&self, acceptor: &Acceptor) -> Vec<DomainId> {
-        let mut domains = match (self.submitter, acceptor) {
-            (Some(_), Acceptor::Backup(_)) => Vec::new(),
-            _ => recipient_domains(&self.transaction),
-        };
+    /// Returns [`Envelope::checked_domains`].
+    fn checked_domains(&self) -> Vec<DomainId> {
+        let mut domains = recipient_domains(&self.transaction);
         domains.extend(self.submitter.map(|submitter| submitter.domain).filter(|own| !domains.contains(own)));
         domains
     }

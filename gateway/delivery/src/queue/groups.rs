@@ -7,10 +7,10 @@ use std::collections::{BTreeSet, HashSet};
 
 use bytes::Bytes;
 use futures::FutureExt as _;
-use sterna_gateway_checks::list_copy;
-use sterna_gateway_message::header;
+use sterna_gateway_checks::{is_same_or_below, list_copy};
 use sterna_gateway_message::mailing_list::{self, MailingList};
 use sterna_gateway_message::offload::OFFLOAD_FROM_OCTETS;
+use sterna_gateway_message::{authors, header};
 use sterna_gateway_net::budget::{self, Payer, Reservation};
 use sterna_gateway_smtp::codec::SmtpAddress;
 use sterna_gateway_smtp::codec::parameter::Notify;
@@ -26,7 +26,7 @@ use super::members::{ALL_MEMBERS, Distribution, GROUP_PAGE, MemberPage};
 use super::served::{self, ServedKey};
 use super::worker::Worker;
 use crate::deliver::blocked_senders::{self, Original};
-use crate::deliver::envelope::{DeliveryTarget, Envelope, Forward, Recipient, RecipientState};
+use crate::deliver::envelope::{AuthorCheck, DeliveryTarget, Envelope, Forward, Recipient, RecipientState};
 use crate::deliver::forwarding;
 use crate::deliver::group_delivery::{GroupDelivery, ListCopy};
 use crate::deliver::journal::{self, JournalCopy};
@@ -312,7 +312,9 @@ impl Worker {
         // The copies differ only in the values of their own fields, so one stands for all.
         let own = sender.copy(group, &owners, parts.unsubscribe_url.as_deref()).header;
         let front = format!("{own}{}{}", sender.header, envelope.added_header);
-        let is_author = envelope.fails_dmarc_elsewhere || self.copy_fails_dmarc(list, &front, &message).await;
+        let is_author = envelope.fails_dmarc_elsewhere
+            || would_confirm_forgery(envelope, group, &message)
+            || self.copy_fails_dmarc(list, &front, &message).await;
         let adapt = || list.adapted(&message, is_author);
         let adapted = if is_large { budget::compute(adapt).await } else { adapt() };
         let (message, staged) = match adapted {
@@ -433,6 +435,15 @@ impl Worker {
             list_bounces::record_failures(directory, envelope).await;
         }
     }
+}
+
+/// Returns whether the list's signature would vouch for an author that nothing has confirmed.
+fn would_confirm_forgery(envelope: &Envelope, list: &AddressGroup, message: &[u8]) -> bool {
+    envelope.author_check == AuthorCheck::Failed
+        && authors::authors(&message[..header::length(message)]).from.iter().any(|author| {
+            let own = list.address.domain().as_str();
+            author.to_address().is_some_and(|author| is_same_or_below(author.domain().as_str(), own))
+        })
 }
 
 /// Returns the recipients that a plain group leaves out because the message has them already. A mailing list
