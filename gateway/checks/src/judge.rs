@@ -575,13 +575,16 @@ impl Judge {
                 domain.quarantine_digest == QuarantineDigest::Off
                     && (is_quarantined || domain.quarantine_score.is_some())
             };
-            if holds_junk || domain.as_ref().is_some_and(is_unannounced) {
+            let is_unseen = holds_junk || domain.as_ref().is_some_and(is_unannounced);
+            if is_unseen {
                 policy.unknown_sender_score = 0.0;
                 if let Some(rule) = rule.as_mut().filter(|rule| is_own && rule.action != RuleAction::Accept) {
                     rule.action = RuleAction::Refuse;
                 }
             }
             let decide = |advice: &Advice| {
+                let advice =
+                    &Advice { starting_margin: advice.starting_margin.filter(|_| !is_unseen), ..*advice };
                 let counts = |sign: &&Sign| sign.counts_for(advice) && !(holds_junk && sign.domain.is_some());
                 let signs: Vec<Sign> = signs.iter().filter(counts).cloned().collect();
                 let judgement =

@@ -175,11 +175,13 @@ impl Originators {
             if borrows_brand(&author.firms, author.host()) {
                 found.add(BRAND_NAME, &format!("{} at {}", author.name, author.host()));
             }
-            // People have several free mailboxes, and lists put the author into Reply-To.
+            // People have several free mailboxes, and lists and contact forms put the writer into Reply-To.
             let is_other = |one: &&Author| {
                 one.is_free_mailbox() && one.local_part != author.local_part && one.host() != author.host()
             };
-            if let Some(other) = self.reply_to.iter().find(is_other).filter(|_| !self.is_list) {
+            if let Some(other) =
+                self.reply_to.iter().find(is_other).filter(|_| !self.is_list && !author.is_program())
+            {
                 found.add(REPLY_ELSEWHERE, other.host());
             }
         }

@@ -50,15 +50,13 @@ impl Sign {
     /// because a phisher can take over a conversation from a domain that looks alike.
     pub(crate) fn counts_for(&self, advice: &Advice) -> bool {
         // A move out of Junk gives an authenticated address this standing.
-        let is_rescued = advice
-            .standing
-            .as_ref()
-            .is_some_and(|one| one.level == Level::Address && one.is_own && !one.is_junk);
+        let good = advice.standing.filter(|one| one.level == Level::Address && !one.is_junk);
+        let is_rescued = good.is_some_and(|one| one.is_own);
         match self.origin {
             Origin::Sender | Origin::Service | Origin::PossibleService => {
                 advice.acquaintance != Some(Acquaintance::Contact) && !is_rescued
             }
-            Origin::Content => advice.acquaintance.is_none() && !is_rescued,
+            Origin::Content => advice.acquaintance.is_none() && good.is_none(),
             Origin::BlockList => advice.acquaintance.is_none(),
         }
     }
