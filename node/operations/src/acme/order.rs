@@ -75,13 +75,13 @@ impl Orders<'_> {
         Ok(order.finalize().await?)
     }
 
-    /// Returns the key of the certificate with these names, or else of the latest one that has the first of them.
+    /// Returns the key of the certificate with these names, or else of the latest one that has one of them.
     async fn kept_key(&self, names: &[String]) -> Result<Option<KeyPair>, OrderError> {
         if !self.settings.keep_key {
             return Ok(None);
         }
         let (stored, _) = self.store.certificates().await?;
-        let former = stored.iter().filter(|one| names.first().is_some_and(|name| one.names.contains(name)));
+        let former = stored.iter().filter(|one| names.iter().any(|name| one.names.contains(name)));
         let former = former.max_by_key(|one| (one.names == names, one.expires));
         Ok(former.and_then(|one| KeyPair::from_pem(std::str::from_utf8(one.key.expose()).ok()?).ok()))
     }

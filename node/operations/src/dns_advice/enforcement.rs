@@ -47,7 +47,7 @@ impl Enforcement {
             let totals = self.0.get_or_try_init(|| dmarc_totals(store, ENFORCEMENT_REPORT_AGE)).await?;
             let DmarcTotal { messages, failed } = totals.get(&domain.id).copied().unwrap_or_default();
             // The totals include the domain's other names, and say nothing of a name whose reports go elsewhere.
-            let is_covered = value.contains(&address) || *name == format!("_dmarc.{}", domain.name);
+            let is_covered = value.contains(&address);
             if !is_covered || messages < ENFORCEMENT_MESSAGES || failed > messages / ENFORCEMENT_MESSAGES {
                 return Ok(());
             }

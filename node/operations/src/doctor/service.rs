@@ -227,7 +227,9 @@ impl Doctor {
         let accepted: Vec<&Acceptance> = accepted.iter().filter(|one| one.subject == subject).collect();
         let outdated = accepted.iter().filter(|one| history::is_outdated(one, found));
         let outdated: Vec<String> = outdated.map(|one| one.id.clone()).collect();
-        let earlier = self.store.findings(subject).await?;
+        let mut earlier = self.store.findings(subject).await?;
+        // An accepted problem must not keep the next one of its check from being reported.
+        earlier.iter_mut().for_each(|one| one.is_reported &= accepted.iter().all(|it| it.id != one.id));
         let findings = history::merge(&earlier, found);
         let mut begun = Vec::new();
         for one in findings.iter().filter(|one| one.is_confirmed && accepted.iter().all(|it| it.id != one.id))
