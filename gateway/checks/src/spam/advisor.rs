@@ -134,12 +134,15 @@ impl Advisor {
         let load =
             async |owner| Ok::<_, Error>(Loaded::new(owner, self.store.current_knowledge(owner).await?));
         let own = load(Owner::Account(recipient.account)).await?;
+        let domain = load(Owner::Domain(recipient.domain)).await?;
+        let is_trained = !Committee { domain: domain.models.clone(), own: None }.is_silent();
         let domain = match sources {
             Sources::Account => Loaded { knowledge: Knowledge::default(), models: Vec::new() },
-            Sources::AccountAndDomain => load(Owner::Domain(recipient.domain)).await?,
+            Sources::AccountAndDomain => domain,
         };
         let consultation = self.consult(message, Sender::of_stored(&message[..header::length(message)]));
-        let (advice, opinion) = consultation.weigh(Some(&own), &domain).await;
+        let (mut advice, opinion) = consultation.weigh(Some(&own), &domain).await;
+        advice.starting_margin.take_if(|_| is_trained);
         let features = consultation.weightiest(opinion.as_ref(), EXPLAINED_FEATURES);
         let basis = opinion.map(|opinion| opinion.basis);
         Ok(Explanation { sender: consultation.sender, advice, basis, features })

@@ -69,8 +69,10 @@ async fn content(protection: Protection<'_>) -> Result<Finding> {
     let Some(domain) = untrained_domain(protection).await? else {
         return Ok(finding(State::Ok, text!("no domain lacks a trained classifier")));
     };
-    let text =
-        text!("nothing judges the content of mail for {domain}: its classifier is not trained", domain);
+    let text = text!(
+        "only the starting model judges the content of mail for {domain}: its classifier is not trained",
+        domain
+    );
     let cure = text!(
         "run `sterna spam learn {domain}` once users have sorted mail, or add rspamd or a gateway: see docs/admin/spam-filtering.md",
         domain
