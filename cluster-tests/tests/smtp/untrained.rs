@@ -9,6 +9,7 @@ use base64::prelude::{BASE64_STANDARD, Engine as _};
 use serde_json::{Value, json};
 use sterna_cluster_tests::admin_api::ApiCaller;
 use sterna_cluster_tests::dns::NameServer;
+use sterna_cluster_tests::host::wait_for;
 use sterna_cluster_tests::server::{PASSWORD, TestServer, address};
 use zip::ZipWriter;
 use zip::write::SimpleFileOptions;
@@ -173,6 +174,7 @@ fn misleading_links_and_senders_are_signs() {
         (json!({ "text": "http://10.0.0.7/ http://müller.test/ http://zed.fox@far.test/" }), "INBOX"),
         (json!({ "reply_to": "x@gmail.com" }), "INBOX reply-elsewhere"),
         (json!({ "reply_to": "sales@near.test" }), "INBOX"),
+        (json!({ "from": "Acme <wordpress@far.test>", "reply_to": "x@gmail.com" }), "INBOX company-name"),
         (from("PayPal Customer Service <a@far.test>"), "INBOX brand-name"),
         (from("a@paypa1-secure.test"), "INBOX brand-name"),
         (from("支付宝安全中心 <a@far.test>"), "INBOX brand-name"),
@@ -215,6 +217,35 @@ fn starting_model_sees_past_padding() {
         (json!({ "text": padding }), "INBOX"),
         (json!({ "text": format!("{padding}{CHINESE_SCAM}") }), "Junk suspect-wording"),
     ]);
+}
+
+#[test]
+fn starting_model_holds_no_mail_of_outside_members() {
+    let names = NameServer::start();
+    let server = checking_server(&names, &["ann"], "");
+    let team = address("team");
+    let members = format!("{},x@away.test", address("ann"));
+    server.cli(&[
+        "group",
+        "add",
+        &team,
+        "--owner",
+        &address("ann"),
+        "--member",
+        &members,
+        "--senders",
+        "anyone",
+    ]);
+    let filed = spam::send(&server, STRANGER, &["team"], &format!("\r\n{SCAM}")).filed(&server, "ann");
+    assert!(filed.is_junk, "{filed:?}");
+    let attempt = wait_for("the attempt for the outside member", || {
+        server
+            .log()
+            .lines()
+            .find(|line| line.contains("not delivered") || line.contains("on hold"))
+            .map(str::to_owned)
+    });
+    assert!(attempt.contains("x@away.test"), "{attempt}");
 }
 
 #[test]

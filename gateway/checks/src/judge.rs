@@ -583,8 +583,6 @@ impl Judge {
                 }
             }
             let decide = |advice: &Advice| {
-                let advice =
-                    &Advice { starting_margin: advice.starting_margin.filter(|_| !is_unseen), ..*advice };
                 let counts = |sign: &&Sign| sign.counts_for(advice) && !(holds_junk && sign.domain.is_some());
                 let signs: Vec<Sign> = signs.iter().filter(counts).cloned().collect();
                 let judgement =
@@ -592,8 +590,12 @@ impl Judge {
                 if message.holds_refused { gateway_facts::hold_refused(judgement) } else { judgement }
             };
             let recipients = message.accounts.iter().zip(advice).filter(|((domain, _), _)| domain == id);
-            let judged: Vec<_> =
-                recipients.map(|((_, account), advice)| (*account, decide(advice))).collect();
+            let judged = recipients.map(|((_, account), advice)| {
+                // An alias or a group may lead to another system, for which junk is held unseen.
+                let starting_margin = advice.starting_margin.filter(|_| account.is_some() && !is_unseen);
+                (*account, decide(&Advice { starting_margin, ..*advice }))
+            });
+            let judged: Vec<_> = judged.collect();
             // One account's verdict must not reach others, unless all agree with it.
             let usual = match judged.first().filter(|_| login.is_none()) {
                 Some((None, first)) => first.clone(),

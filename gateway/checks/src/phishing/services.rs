@@ -72,6 +72,12 @@ impl Author {
         self.local_words().any(|word| word.ends_with("reply") || has_word(SERVICE_WORDS, word))
     }
 
+    /// Returns whether the address is one from which web sites send their contact forms.
+    fn is_form(&self) -> bool {
+        let words = "contact form forms formular kontakt web webmaster website wordpress www";
+        self.local_words().any(|word| word.ends_with("reply") || has_word(words, word))
+    }
+
     fn mention(&self, people: &HashSet<u64>, domains: &[ComparedName]) -> Option<Mention> {
         Mention::find(&self.name, people, domains)
             .or_else(|| Mention::find(&spelled_out(&self.name), people, domains))
@@ -180,7 +186,7 @@ impl Originators {
                 one.is_free_mailbox() && one.local_part != author.local_part && one.host() != author.host()
             };
             if let Some(other) =
-                self.reply_to.iter().find(is_other).filter(|_| !self.is_list && !author.is_program())
+                self.reply_to.iter().find(is_other).filter(|_| !self.is_list && !author.is_form())
             {
                 found.add(REPLY_ELSEWHERE, other.host());
             }
