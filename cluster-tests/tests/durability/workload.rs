@@ -94,5 +94,6 @@ impl Far {
 
 const SETTINGS: &str = "\
     [login]\ntrusted_networks = [\"127.0.0.0/8\"]\nhash_memory_kib = 8192\nhash_passes = 1\n\
+    [policy]\nunchecked_networks = [\"127.0.0.0/8\"]\n\
     [queue]\nfirst_retry_seconds = 1\nlongest_retry_seconds = 1\n\
     [bodies]\nstaging_octets = 65536\nsegment_octets = 1048576\nsegment_age_seconds = 1\ngrace_seconds = 60\n";
