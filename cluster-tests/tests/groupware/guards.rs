@@ -206,7 +206,7 @@ fn malware_in_event_reaches_no_calendar() {
 }
 
 #[test]
-fn rules_of_other_domain_in_company_apply() {
+fn rules_spare_meetings_within_company() {
     let office = Office::start("");
     let Office { server, ann, .. } = &office;
     let guest = "eve@other.test";
@@ -224,12 +224,8 @@ fn rules_of_other_domain_in_company_apply() {
         ann.put(&ann.calendars(&format!("calendar/{uid}.ics")), &event(uid, &lines)).expect(201);
     }
     wait_for_title(&eve, "notes", "notes");
-    let held = wait_for("the quarantine", || {
-        json(server, &["quarantine", "list"])[0]["id"].as_str().map(str::to_owned)
-    });
-    assert_eq!(title(&eve, "bill"), None);
-    server.cli(&["quarantine", "release", &held]);
     wait_for_title(&eve, "bill", "bill");
+    assert_eq!(json(server, &["quarantine", "list"]), serde_json::json!([]));
 }
 
 #[test]

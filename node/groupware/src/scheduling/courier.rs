@@ -264,11 +264,6 @@ impl<'a> Courier<'a> {
         let Admission::Granted(messages) = guards::admission(&round.mail, &target.addresses) else {
             return self.withhold(target).await;
         };
-        let needs_mail = target.notice.is_some() && !target.account.room;
-        // The mail itself changes the calendar, if it passes the rules of the colleague's domain.
-        if needs_mail && !messages.is_empty() && self.has_other_rules(&target.account).await? {
-            return self.withhold(target).await;
-        }
         let trace = |reason: Option<&str>, messages: &[QueueId]| {
             let recipient = target.account.address.to_string();
             for id in messages {
@@ -304,7 +299,7 @@ impl<'a> Courier<'a> {
         };
         let has_files = guards::has_files(message);
         if !self.task.sends_mail {
-            return Ok(has_files || self.has_other_rules(&target.account).await?);
+            return Ok(has_files);
         }
         if !has_files || messages.is_whole(notice, &target.addresses) {
             return Ok(false);
@@ -316,15 +311,6 @@ impl<'a> Courier<'a> {
         let mut tx = self.service.store.begin();
         let mut home = self.service.store.open(&mut tx, target.account.id).await?;
         Ok(home.is_held_back(&self.task.dispatch.uid).await?)
-    }
-
-    /// Returns whether a colleague is in another domain, which has rules for the mail of the sender.
-    async fn has_other_rules(&self, account: &Account) -> Result<bool> {
-        if account.domain == self.owner.domain {
-            return Ok(false);
-        }
-        let domain = self.service.directory.domain_by_id(account.domain).await?;
-        Ok(domain.is_some_and(|domain| !domain.rules.is_empty()))
     }
 
     /// Makes sure that no later refresh brings a colleague the change that it does not get now.

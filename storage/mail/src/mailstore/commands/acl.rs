@@ -240,12 +240,10 @@ impl MailStore {
         }
     }
 
-    /// Returns whether an outbox in one domain changes the calendars of another, so that its mail must not. If the
-    /// other domain of a company has mail rules, only the mail that passes them does.
+    /// Returns whether an outbox in one domain changes the calendars of another, so that its mail must not.
     pub async fn invites_directly(&self, sender: DomainId, recipient: DomainId) -> Result<bool> {
         match self.inner.directory.get() {
-            Some(directory) if sender != recipient => Ok(directory.are_colleagues(sender, recipient).await?
-                && directory.domain_by_id(recipient).await?.is_none_or(|domain| domain.rules.is_empty())),
+            Some(directory) if sender != recipient => directory.are_colleagues(sender, recipient).await,
             _ => Ok(sender == recipient),
         }
     }
