@@ -11,6 +11,7 @@ pub mod context;
 mod core_dumps;
 mod formerly_held;
 mod groupware;
+mod judge;
 pub(crate) mod listeners;
 mod logins;
 mod mail_delivery;

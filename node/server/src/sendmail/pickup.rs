@@ -24,7 +24,7 @@ use tokio::time::Instant;
 
 use super::spool::{CALL_OCTETS, Call, Entry, Limits, Spool};
 use crate::context::NodeContext;
-use crate::services::{judge, judge_settings};
+use crate::judge::{judge, judge_settings};
 
 /// Pause between two looks into the spool.
 const PICKUP_INTERVAL: Duration = Duration::from_secs(1);

@@ -12,4 +12,4 @@ mod smtp;
 
 pub(crate) use all::{OpenedEarly, bind};
 pub(crate) use http::{admin_options, bind_early_api};
-pub(crate) use smtp::{InboundParts, bind_mx, inbound, judge, judge_settings};
+pub(crate) use smtp::{InboundParts, bind_mx, inbound};

@@ -4,10 +4,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::BoxFuture;
-use sterna_gateway_checks::filters::FiltersConfig;
 use sterna_gateway_checks::filters::milter::Milters;
 use sterna_gateway_checks::spam::Advisor;
-use sterna_gateway_checks::{Judge, PolicyConfig};
 use sterna_gateway_delivery::dkim;
 use sterna_gateway_delivery::inbound::acceptor::Acceptor;
 use sterna_gateway_delivery::inbound::mx::Mx;
@@ -17,7 +15,6 @@ use sterna_gateway_delivery::inbound::recipients::RecipientResolver;
 use sterna_gateway_delivery::inbound::submission::Submission;
 use sterna_gateway_delivery::inbound::{mx, submission};
 use sterna_gateway_delivery::reports::Observer;
-use sterna_gateway_net::dns::{DnsConfig, Resolver};
 use sterna_gateway_net::{Connection, TlsMode};
 use sterna_gateway_smtp::driver::ServerContext;
 use sterna_gateway_smtp::session::{COMMAND_TIMEOUT, Role};
@@ -29,6 +26,7 @@ use sterna_storage_types::Live;
 use crate::client_admission::ClientAdmission;
 use crate::context::{NodeContext, SessionResources};
 use crate::groupware;
+use crate::judge::{judge, judge_settings};
 use crate::listeners::{BoundListener, ListenerOptions, Ports};
 
 /// Protocol names for SMTP in TLS handshakes (ALPN). No ALPN name is registered for SMTP, so these are the
@@ -88,20 +86,6 @@ pub(crate) struct InboundParts {
     pub(crate) probing: ProbingLimit,
     pub(crate) rates: RateLimits,
     pub(crate) observer: Observer,
-}
-
-/// The settings that [`judge`] reads and that can change while the node runs.
-pub(crate) fn judge_settings(config: &Config) -> (PolicyConfig, FiltersConfig, bool, bool) {
-    (config.policy.clone(), config.filters.clone(), config.outbound.ipv6, config.outbound.loopback)
-}
-
-/// Returns the judge of one way in.
-pub(crate) fn judge(config: &Config, directory: Directory, advisor: Advisor) -> anyhow::Result<Judge> {
-    let dns = DnsConfig { retries: 1, ..config.dns.dns_config(&config.outbound) };
-    let mut names = config.public_names();
-    names.push(config.host_name());
-    let judge = Judge::new(Resolver::new(&dns)?, directory, config.policy.clone(), &config.filters, names);
-    Ok(judge.with_spam_filter(advisor))
 }
 
 /// Returns the policy for mail from other servers.
