@@ -16,7 +16,7 @@ use super::wording::Wording;
 
 /// How far below the starting model's threshold a message is still suspect.
 pub const STARTING_DOUBT: f32 = 0.2;
-/// The threshold. Genuine invoices, reminders and password resets reach 0.6 (`docs/develop/performance.md`).
+/// The threshold. Genuine invoices, reminders and password resets reach 0.6.
 const THRESHOLD: f32 = 0.65;
 /// The root of the usual number of features of an example. It brings a mean weight to the scale of a score.
 const SCALE: f32 = 15.0;

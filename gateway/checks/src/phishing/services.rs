@@ -72,9 +72,10 @@ impl Author {
         self.local_words().any(|word| word.ends_with("reply") || has_word(SERVICE_WORDS, word))
     }
 
-    /// Returns whether the address is one from which web sites send their contact forms.
+    /// Returns whether the address is one from which web sites send what a visitor has written.
     fn is_form(&self) -> bool {
-        let words = "contact form forms formular kontakt web webmaster website wordpress www";
+        let words = "contact form forms formular invitations kontakt mailer notification notifications web \
+            webmaster website wordpress www";
         self.local_words().any(|word| word.ends_with("reply") || has_word(words, word))
     }
 
