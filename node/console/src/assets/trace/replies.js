@@ -67,10 +67,11 @@ export function junkMeaning(code) {
     [/^attachment-rule-executable/, t('The domain holds back executable attachments.')],
     [/^attachment-rule-/, t('A rule of the domain matches an attachment.')],
     [/-rule-/, t('A rule of the domain matches.')],
-    [/^(colleague-name|lookalike-domain|link-mismatch)/, t('It has a sign of phishing.')],
+    [/^(colleague-name|company-name|brand-name|lookalike-domain|link-|reply-|password-form)/, t('It has a sign of phishing.')],
+    [/^(active-|archived-|closed-archive|disk-image|macro-|disguised-)/, t('It has a sign of phishing.')],
     [/^blocked-sender/, t('The recipient has blocked the sender.')],
     [/^junk-/, t('The sender has sent junk before.')],
-    [/^classifier|-spam$|^milter-/, t('Its content resembles junk.')],
+    [/^classifier|^suspect-wording|-spam$|^milter-/, t('Its content resembles junk.')],
     [/^(malware|clamd-)/, t('The virus scanner has found something.')],
   ];
   return reasons.find(([pattern]) => pattern.test(code))?.[1];
