@@ -3,6 +3,7 @@
 mod attachment_rules;
 mod dane;
 mod downtime;
+mod every_check;
 mod filter_rules;
 mod first_day;
 mod footer;

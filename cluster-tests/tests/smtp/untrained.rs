@@ -19,7 +19,7 @@ use crate::support::mail::{self, command};
 use crate::support::spam::{self, OFFICE, STRANGER};
 
 const ANN: &str = "ann@acme.example";
-const SCAM: &str = "Dear friend, I am a barrister and my late client has left 8 million dollars without an heir. \
+pub(super) const SCAM: &str = "Dear friend, I am a barrister and my late client has left 8 million dollars without an heir. \
     I need a trustworthy foreign partner to claim the funds, and you will receive 40 percent. Kindly send your \
     full name, bank details and a copy of your passport, and keep this strictly confidential.";
 const CHINESE_SCAM: &str = "尊敬的用户，您的账户已被冻结，请立即点击链接填写银行卡号和密码完成认证，即可免费领取补贴，逾期将被永久注销。";
