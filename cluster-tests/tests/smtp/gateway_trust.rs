@@ -110,6 +110,20 @@ fn no_field_below_a_login_confirms() {
 }
 
 #[test]
+fn private_address_behind_gateway_is_no_colleague() {
+    let mut site = Site::start("internal_networks = [\"10.0.0.8\"]\n");
+    let guest = hop("pc (unknown [10.0.0.7])");
+    for forged in [String::new(), login("203.0.113.7"), hop(TRUE_CLIENT)] {
+        site.expect("Junk", BOSS, &(guest.clone() + &forged));
+    }
+    site.expect("Junk", "boss@news.other.test", &(guest.clone() + &hop(TRUE_CLIENT)));
+    // It may be a relay for outside mail.
+    site.expect("INBOX", BANK, &(guest + &hop(TRUE_CLIENT)));
+    site.expect("INBOX", BOSS, &hop("printer (unknown [10.0.0.8])"));
+    site.finish();
+}
+
+#[test]
 fn gateway_with_domains_confirms_no_other_customer() {
     let mut site = Site::start(&format!(
         "domains = [\"{DOMAIN}\"]\ntrust_results = true\n[[policy.gateway]]\nnetworks = [\"203.0.113.9\"]\n"

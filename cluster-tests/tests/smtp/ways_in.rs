@@ -1,4 +1,4 @@
-//! Each way in against the checks that it must pass (invariant I15).
+//! What a way in confirms about the sender, and what follows from that (invariant I15).
 
 use sterna_cluster_tests::admin_api::ApiCaller;
 use sterna_cluster_tests::dns::NameServer;
@@ -75,7 +75,7 @@ fn fate(server: &TestServer, way: Way, sender: &str, to: &str, message: &str) ->
 }
 
 #[test]
-fn every_way_in_meets_its_checks() {
+fn sender_decides_between_refusal_and_hold() {
     require!(needs::program("clamd"));
     let names = NameServer::start();
     names.add_text("far.test", "v=spf1 ip4:127.0.0.0/8 -all");
@@ -126,6 +126,19 @@ fn every_way_in_meets_its_checks() {
     assert_eq!(send(&usual, Way::Submission, &ann, far, &format!("From: {ann}\r\n\r\n{MALWARE}")), "550");
     let program = format!("From: {ann}\r\nContent-Type: application/octet-stream; name=a.exe\r\n\r\nx");
     assert_eq!(send(&usual, Way::Submission, &ann, "abuse@far.test", &program), "550");
+}
+
+#[test]
+fn private_address_follows_policy_of_own_subdomains() {
+    let names = NameServer::start();
+    names.add_text(&format!("_dmarc.{DOMAIN}"), "v=DMARC1; p=reject");
+    names.add_text("far.test", "v=spf1 -all");
+    names.add_text("_dmarc.far.test", "v=DMARC1; p=reject");
+    // Declaring one machine changes nothing for the others.
+    let server = start(&names, "[policy]\nunchecked_networks = [\"10.0.0.7\"]\n");
+    let fates = [&format!("boss@hr.{DOMAIN}"), "root@web.other.test", "x@far.test"]
+        .map(|from| fate(&server, Way::Mx(9), from, &address("bob"), &format!("From: {from}\r\n\r\nHello.")));
+    assert_eq!(fates, ["Junk", "INBOX", "INBOX"]);
 }
 
 #[test]

@@ -285,7 +285,10 @@ fn sender_signals(facts: &Facts, policy: &PolicyConfig) -> Vec<Signal> {
         || (is_enforced && policy.dmarc_fail != FailureAction::Accept);
     let mut signals = Vec::new();
     match (facts.dmarc.result, facts.dmarc.policy) {
-        (DmarcResult::Fail, Some(domain @ (Policy::Quarantine | Policy::Reject))) => {
+        // A strict policy must not protect an own domain less than none does.
+        (DmarcResult::Fail, Some(domain @ (Policy::Quarantine | Policy::Reject)))
+            if !facts.is_own_domain || policy.dmarc_fail != FailureAction::Accept =>
+        {
             signals.push(failure("dmarc-fail", policy.dmarc_fail, domain == Policy::Reject));
         }
         _ if could_be_junk && has_failed_lookup(facts) => signals.push(signal(DNS_FAILURE, 0, false)),
@@ -410,6 +413,12 @@ mod tests {
             ("DMARC refuse, one signal", far(), failing(FailureAction::Refuse), Action::Junk),
             ("DMARC refuse, two signals", nameless(), failing(FailureAction::Refuse), Action::Refuse),
             ("own domain", own(), as_set, Action::Junk),
+            (
+                "own, DMARC accept",
+                Facts { is_own_domain: true, ..far() },
+                failing(FailureAction::Accept),
+                Action::Junk,
+            ),
             ("own domain accept", own(), own_mail(FailureAction::Accept), Action::Accept),
             ("high threshold keeps junk settings", far(), junk_from(90), Action::Junk),
             ("listed", listed(40), as_set, Action::Accept),

@@ -21,7 +21,7 @@ pub fn assert_sound(message: &[u8]) {
     RuleView::new(message, &Senders::default()).first_match(&rules.map(|rule| rule.parse().expect("a rule")));
     let networks = vec!["192.0.2.1".parse().expect("a network")];
     let gateways = [GatewayConfig { trust_results: true, ..GatewayConfig::new(networks) }];
-    assert!(Passage::read(&gateways, &[], [192, 0, 2, 1].into(), message).is_some());
+    assert!(Passage::read(&gateways, |_| crate::Arrival::Server, [192, 0, 2, 1].into(), message).is_some());
     let names: [DomainName; 1] = ["mx.test".parse().expect("a name")];
     let mut cleaned = message.to_vec();
     header_fields::remove_forged(&mut cleaned, &names);

@@ -117,13 +117,15 @@ pub(super) struct Inquiry<'a> {
     pub(super) authors: &'a [DomainName],
     /// Whether SPF is evaluated for the client's address.
     pub(super) is_believed: bool,
+    /// Whether a private address writes from a subdomain of this system. A failure of DMARC then counts.
+    pub(super) is_below_own_domain: bool,
     /// Whether the spam filters get the message, and not only the virus scanner.
     pub(super) finds_spam: bool,
 }
 
 /// Gathers the facts for the checks that apply. A lookup that is not finished after `CHECKS_TIMEOUT` counts as failed.
 pub(super) async fn gather(sources: &Sources, message: MessageToCheck<'_>, inquiry: Inquiry<'_>) -> Facts {
-    let Inquiry { authors, is_believed, finds_spam } = inquiry;
+    let Inquiry { authors, is_believed, is_below_own_domain, finds_spam } = inquiry;
     let deadline = Instant::now() + CHECKS_TIMEOUT;
     let Sources { resolver, blocklists, allow_lists, filters, .. } = sources;
     let MessageToCheck { arrival, client, octets, service, received, .. } = message;
@@ -162,10 +164,10 @@ pub(super) async fn gather(sources: &Sources, message: MessageToCheck<'_>, inqui
         (facts.listings, facts.allowances, facts.spf) = (listings, allowances, spf);
         facts.has_unknown_sender = has_unknown_sender.unwrap_or(false);
         facts.dmarc = dmarc(resolver, authors, &facts).await;
-    } else if facts.dkim.iter().any(|signature| signature.result == SignatureResult::Pass) {
+    } else if is_below_own_domain || facts.dkim.iter().any(|one| one.result == SignatureResult::Pass) {
         // SPF might have passed, so a failure says nothing.
         let outcome = dmarc(resolver, authors, &facts).await;
-        if outcome.is_aligned || outcome.result == DmarcResult::TempError {
+        if is_below_own_domain || outcome.is_aligned || outcome.result == DmarcResult::TempError {
             facts.dmarc = DmarcOutcome { reported: None, ..outcome };
         }
     }

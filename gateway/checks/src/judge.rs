@@ -8,7 +8,6 @@ use std::time::Duration;
 use bytes::Bytes;
 use sterna_gateway_message::{header, offload};
 use sterna_gateway_net::dns::Resolver;
-use sterna_gateway_net::ip_network::Network;
 use sterna_gateway_smtp::codec::{MailDomain, ReversePath, SmtpAddress};
 use sterna_storage_directory::{Directory, Domain, QuarantineDigest, RuleAction};
 use sterna_storage_kv::Database;
@@ -262,13 +261,17 @@ impl Judge {
         if !self.is_gateway(peer) {
             return None;
         }
-        let gateways = &self.policy.gateway;
-        let mut own_networks = self.policy.own_networks().to_vec();
-        let mut passage = Passage::read(gateways, &own_networks, peer, message)?;
+        let read = |own: &[IpAddr]| {
+            let arrival =
+                |address| if own.contains(&address) { Arrival::OwnMachine } else { self.arrival(address) };
+            Passage::read(&self.policy.gateway, arrival, peer, message)
+        };
+        let mut own = Vec::new();
+        let mut passage = read(&own)?;
         for _ in 0..OWN_HOPS {
             let Some(address) = self.own_address(&passage.entry).await else { break };
-            own_networks.extend(address.to_string().parse::<Network>());
-            match Passage::read(gateways, &own_networks, peer, message) {
+            own.push(address);
+            match read(&own) {
                 Some(earlier) if !earlier.is_from_shared_service() => passage = earlier,
                 _ => break,
             }
@@ -322,7 +325,13 @@ impl Judge {
         let authors = author_domains(message.octets);
         let is_own_domain = runs(Check::Signatures) && self.has_own_author(&authors).await?;
         let is_for_others = Box::pin(self.exceeds_gateway_domains(message, &authors)).await?;
-        let is_believed = !is_for_others && message.passage.is_none_or(Passage::is_reliable);
+        // A private address can write the fields below its own, but must not pass for a domain of this system.
+        let is_private = arrival == Arrival::PrivateAddress
+            || message.passage.is_some_and(|passage| passage.is_below_private_address);
+        let claims_own_name =
+            is_private && (is_own_domain || Box::pin(self.has_author_below_own(&authors)).await?);
+        let is_believed =
+            !is_for_others && !claims_own_name && message.passage.is_none_or(Passage::is_reliable);
         let guarded = self.guarded_domains(message).await?;
         let inspect = async {
             let message = MessageToCheck { domains: &guarded, ..message };
@@ -333,7 +342,12 @@ impl Judge {
                 false => Ok(Vec::new()),
             }
         };
-        let inquiry = Inquiry { authors: &authors, is_believed, finds_spam: runs(Check::SpamFilters) };
+        let inquiry = Inquiry {
+            authors: &authors,
+            is_believed,
+            is_below_own_domain: claims_own_name && !is_own_domain,
+            finds_spam: runs(Check::SpamFilters),
+        };
         let (mut facts, signs) = tokio::join!(gather(&self.sources, message, inquiry), inspect);
         let mut signs = signs?;
         facts.is_own_domain = (facts.is_own_domain || is_own_domain) && self.policy.enabled;
@@ -433,6 +447,18 @@ impl Judge {
                 // The replica of a node that is cut off cannot confirm that a domain is foreign.
                 Err(error) if error.is_temporary() && !self.directory.is_cut_off() => return Err(error),
                 Ok(None) | Err(_) => {}
+            }
+        }
+        Ok(false)
+    }
+
+    /// Returns whether an author is in a subdomain of a domain of this system.
+    async fn has_author_below_own(&self, authors: &[DomainName]) -> Result<bool> {
+        for author in authors.iter().take(AUTHOR_DOMAINS).map(DomainName::as_str) {
+            let dots = author.rmatch_indices('.').skip(1).take(AUTHOR_DOMAINS);
+            let parents: Vec<DomainName> = dots.filter_map(|(at, _)| author[at + 1..].parse().ok()).collect();
+            if self.has_own_author(&parents).await? {
+                return Ok(true);
             }
         }
         Ok(false)

@@ -28,7 +28,8 @@ pub struct PolicyConfig {
     pub learning: bool,
     /// Whether a domain's rules and phishing checks also apply to mail from the other domains of this system.
     pub checks_between_domains: bool,
-    /// The operator's own machines, whose mail is only scanned for viruses. If it is set, loopback is no private address.
+    /// The operator's own machines, whose mail is only scanned for viruses. If the list is empty or names a part of
+    /// loopback, the rest of loopback counts as other servers.
     pub unchecked_networks: Option<Vec<Network>>,
     /// Whether the domains' rules apply to mail from private addresses.
     pub rules_for_private_networks: bool,
@@ -170,11 +171,6 @@ impl PolicyConfig {
         (self.unknown_sender_score * 10.0).round().clamp(0.0, 1_000.0) as u32
     }
 
-    /// Returns the networks that a gateway's Received fields may name between itself and the sender.
-    pub fn own_networks(&self) -> &[Network] {
-        self.unchecked_networks.as_deref().unwrap_or(PRIVATE_NETWORKS.as_slice())
-    }
-
     /// Returns whether this client is a declared gateway. There are none while the checks are off.
     pub fn is_gateway(&self, client: IpAddr) -> bool {
         self.enabled && self.gateway.iter().any(|gateway| gateway.has(client))
@@ -183,10 +179,14 @@ impl PolicyConfig {
     /// Returns what a client of port 25 is.
     pub fn arrival(&self, client: IpAddr) -> Arrival {
         let is_in = |networks: &[Network]| networks.iter().any(|network| network.contains(client));
+        let is_loopback = |address: IpAddr| address.to_canonical().is_loopback();
+        let has_loopback = |network: &Network| network.addresses().take(1).any(is_loopback);
         match &self.unchecked_networks {
             _ if self.is_gateway(client) => Arrival::Server,
             Some(own) if is_in(own) => Arrival::OwnMachine,
-            Some(_) if client.to_canonical().is_loopback() => Arrival::Server,
+            Some(own) if is_loopback(client) && (own.is_empty() || own.iter().any(has_loopback)) => {
+                Arrival::Server
+            }
             _ if is_in(PRIVATE_NETWORKS.as_slice()) => Arrival::PrivateAddress,
             _ => Arrival::Server,
         }

@@ -114,9 +114,7 @@ Checks of incoming mail if all clients have the balancer's address. If that is a
 one, SPF fails for every sender, so a failed DMARC must not decide alone. A limit for one client would stop all.
 */}}
 {{- define "sterna.hiddenPolicy" -}}
-unchecked_networks: ["127.0.0.0/8", "::1"]
 dmarc_fail: accept
-own_domain_unauthenticated: accept
 unknown_recipients: 0
 {{- end -}}
 

@@ -5,12 +5,12 @@ use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 use sterna_gateway_message::header;
-use sterna_gateway_net::ip_network::Network;
 use sterna_storage_types::DomainName;
 
 use super::config::GatewayConfig;
 use super::received::{self, Hop, Received};
 use super::results;
+use crate::arrival::Arrival;
 
 /// The field that Sterna adds to mail for the server of a relay domain.
 pub const RELAY_MARK_FIELD: &str = "X-Relay-Mark";
@@ -44,6 +44,8 @@ pub struct Passage {
     pub was_relayed: bool,
     /// Whether the entry was read below a login from a trusted machine. A user there may have written it.
     is_below_login: bool,
+    /// Whether the entry was read below a private address that is not declared, and has not logged in.
+    pub is_below_private_address: bool,
     /// Whether the first gateway on the message's way is shared.
     is_shared: bool,
     /// The domain for which a gateway has found that DMARC passes, if its results are trusted.
@@ -53,11 +55,11 @@ pub struct Passage {
 }
 
 impl Passage {
-    /// Reads the header of a message from `peer`. Returns `None` if that is no gateway. Machines in `own_networks`
-    /// are believed like gateways.
+    /// Reads the header of a message from `peer`. Returns `None` if that is no gateway. `arrival` tells what any
+    /// other address is.
     pub fn read(
         gateways: &[GatewayConfig],
-        own_networks: &[Network],
+        arrival: impl Fn(IpAddr) -> Arrival,
         peer: IpAddr,
         message: &[u8],
     ) -> Option<Self> {
@@ -66,7 +68,7 @@ impl Passage {
         // What each gateway on the way has written, without the text that a sender can choose.
         let mut passed = BTreeMap::from([(index, String::new())]);
         let mut entry = Entry::Inside;
-        let mut is_below_login = false;
+        let (mut is_below_login, mut is_below_private_address) = (false, false);
         // The fields above the one that names the client cannot be the sender's.
         let mut own_octets = 0;
         let mut has_client = false;
@@ -109,7 +111,11 @@ impl Passage {
                         entry = Entry::Inside;
                     }
                 }
-                None if is_internal(gateway, own_networks, address) => {
+                None if is_internal(gateway, address) || arrival(address) != Arrival::Server => {
+                    is_below_private_address |= !is_user
+                        && !is_below_login
+                        && !is_internal(gateway, address)
+                        && arrival(address) == Arrival::PrivateAddress;
                     // This login may be that of a relay too.
                     is_below_login |= is_user;
                     written.extend([helo_name.as_str(), " "]);
@@ -130,6 +136,7 @@ impl Passage {
                 .any(|(index, written)| results::is_marked(section, &gateways[*index], written)),
             was_relayed: header::fields(section).any(|field| field.is(RELAY_MARK_FIELD)),
             is_below_login,
+            is_below_private_address,
             is_shared: gateways[index].shared,
             dmarc_pass: trusts_results.then(|| results::dmarc_pass(&section[..own_octets])).flatten(),
             domains: on_way().map(|one| one.domains.clone()).filter(|domains| !domains.is_empty()).collect(),
@@ -174,11 +181,11 @@ impl Passage {
 }
 
 /// Returns whether an address in a field of `gateway` is that of a machine that is believed too.
-fn is_internal(gateway: &GatewayConfig, own_networks: &[Network], address: IpAddr) -> bool {
+fn is_internal(gateway: &GatewayConfig, address: IpAddr) -> bool {
     // The private networks of a shared service have no customers in them.
     let is_near = match address {
         IpAddr::V4(address) => address == Ipv4Addr::LOCALHOST || (gateway.shared && address.is_private()),
         IpAddr::V6(address) => address == Ipv6Addr::LOCALHOST || address.is_unicast_link_local(),
     };
-    is_near || gateway.has_internal(address) || own_networks.iter().any(|network| network.contains(address))
+    is_near || gateway.has_internal(address)
 }

@@ -5,6 +5,7 @@ use sterna_gateway_net::ip_network::Network;
 use sterna_storage_types::DomainName;
 
 use super::{Entry, GatewayConfig, Passage};
+use crate::{Arrival, PolicyConfig};
 
 const OUTSIDE: &str =
     "from mx.far.test (mx.far.test [192.0.2.1]) by gw.test (Postfix) with ESMTPS id 1; date";
@@ -24,7 +25,8 @@ fn name(text: &str) -> DomainName {
 
 fn passage(gateways: &[GatewayConfig], header: &str) -> Passage {
     let peer = "::ffff:198.51.100.9".parse().expect("an address");
-    Passage::read(gateways, &[], peer, format!("{header}\r\nbody").as_bytes()).expect("a gateway")
+    Passage::read(gateways, |_| Arrival::Server, peer, format!("{header}\r\nbody").as_bytes())
+        .expect("a gateway")
 }
 
 fn received(values: &[&str]) -> String {
@@ -111,9 +113,11 @@ fn own_hops_of_gateways_are_skipped() {
     let private = ["from pc (unknown [10.0.0.7]) by gw.test with ESMTP id 1; date", OUTSIDE];
     assert_eq!(entry(&private), client("10.0.0.7", "pc"));
     let peer = "198.51.100.9".parse().expect("an address");
-    let own = Passage::read(&[gateway()], &networks(&["10.0.0.0/8"]), peer, received(&private).as_bytes());
+    let policy = PolicyConfig::default();
+    let arrival = |address| policy.arrival(address);
+    let own = Passage::read(&[gateway()], arrival, peer, received(&private).as_bytes());
     assert_eq!(own.expect("a gateway").entry, client("192.0.2.1", "mx.far.test"));
-    assert_eq!(Passage::read(&[gateway()], &[], "192.0.2.1".parse().expect("an address"), b""), None);
+    assert_eq!(Passage::read(&[gateway()], arrival, "192.0.2.1".parse().expect("an address"), b""), None);
 }
 
 #[test]
