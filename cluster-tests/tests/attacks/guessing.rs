@@ -85,6 +85,7 @@ fn password_guessing_does_not_block_other_logins() {
     // Attempts per thread. Most attempts are refused because their IP address is locked out. This is realistic:
     // after a few minutes, the same is true of any guessing attack at full speed.
     let tries: usize = brief_or_thorough(1_000, 2_500);
+    log_in(&fixture, ACCOUNTS[0], 0);
     let running = AtomicUsize::new(THREADS);
     let begin = Instant::now();
     std::thread::scope(|scope| {
@@ -105,8 +106,8 @@ fn password_guessing_does_not_block_other_logins() {
                 running.fetch_sub(1, Ordering::Relaxed);
             });
         }
-        // `ACCOUNTS` includes the attacked account. Every account must still be able to log in, both from its
-        // usual IP address and from a new one.
+        // Every account must still be able to log in from its usual IP address, and all but the attacked one, which
+        // is the first, also from a new one.
         let mut at_home = Vec::new();
         let mut elsewhere = Vec::new();
         while running.load(Ordering::Relaxed) > 0 {
@@ -119,7 +120,7 @@ fn password_guessing_does_not_block_other_logins() {
             )]
             std::thread::sleep(Duration::from_millis(50));
             let number = elsewhere.len();
-            elsewhere.push(log_in(&fixture, ACCOUNTS[number % ACCOUNTS.len()], ACCOUNTS.len() + number));
+            elsewhere.push(log_in(&fixture, ACCOUNTS[1 + number % (ACCOUNTS.len() - 1)], ACCOUNTS.len() + number));
         }
         fixture.print(&format!("from known addresses during the attack: {}", summary(&mut at_home)));
         fixture.print(&format!("from new addresses during the attack: {}", summary(&mut elsewhere)));

@@ -2,6 +2,7 @@
 
 mod app_passwords;
 mod command_line;
+mod guesses;
 pub(crate) mod identity_provider;
 pub(crate) mod ldap;
 mod networks;

@@ -33,7 +33,7 @@ use super::error::LoginError;
 use super::external::{GivenPassword, Source, WatchedUser};
 use super::password::{CheckPriority, Hashing, PasswordError, PasswordPool, normalize};
 use super::protocol::Protocol;
-use super::recent_logins::RecentLogins;
+use super::recent_logins::{RecentLogins, has_source};
 use super::sasl::{Accepted, Credentials, Mechanisms, Proof};
 use super::session_validity::SessionKind;
 use super::shared_cache::SharedLoginCache;
@@ -47,6 +47,8 @@ const LOGIN_OCTETS: usize = 320;
 /// How long a login waits while the account's imported password hash is replaced. If the write cannot commit,
 /// for example without a quorum, the login stops waiting after this time and proceeds.
 const HASH_REPLACEMENT_TIMEOUT: Duration = Duration::from_secs(3);
+/// How long a login that only a known source may make waits for the account's login history.
+const LOGIN_HISTORY_TIMEOUT: Duration = Duration::from_secs(3);
 /// Interval by which the reply to a refused login is delayed. The response time thus does not depend on the
 /// cost of the password hash. The interval is longer than nearly all password checks.
 ///
@@ -310,12 +312,7 @@ impl Authenticator {
         source: IpAddr,
     ) -> Result<(Arc<Account>, VerifiedPassword), LoginError> {
         let attempt = self.login_attempt(login, password, source).await?;
-        let verdict = self.shared.throttle.lock().begin(attempt.keys, Instant::now());
-        match verdict {
-            Decision::Verify => {}
-            Decision::RepeatedFailure => return Err(LoginError::Invalid),
-            Decision::Locked(retry_after) => return Err(LoginError::Locked { retry_after }),
-        }
+        self.shared.begin(attempt.keys, attempt.account.as_deref(), source).await?;
         let verified = if let Some(verified) = self.shared.recent_success(&attempt) {
             self.shared.finish(attempt.keys, Verification::Right);
             verified
@@ -434,7 +431,32 @@ impl Shared {
         let sources = std::array::from_fn(|_| networks.next().filter(|_| !is_shared).map(counted));
         let login_source = short(self.keyed_hash(&[whom, &source_key(source).to_string()]));
         let unlocked = account.and_then(|account| account.unlocked);
-        AttemptKeys { login_source, sources, fingerprint, hint: None, unlocked }
+        let hash = account.and_then(|account| account.password_hash.as_ref());
+        let hash = hash.map_or("", |hash| hash.expose().as_str());
+        let login = short(self.keyed_hash(&[whom, hash, &unlocked.map_or(0, Timestamp::as_millis).to_string()]));
+        AttemptKeys { login_source, login, sources, fingerprint, hint: None, unlocked }
+    }
+
+    /// Fails unless the throttle lets the attempt be verified. The caller must then call [`Self::finish`].
+    async fn begin(&self, keys: AttemptKeys, account: Option<&Account>, source: IpAddr) -> Result<(), LoginError> {
+        let mut decision = self.throttle.lock().begin(keys, Instant::now());
+        if matches!(decision, Decision::LockedIfUnknown(_)) {
+            // A name without an account costs the same read, so that the time does not reveal it.
+            let id = account.map_or(AccountId(u64::MAX), |account| account.id);
+            let history = Box::pin(self.recent_logins.history(id, LOGIN_HISTORY_TIMEOUT)).await;
+            if history.is_some_and(|history| has_source(&history, source)) {
+                let mut throttle = self.throttle.lock();
+                throttle.add_known(keys, Instant::now());
+                decision = throttle.begin(keys, Instant::now());
+            }
+        }
+        match decision {
+            Decision::Verify => Ok(()),
+            Decision::RepeatedFailure => Err(LoginError::Invalid),
+            Decision::Locked(retry_after) | Decision::LockedIfUnknown(retry_after) => {
+                Err(LoginError::Locked { retry_after })
+            }
+        }
     }
 
     /// Verifies the password and counts the result. Concurrent identical attempts share one verification.

@@ -35,9 +35,12 @@ const LOGIN_BATCH_ACCOUNTS: usize = 200;
 ///
 /// Past the limit: the source counts as new.
 pub(super) const SOURCE_KNOWN: Duration = Duration::from_secs(30 * 24 * 60 * 60);
-/// Timeout for reading an account's login history. While password checks are queued, the history is read to
-/// find out whether the client's source is known. After a timeout the source is treated as unknown.
-const KNOWN_SOURCE_TIMEOUT: Duration = Duration::from_millis(200);
+/// Timeout for reading an account's login history, if that only decides the order of password checks. After a
+/// timeout the source is treated as unknown.
+pub(super) const KNOWN_SOURCE_TIMEOUT: Duration = Duration::from_millis(200);
+
+/// Stands in place of the protocol for a browser's login, which is stored only so that its source is known.
+const BROWSER: &str = "browser";
 
 /// Pause between two batches of the removal of password hints, so that it does not compete with mail.
 const HINT_BATCH_INTERVAL: Duration = Duration::from_millis(100);
@@ -173,16 +176,25 @@ impl RecentLogins {
         state.pending.entry(account).or_default().push(login);
     }
 
-    /// Returns the logins of an account on all nodes, newest first. Logins on other nodes appear only after
-    /// those nodes have stored them.
+    /// Records that a browser has opened a session.
+    pub fn record_browser(&self, account: AccountId, source: IpAddr) {
+        self.record(account, BROWSER, source, Credential::Password);
+    }
+
+    /// Returns the logins of an account's mail programs on all nodes, newest first. Logins on other nodes appear
+    /// only after those nodes have stored them.
     pub async fn list(&self, store: &MailStore, account: AccountId) -> Result<Vec<RecentLogin>> {
+        let mut logins = self.read(store, account).await?.logins;
+        logins.retain(|login| login.protocol != BROWSER);
+        Ok(RecentLogin::newest(logins, Timestamp::now()))
+    }
+
+    async fn read(&self, store: &MailStore, account: AccountId) -> Result<LoginHistory> {
         // Read the pending logins before the stored ones. A login stays pending until it is stored, so this
         // order misses none.
         let pending = self.0.lock().pending.get(&account).cloned().unwrap_or_default();
-        Ok(RecentLogin::newest(
-            [pending, store.login_history(account).await?.logins].concat(),
-            Timestamp::now(),
-        ))
+        let stored = store.login_history(account).await?;
+        Ok(LoginHistory { logins: [pending, stored.logins].concat(), ..stored })
     }
 
     /// Records the hint of a password that was just verified.
@@ -194,12 +206,10 @@ impl RecentLogins {
         hints.insert(account, hint);
     }
 
-    /// Returns the account's login history, as stored by all nodes. Returns an empty history if the store
-    /// cannot be read quickly.
-    pub(super) async fn stored(&self, account: AccountId) -> LoginHistory {
-        let Some(store) = self.0.lock().store.clone() else { return LoginHistory::default() };
-        let read = tokio::time::timeout(KNOWN_SOURCE_TIMEOUT, store.login_history(account)).await;
-        read.ok().and_then(Result::ok).unwrap_or_default()
+    /// Returns the account's login history on all nodes, or `None` if the store cannot be read in time.
+    pub(super) async fn history(&self, account: AccountId, timeout: Duration) -> Option<LoginHistory> {
+        let Some(store) = self.0.lock().store.clone() else { return Some(LoginHistory::default()) };
+        tokio::time::timeout(timeout, self.read(&store, account)).await.ok()?.ok()
     }
 
     /// Sets the store, and returns the worker that stores the pending logins at intervals and at shutdown.

@@ -1,5 +1,5 @@
 //! Rate limit for failed logins. One limit applies to each (login, source) pair, where "login" means the
-//! login name. Another limit applies to each source across all login names. The throttle also ranks the
+//! login name. Others apply to each source, and to each login across its unknown sources. The throttle ranks the
 //! attempts that it allows, which decides the order of their password checks. Its memory use is bounded. The
 //! caller supplies the current time.
 
@@ -29,6 +29,15 @@ const LOGIN_FAILURES_KNOWN_SOURCE: usize = 20;
 /// Past the limit: the source is locked on this node for all logins that have not succeeded from there
 /// before. An IPv6 /56 has four times this limit, a /48 eight times.
 const SOURCE_FAILURES: usize = 50;
+/// Number of wrong passwords for one login name from all sources from which it has not logged in before. The
+/// limit stops guessing from many networks.
+///
+/// Past the limit: on this node, the password of this login works only from its known sources.
+const ACCOUNT_FAILURES: usize = 30;
+/// Time in which [`ACCOUNT_FAILURES`] are counted, and the duration of their lock.
+///
+/// Past the limit: the lock ends.
+const ACCOUNT_LOCK: Duration = Duration::from_secs(60 * 60);
 /// Duration of the lock after wrong passwords. It is also the time for which a failed login is counted.
 ///
 /// Past the limit: the lock ends.
@@ -62,6 +71,8 @@ pub(super) type Key = [u8; 16];
 pub(super) struct AttemptKeys {
     /// Hash of login and source.
     pub(super) login_source: Key,
+    /// Hash of the login alone. It changes with an unlock and with a new password.
+    pub(super) login: Key,
     /// Hashes of the source and of the larger networks around it that an ISP may give to one customer. Each
     /// hash is paired with a factor; the limit for that network is the limit per source times the factor. The
     /// list is empty if the source is exempt from the limit per source.
@@ -84,6 +95,9 @@ pub(super) enum Decision {
     RepeatedFailure,
     /// Reject every password for this long.
     Locked(Duration),
+    /// Likewise, unless the stored logins show that the source is known. Then call [`Throttle::add_known`], and
+    /// begin again.
+    LockedIfUnknown(Duration),
 }
 
 /// Result of the verification.
@@ -108,6 +122,8 @@ struct TriedPassword {
     wrong: bool,
     /// Whether the attempt is counted in [`Throttle::unsuccessful`].
     is_counted: bool,
+    /// Whether it is counted in [`Throttle::logins`].
+    is_from_unknown_source: bool,
 }
 
 #[derive(Debug, Default)]
@@ -129,6 +145,8 @@ struct Source {
 pub(super) struct Throttle {
     pairs: ExpiringMap<LoginSourceFailures>,
     sources: ExpiringMap<Source>,
+    /// For each login, the attempts from unknown sources that have failed or are being verified.
+    logins: ExpiringMap<usize>,
     /// The (login, source) pairs with a recent success.
     known: ExpiringMap<()>,
     /// For each source, the number of distinct attempts that were wrong or evicted. This number affects only
@@ -143,13 +161,14 @@ impl Throttle {
         Self {
             pairs: ExpiringMap::new(FAILED_LOGINS_TRACKED),
             sources: ExpiringMap::new(FAILED_SOURCES_TRACKED),
+            logins: ExpiringMap::new(FAILED_LOGINS_TRACKED),
             known: ExpiringMap::new(KNOWN_SOURCES),
             unsuccessful: ExpiringMap::new(FAILED_SOURCES_TRACKED),
             hints: ExpiringMap::new(PASSWORD_HINTS),
         }
     }
 
-    /// Decides whether to verify an attempt. For the limit of the (login, source) pair, the attempt counts as
+    /// Decides whether to verify an attempt. For the limits of its pair and its login, the attempt counts as
     /// failed until [`Throttle::finish`] records another result. For the limit of the source, the attempt
     /// counts only after it has failed, because many users may log in at the same time from one address.
     pub(super) fn begin(&mut self, attempt: AttemptKeys, now: Instant) -> Decision {
@@ -173,6 +192,9 @@ impl Throttle {
         if let Some(wait) = self.source_lock(attempt, now).filter(|_| !known) {
             return Decision::Locked(wait);
         }
+        if !known && let Some(wait) = self.count_for_login(attempt.login, now) {
+            return Decision::LockedIfUnknown(wait);
+        }
         let pair = self.pairs.entry(attempt.login_source, now + LOGIN_LOCK, now);
         pair.unlocked = pair.unlocked.max(attempt.unlocked);
         pair.tried.push(TriedPassword {
@@ -180,8 +202,27 @@ impl Throttle {
             at: now,
             wrong: false,
             is_counted: false,
+            is_from_unknown_source: !known,
         });
         Decision::Verify
+    }
+
+    /// Counts an attempt from an unknown source, or returns for how long the login is locked.
+    fn count_for_login(&mut self, login: Key, now: Instant) -> Option<Duration> {
+        let count = self.logins.live(&login, now).map_or(0, |count| *count);
+        let end = self.logins.expiry(&login, now).unwrap_or(now);
+        if count >= ACCOUNT_FAILURES {
+            return Some(end - now);
+        }
+        // The first failure starts the window, and the last one the lock.
+        let end = if count == 0 || count + 1 == ACCOUNT_FAILURES { now + ACCOUNT_LOCK } else { end };
+        *self.logins.entry(login, end, now) += 1;
+        None
+    }
+
+    /// Notes that the login has succeeded from this source on another node, or before this one started.
+    pub(super) fn add_known(&mut self, attempt: AttemptKeys, now: Instant) {
+        self.known.entry(attempt.login_source, now + ACCOUNT_LOCK, now);
     }
 
     /// Returns whether the login recently succeeded from this source.
@@ -282,6 +323,11 @@ impl Throttle {
 
     /// Removes the provisional failure that [`Throttle::begin`] counted.
     fn uncount(&mut self, attempt: AttemptKeys, now: Instant) {
+        if self.tried(attempt, now).is_some_and(|tried| tried.is_from_unknown_source && !tried.wrong)
+            && let Some(count) = self.logins.live(&attempt.login, now)
+        {
+            *count = count.saturating_sub(1);
+        }
         let Some(pair) = self.pairs.live(&attempt.login_source, now) else { return };
         pair.tried.retain(|tried| tried.wrong || tried.fingerprint != attempt.fingerprint);
     }
@@ -382,6 +428,7 @@ mod tests {
     fn attempt(login: u64, source: u64, password: u64) -> AttemptKeys {
         AttemptKeys {
             login_source: key(login << 32 | source),
+            login: key(login),
             sources: [Some((key(source), 1)), None, None],
             fingerprint: login << 32 | password,
             hint: Some((key(login), password as u16)),
@@ -460,6 +507,22 @@ mod tests {
             Decision::Verify,
             "an unchecked attempt does not count"
         );
+    }
+
+    #[test]
+    fn only_failures_lock_login_for_unknown_sources() {
+        let mut throttle = Throttle::new();
+        let now = Instant::now();
+        for source in 0..ACCOUNT_FAILURES as u64 {
+            run(&mut throttle, attempt(1, 100 + source, 0), Verification::Right, now);
+            run(&mut throttle, attempt(1, 200 + source, 0), Verification::Unchecked, now);
+            run(&mut throttle, attempt(1, 100 + source, 1), Verification::Wrong, now);
+            // Its check is still under way.
+            assert_eq!(throttle.begin(attempt(1, source, 1), now), Decision::Verify);
+        }
+        run(&mut throttle, attempt(1, 100, 0), Verification::Right, now);
+        assert_eq!(throttle.begin(attempt(1, 999, 0), now), Decision::LockedIfUnknown(ACCOUNT_LOCK));
+        assert_eq!(throttle.begin(attempt(1, 999, 0), now + ACCOUNT_LOCK), Decision::Verify);
     }
 
     #[test]

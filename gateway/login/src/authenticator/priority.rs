@@ -8,7 +8,7 @@ use sterna_storage_mail::mailstore::LoginHistory;
 use super::{LoginAttempt, Shared};
 use crate::password::CheckPriority;
 use crate::ranked_slots::Likelihood;
-use crate::recent_logins::has_source;
+use crate::recent_logins::{KNOWN_SOURCE_TIMEOUT, has_source};
 
 /// A password that matches the account's stored hint is checked with a higher priority, but only while fewer
 /// than this many attempts from the client's source have been unsuccessful.
@@ -31,7 +31,7 @@ impl Shared {
         // The throttle knows only the logins on this node since the node started. The history covers all
         // nodes.
         let history = match &attempt.account {
-            Some(account) => self.recent_logins.stored(account.id).await,
+            Some(account) => self.recent_logins.history(account.id, KNOWN_SOURCE_TIMEOUT).await.unwrap_or_default(),
             None => LoginHistory::default(),
         };
         if has_source(&history, attempt.source) {

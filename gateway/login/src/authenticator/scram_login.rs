@@ -20,7 +20,7 @@ use crate::password::{PasswordError, normalize};
 use crate::protocol::Protocol;
 use crate::sasl::{Accepted, Exchange};
 use crate::scram::{self, Challenge, ClientProof, Request, StoredPassword};
-use crate::throttle::{Decision, Verification};
+use crate::throttle::Verification;
 
 /// After each change of the directory, a node checks whether SCRAM works for all accounts. This is the
 /// minimum interval between two such checks.
@@ -151,9 +151,7 @@ impl Authenticator {
         // attempt, because the same password gives a different proof each time.
         let whom = shared.whom(account.as_ref(), &proof.login).await?;
         let attempt = shared.attempt_keys(&whom, account.as_deref(), source, rand::random());
-        if let Decision::Locked(retry_after) = shared.throttle.lock().begin(attempt, Instant::now()) {
-            return Err(LoginError::Locked { retry_after });
-        }
+        shared.begin(attempt, account.as_deref(), source).await?;
         let verified = account.as_ref().and_then(|account| shared.right_password(account, proof));
         let has_keys = |account: &Arc<Account>| {
             account.password_hash.as_ref().is_none_or(|hash| account.scram_keys_of(hash).is_some())

@@ -1,4 +1,4 @@
-//! The recent logins of an account's mail programs, in one record per account.
+//! The recent logins of an account's mail programs and browsers, in one record per account.
 
 use std::cmp::Reverse;
 use std::net::IpAddr;

@@ -38,6 +38,7 @@ pub(super) async fn open(
     change: RecordedChange,
 ) -> ApiResult<Opened> {
     let (cookies, signed_in) = browser.open_session(state, account, entry, change).await?;
+    state.authenticator.recent_logins().record_browser(signed_in.account.id, browser.peer);
     let new = match &signed_in.proof {
         Proof::Password { secret, .. } => secret.for_mail(),
         Proof::Token { .. } => None,
