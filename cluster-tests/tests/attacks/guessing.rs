@@ -120,7 +120,11 @@ fn password_guessing_does_not_block_other_logins() {
             )]
             std::thread::sleep(Duration::from_millis(50));
             let number = elsewhere.len();
-            elsewhere.push(log_in(&fixture, ACCOUNTS[1 + number % (ACCOUNTS.len() - 1)], ACCOUNTS.len() + number));
+            elsewhere.push(log_in(
+                &fixture,
+                ACCOUNTS[1 + number % (ACCOUNTS.len() - 1)],
+                ACCOUNTS.len() + number,
+            ));
         }
         fixture.print(&format!("from known addresses during the attack: {}", summary(&mut at_home)));
         fixture.print(&format!("from new addresses during the attack: {}", summary(&mut elsewhere)));

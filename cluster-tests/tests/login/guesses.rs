@@ -26,7 +26,8 @@ fn imap(server: &TestServer, network: u8, name: &str, password: &str) -> String 
 /// Returns the status of the response.
 fn http(server: &TestServer, network: u8, head: &str, body: &str) -> String {
     let mut wire = connect(server, network, Service::Http);
-    let fields = format!("Host: localhost\r\nContent-Type: application/json\r\nContent-Length: {}", body.len());
+    let fields =
+        format!("Host: localhost\r\nContent-Type: application/json\r\nContent-Length: {}", body.len());
     wire.send(format!("{head}\r\n{fields}\r\n\r\n{body}").as_bytes());
     wire.until_closed().split(' ').nth(1).expect("a status").to_owned()
 }
@@ -62,14 +63,22 @@ fn guesses_lock_account_except_for_known_networks() {
 
     let replies = |name: &str| [imap, console, jmap].map(|log_in| log_in(&server, NEW, name, PASSWORD));
     let refusals = replies("ann");
-    assert!(refusals[0].contains("UNAVAILABLE") && refusals[1] == "429" && refusals[2] != "200", "{refusals:?}");
+    assert!(
+        refusals[0].contains("UNAVAILABLE") && refusals[1] == "429" && refusals[2] != "200",
+        "{refusals:?}"
+    );
     assert_eq!(refusals, replies("nobody"));
     assert!(imap(&server, NEW, "bob", PASSWORD).starts_with("t OK"));
-    assert_eq!([jmap(&server, HOME, "ann", PASSWORD), console(&server, CAFE, "ann", PASSWORD)], ["200", "201"]);
+    assert_eq!(
+        [jmap(&server, HOME, "ann", PASSWORD), console(&server, CAFE, "ann", PASSWORD)],
+        ["200", "201"]
+    );
 
     let path = format!("/accounts/{}/app-passwords", address("ann"));
     let made = ApiCaller::token(&server).ok("POST", &path, &json!({ "name": "phone" }));
-    assert!(imap(&server, NEW + 1, "ann", made["password"].as_str().expect("a password")).starts_with("t OK"));
+    assert!(
+        imap(&server, NEW + 1, "ann", made["password"].as_str().expect("a password")).starts_with("t OK")
+    );
     assert!(imap(&server, NEW, "ann", PASSWORD).contains("UNAVAILABLE"), "the owner's logins end no lock");
     server.cli(&["account", "unlock", &address("ann")]);
     assert!(imap(&server, NEW, "ann", PASSWORD).starts_with("t OK"));

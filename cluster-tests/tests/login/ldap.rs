@@ -127,7 +127,7 @@ fn ldap_directory_is_added_and_removed_without_restart() {
 }
 
 /// Creates an app password, and returns it.
-fn add_app_password(server: &TestServer, name: &str) -> String {
+pub(super) fn add_app_password(server: &TestServer, name: &str) -> String {
     let path = format!("/accounts/{}/app-passwords", address(name));
     let reply = ApiCaller::token(server).ok("POST", &path, &json!({ "name": "phone" }));
     reply["password"].as_str().expect("a password").to_owned()

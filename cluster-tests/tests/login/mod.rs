@@ -5,6 +5,7 @@ mod command_line;
 mod guesses;
 pub(crate) mod identity_provider;
 pub(crate) mod ldap;
+mod leavers;
 mod networks;
 mod password_reset;
 mod removed_users;

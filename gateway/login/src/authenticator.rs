@@ -1,6 +1,7 @@
 //! Verifies credentials: checks the throttle, then the cache of successful logins, then hashes the password.
 
 mod admission;
+mod confirmation;
 mod console_login;
 mod first_sign_on;
 mod priority;
@@ -266,6 +267,10 @@ impl Authenticator {
         let (account, verified) = self.in_equal_time(self.verify_now(login, password, source)).await?;
         if verified == VerifiedPassword::Own {
             self.note_external_login(&account);
+            match account.password_hash {
+                Some(_) => self.check_confirmed(&account, account.created).await?,
+                None => self.confirm_by_login(&account).await,
+            }
         }
         Ok((account, verified.credential()))
     }
@@ -433,12 +438,18 @@ impl Shared {
         let unlocked = account.and_then(|account| account.unlocked);
         let hash = account.and_then(|account| account.password_hash.as_ref());
         let hash = hash.map_or("", |hash| hash.expose().as_str());
-        let login = short(self.keyed_hash(&[whom, hash, &unlocked.map_or(0, Timestamp::as_millis).to_string()]));
+        let login =
+            short(self.keyed_hash(&[whom, hash, &unlocked.map_or(0, Timestamp::as_millis).to_string()]));
         AttemptKeys { login_source, login, sources, fingerprint, hint: None, unlocked }
     }
 
     /// Fails unless the throttle lets the attempt be verified. The caller must then call [`Self::finish`].
-    async fn begin(&self, keys: AttemptKeys, account: Option<&Account>, source: IpAddr) -> Result<(), LoginError> {
+    async fn begin(
+        &self,
+        keys: AttemptKeys,
+        account: Option<&Account>,
+        source: IpAddr,
+    ) -> Result<(), LoginError> {
         let mut decision = self.throttle.lock().begin(keys, Instant::now());
         if matches!(decision, Decision::LockedIfUnknown(_)) {
             // A name without an account costs the same read, so that the time does not reveal it.

@@ -35,6 +35,8 @@ pub struct LoginConfig {
     /// Whether a hint (a few bits of a hash) is stored for each password. During an attack, passwords that
     /// match their hint are checked first.
     pub stored_hints: bool,
+    /// How long access that derives from a directory lasts after that has last confirmed the user.
+    pub confirmation_lifetime: Duration,
 }
 
 impl LoginConfig {
@@ -66,6 +68,7 @@ impl Default for LoginConfig {
             identity_providers: Vec::new(),
             scram: true,
             stored_hints: false,
+            confirmation_lifetime: Duration::from_secs(30 * 24 * 60 * 60),
         }
     }
 }

@@ -10,7 +10,7 @@ use sterna_gateway_net::TlsError;
 use sterna_storage_directory::{ALL_DOMAINS, Account, Directory};
 use sterna_storage_types::{Cache, DomainName, Secret};
 
-use super::ldap::{Attempt, LdapAnswer, LdapConfig, LdapDirectory};
+use super::ldap::{Attempt, LdapAnswer, LdapConfig, LdapDirectory, LdapUser};
 use super::metrics;
 use super::password::{CheckPriority, PasswordError, PasswordPool, is_usable_hash};
 use super::sql::{SqlConfig, SqlDirectory};
@@ -99,7 +99,7 @@ impl ExternalDirectories {
 
     /// Returns whether the source of accounts with this name is one of the LDAP directories.
     pub(super) fn is_source(&self, name: &str) -> bool {
-        self.0.iter().any(|one| matches!(&one.backend, Backend::Ldap(ldap) if ldap.source() == Some(name)))
+        self.0.iter().any(|one| one.name() == Some(name))
     }
 
     /// Sets the metric to the sum of all [`Source::spared_users`].
@@ -127,6 +127,19 @@ impl Source {
 
     fn serves(&self, domain: &DomainName) -> bool {
         self.domains().is_empty() || self.domains().contains(domain)
+    }
+
+    /// Returns its name as a source of accounts, if accounts follow it.
+    pub(super) fn name(&self) -> Option<&str> {
+        match &self.backend {
+            Backend::Ldap(ldap) => ldap.source(),
+            Backend::Sql(_) => None,
+        }
+    }
+
+    /// Returns whether [`Self::has_user`] can also ask about accounts that do not follow it.
+    pub(super) fn can_search(&self) -> bool {
+        !matches!(&self.backend, Backend::Ldap(ldap) if matches!(ldap.config().user, LdapUser::Name(_)))
     }
 
     /// Makes the next [`Self::has_user`] ask the directory again.

@@ -307,7 +307,7 @@ mod tests {
         let stop = CancellationToken::new();
         let mut running = other.worker(store.clone()).run(Shards::all(), stop.clone());
         assert!(futures::poll!(&mut running).is_pending());
-        let history = other.stored(AccountId(2)).await;
+        let history = other.history(AccountId(2), Duration::from_secs(60)).await.expect("reads");
         assert!(has_source(&history, HOME.to_ipv6_mapped().into()), "includes the other node's login");
         assert!(!has_source(&history, Ipv4Addr::new(192, 0, 2, 2).into()));
         stop.cancel();

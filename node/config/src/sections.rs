@@ -322,6 +322,10 @@ pub struct LoginSection {
     ///
     /// Past the limit: the node rejects logins: `454 4.7.0`, `NO [UNAVAILABLE]`, `-ERR [SYS/TEMP]`.
     pub cut_off_seconds: u64,
+    /// How long access that derives from a directory lasts after that has last confirmed the user.
+    ///
+    /// Past the limit: the account's app passwords, API tokens and password in Sterna pause.
+    pub unconfirmed_days: u64,
     /// Whether SCRAM may be offered. It is offered only when all accounts can log in with it.
     pub scram: bool,
     /// Whether a hint (4 bits of a keyed hash) is stored for each password. During an attack, login attempts
@@ -348,6 +352,7 @@ impl Default for LoginSection {
             hash_threads: 64,
             cache_seconds: LoginConfig::default().cache_idle.as_secs(),
             password_characters: 12,
+            unconfirmed_days: 30,
             cut_off_seconds: DirectoryConfig::default().stale_login_limit.as_secs(),
             scram: false,
             stored_hints: false,
@@ -372,6 +377,7 @@ impl LoginSection {
             sql: self.sql.iter().map(SqlSection::sql_config).collect(),
             scram: self.scram,
             stored_hints: self.stored_hints,
+            confirmation_lifetime: Duration::from_secs(self.unconfirmed_days.saturating_mul(24 * 60 * 60)),
             identity_providers: self.oidc.iter().map(OidcSection::provider_config).collect(),
         }
     }

@@ -103,6 +103,7 @@ fn service_numbers(config: &Config) -> Vec<Number> {
         ("login.hash_threads", login.hash_threads as u64, 1..=1024),
         ("login.cache_seconds", login.cache_seconds, 1..=7 * DAY_SECONDS),
         ("login.password_characters", login.password_characters as u64, 8..=128),
+        ("login.unconfirmed_days", login.unconfirmed_days, 14..=366),
         ("login.cut_off_seconds", login.cut_off_seconds, 0..=7 * DAY_SECONDS),
         ("outbound.port", config.outbound.port.into(), 1..=65_535),
         ("outbound.connections", config.outbound.connections as u64, 1..=10_000),

@@ -181,7 +181,8 @@ fn operation_workers(config: &Config, context: &NodeContext) -> Vec<Worker> {
 fn primary_workers(config: &Config, context: &NodeContext) -> Vec<Worker> {
     let Stores { mail_db: database, directory, mail, .. } = context.stores.clone();
     let owners = Owners { directory: directory.clone(), authenticator: context.authenticator.clone() };
-    let notices = mail_delivery::mail_filter(config, context);
+    let sender = mail_delivery::mail_filter(config, context);
+    let notices = mailbox_upkeep::Warnings { sender, authenticator: context.authenticator.clone() };
     vec![
         WebhookEvents { webhooks: context.webhooks.clone(), database, directory, mail }.worker(),
         context.webhooks.clone().worker(owners),

@@ -94,7 +94,7 @@ pub use groups::group_members::{GroupMember, MemberCursor, MemberToken};
 pub use lifecycle::deletion::{ACCOUNT_RETENTION, RestorableAccount};
 pub use link_edits::{LinkEdit, interim_address};
 pub use linked::{LinkKind, Linked};
-pub use links::{LINK_ID_OCTETS, SourceAge};
+pub use links::{LINK_ID_OCTETS, SCIM_SOURCE, SourceAge};
 pub use listing::{EntryKind, ListingEntry};
 pub use mail_rule::{MailRule, RuleAction, RuleTest, SenderPattern};
 pub use merge::{DIRECTORY_RANGE, DirectoryMerger, SCRIPT_RANGES, ScriptsMerger};
@@ -116,8 +116,8 @@ pub use model::{
     LanguageTag, QuarantineDigest, Tenths,
 };
 pub use records::{
-    ApiToken, DkimTask, LastAccess, LeftAddress, Link, ScimId, ScimKind, ScimResource, SingleSignOn,
-    StoredRole,
+    ApiToken, DkimTask, LastAccess, LeftAddress, Link, ScimCredential, ScimId, ScimKind, ScimResource,
+    SingleSignOn, StoredRole,
 };
 pub use revision::of_octets as revision_of;
 pub use revision::{Precondition, Revised};

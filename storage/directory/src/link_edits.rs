@@ -5,7 +5,7 @@ use bytes::Bytes;
 use futures::future::try_join_all;
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{Pager, Transaction};
-use sterna_storage_types::{AccountId, Address, Error, Result, boxed};
+use sterna_storage_types::{AccountId, Address, Error, Result, Timestamp, boxed};
 
 use super::change_log;
 use super::linked::Linked;
@@ -222,6 +222,9 @@ async fn edit_account(
         account.name.clone_from(name);
     }
     edit.details.apply(&mut account);
+    if edit.link.is_active && edit.link.source.starts_with(links::SCIM_SOURCE) {
+        account.user_confirmed = Some(Timestamp::now());
+    }
     if let Some(enabled) = edit.enabled {
         if enabled || account.has_left || !edit.only_disables {
             account.enabled = enabled;

@@ -18,6 +18,9 @@ use crate::tables::{GUARDED_SOURCES, LINK_COUNTS, LINKS, LINKS_OF_GROUPS, link_o
 /// Past the limit: an entry with a longer id is left out, and reported.
 pub const LINK_ID_OCTETS: usize = 256;
 
+/// Begins the name of the source for a domain's SCIM service. The domain follows.
+pub const SCIM_SOURCE: &str = "scim:";
+
 /// When a source has begun, which decides the default for the senders of its groups.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum SourceAge {

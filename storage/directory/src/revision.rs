@@ -42,15 +42,18 @@ impl Revised for Account {
             session_epoch: 0,
             revocations: 0,
             unlocked: None,
+            identity_reset: None,
+            user_confirmed: None,
+            was_found_in_ldap: false,
             withdrawn: None,
             address_since: None,
             second_factor: false,
             identity: None,
             ..self.clone()
         });
-        // Without the octet of `unlocked`, nodes of 1.1 compute the same revision.
+        // Without the octets of `unlocked` and the later fields, nodes of 1.1 compute the same revision.
         let encoded = record.encode();
-        of_octets(&encoded[..encoded.len() - 1])
+        of_octets(&encoded[..encoded.len() - 4])
     }
 }
 

@@ -6,13 +6,14 @@
 //! `follow_up` (tasks after the message is accepted:
 //! automatic replies, notifications, notices of failed scripts), `own_mail` and `compose` (the messages that
 //! these tasks send), `notices` (queues them), `account_language`,
-//! `quota_notice` (notices of full mailboxes), and `return_path` (return paths of
+//! `quota_notice` (notices of full mailboxes), `confirmation_notice`, and `return_path` (return paths of
 //! forwarded mail).
 
 mod account_language;
 mod chain;
 mod compiling;
 mod compose;
+mod confirmation_notice;
 mod edited_header;
 mod filter_targets;
 mod follow_up;

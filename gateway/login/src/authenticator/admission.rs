@@ -53,10 +53,9 @@ impl Authenticator {
             return Err(LoginError::AppPasswordNeeded);
         }
         let login = SessionKind::MailProgram.login(account, &domain, credential);
-        Ok((
-            with_login(account, Login { expires: login.expires.or(expires), ..login }, Some(source)),
-            credential,
-        ))
+        let expires =
+            [login.expires, expires, self.session_end(account, credential)].into_iter().flatten().min();
+        Ok((with_login(account, Login { expires, ..login }, Some(source)), credential))
     }
 
     /// Like [`Self::admit`], and checks the restrictions of the app password and that its user still exists.
@@ -74,9 +73,11 @@ impl Authenticator {
     }
 
     /// Fails with [`LoginError::Disabled`] if the account has its password in LDAP or SQL, and the user was
-    /// removed or disabled there. Call this for a credential that works without that password, with the time of its
-    /// creation. A directory that was removed since then counts as one that does not answer.
+    /// removed or disabled there, or if its directory no longer confirms it. Call this for a credential that works
+    /// without that password, with the time of its creation. A directory that was removed since then counts as one
+    /// that does not answer.
     pub async fn check_external_user(&self, account: &Account, created: Timestamp) -> Result<(), LoginError> {
+        self.check_confirmed(account, created).await?;
         if account.password_hash.is_some() {
             return Ok(());
         }

@@ -1,9 +1,14 @@
 //! Keeps a newcomer out of a leaver's account. An account that is not yet bound to a user of an identity provider opens
 //! for whoever has its address there. If a source manages the account, that source must not tell of another person.
+//! Otherwise the account must be new, or the login must come from where its user has logged in.
+
+use std::net::IpAddr;
 
 use sterna_storage_directory::Account;
+use sterna_storage_types::Timestamp;
 
-use super::{Authenticator, LoginError, unavailable};
+use super::{Authenticator, LOGIN_HISTORY_TIMEOUT, LoginError, unavailable};
+use crate::recent_logins::{SOURCE_KNOWN, has_source};
 use crate::subject::is_okta_id;
 
 impl Authenticator {
@@ -14,14 +19,20 @@ impl Authenticator {
         account: &Account,
         ids: &[String],
         will_bind: bool,
+        peer: IpAddr,
     ) -> Result<(), LoginError> {
         let directory = &self.shared.directory;
-        let Some(link) = directory.link_for_login(account.id).await.map_err(unavailable)? else {
-            return Ok(());
-        };
         let refuse = |reason: &str| {
             tracing::info!(account = %account.address, reason, "token refused: the account may be a leaver's");
             Err(LoginError::Invalid)
+        };
+        let Some(link) = directory.link_for_login(account.id).await.map_err(unavailable)? else {
+            if will_bind && account.identity.is_none() && !self.may_be_claimed(account, peer).await? {
+                return refuse(
+                    "it is not new, and has had no login from this address: see `account identity --reset`",
+                );
+            }
+            return Ok(());
         };
         if !link.is_active || directory.is_suspension_held(account.id).await.map_err(unavailable)? {
             return refuse("its source says that its user has left");
@@ -42,6 +53,17 @@ impl Authenticator {
             Some(false) => refuse("its LDAP entry is missing or disabled, or has another name"),
             None => Err(LoginError::Unavailable),
         }
+    }
+
+    /// Returns whether a first sign-on from `peer` may open an account that no source manages.
+    async fn may_be_claimed(&self, account: &Account, peer: IpAddr) -> Result<bool, LoginError> {
+        let is_recent = |time: Timestamp| Timestamp::now().since(time) < SOURCE_KNOWN;
+        if account.identity_reset.is_some_and(is_recent) {
+            return Ok(true);
+        }
+        let history = self.shared.recent_logins.history(account.id, LOGIN_HISTORY_TIMEOUT).await;
+        let history = history.ok_or(LoginError::Unavailable)?;
+        Ok(has_source(&history, peer) || (history.logins.is_empty() && is_recent(account.created)))
     }
 }
 

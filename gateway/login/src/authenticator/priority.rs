@@ -31,7 +31,9 @@ impl Shared {
         // The throttle knows only the logins on this node since the node started. The history covers all
         // nodes.
         let history = match &attempt.account {
-            Some(account) => self.recent_logins.history(account.id, KNOWN_SOURCE_TIMEOUT).await.unwrap_or_default(),
+            Some(account) => {
+                self.recent_logins.history(account.id, KNOWN_SOURCE_TIMEOUT).await.unwrap_or_default()
+            }
             None => LoginHistory::default(),
         };
         if has_source(&history, attempt.source) {

@@ -171,6 +171,9 @@ impl Authenticator {
         match (verified, account) {
             (Some(_), Some(account)) if !account.enabled => Err(LoginError::Disabled),
             (Some((password, signature)), Some(account)) if !account.shared => {
+                if password == VerifiedPassword::Own {
+                    self.check_confirmed(&account, account.created).await?;
+                }
                 let (admitted, credential) =
                     self.admit(&account, password.credential(), None, source).await?;
                 Ok((admitted, credential, signature))

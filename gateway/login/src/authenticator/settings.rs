@@ -26,6 +26,7 @@ pub(super) struct Settings {
     /// Whether SCRAM keys are stored.
     pub(super) stores_scram_keys: bool,
     pub(super) shared_sources: Vec<Network>,
+    pub(super) confirmation_lifetime: Duration,
     pub(super) successes: Successes,
 }
 
@@ -74,6 +75,7 @@ impl Settings {
             mechanisms: config.mechanisms(),
             stores_scram_keys: config.scram,
             shared_sources: config.shared_sources.clone(),
+            confirmation_lifetime: config.confirmation_lifetime,
             successes: successes.cloned().unwrap_or_else(|| Successes::new(config.cache_idle)),
         })
     }

@@ -49,7 +49,7 @@ impl Authenticator {
         let account = self.account_for_login(&name, source).await?;
         let is_served =
             |account: &Arc<Account>| !account.shared && provider.config().serves(account.address.domain());
-        match account.filter(is_served) {
+        let account = match account.filter(is_served) {
             Some(account) if !account.may_log_in() => Err(LoginError::Disabled),
             Some(account) if !provider.config().binds_subject => Ok(account),
             Some(account) => {
@@ -60,7 +60,8 @@ impl Authenticator {
                     (Some(_), None) => false,
                 };
                 if is_first {
-                    Box::pin(self.check_first_sign_on(&account, &source_ids, subject.is_some())).await?;
+                    Box::pin(self.check_first_sign_on(&account, &source_ids, subject.is_some(), source))
+                        .await?;
                 }
                 Box::pin(self.check_identity(account, issuer, subject)).await
             }
@@ -72,7 +73,9 @@ impl Authenticator {
                 );
                 Err(LoginError::Invalid)
             }
-        }
+        }?;
+        self.confirm_by_login(&account).await;
+        Ok(account)
     }
 
     /// Binds the account to the token's user if this is its first login by token. Refuses every other user:

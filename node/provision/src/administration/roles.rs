@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use sterna_gateway_login::LoginError;
 use sterna_node_api::{LimitedView, RoleView};
 use sterna_storage_directory::{Account, AdminRole, LimitedGrant, Precondition, RoleParts};
-use sterna_storage_types::{Address, DomainId, DomainName, boxed};
+use sterna_storage_types::{Address, DomainId, DomainName, Timestamp, boxed};
 
 use super::actor::Actor;
 use super::error::{AdminError, AdminResult, Cause, InField as _};
@@ -113,6 +113,7 @@ impl Administration {
         actor.check_confirmed()?;
         let reset = |account: &mut Account| {
             account.identity = None;
+            account.identity_reset = Some(Timestamp::now());
             Ok(())
         };
         self.directory.update_account(account.id, reset).await?;

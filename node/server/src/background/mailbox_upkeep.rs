@@ -1,5 +1,5 @@
 //! Daily upkeep of mailboxes. Deletes old messages in the folders for which the domain has an age limit.
-//! Also warns the owners of mailboxes that are almost full.
+//! Also warns the owners of mailboxes that are almost full, and users that no directory confirms.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use futures::{StreamExt, stream};
 use sterna_gateway_delivery::scripts::MailFilter;
+use sterna_gateway_login::Authenticator;
 use sterna_node_cluster::stores::Stores;
 use sterna_node_config::{LiveConfig, RetentionSection};
 use sterna_storage_directory::{Account, AgeLimit, Domain, NEW_DOMAIN_TRASH_DAYS};
@@ -33,8 +34,14 @@ struct Expiry<'a> {
     spared: &'a SparedAccounts,
 }
 
-/// Returns the worker. `notices` sends the quota warnings.
-pub(crate) fn worker(stores: Stores, config: LiveConfig, notices: MailFilter) -> Worker {
+/// What the warnings to users need.
+pub(crate) struct Warnings {
+    pub(crate) sender: MailFilter,
+    pub(crate) authenticator: Authenticator,
+}
+
+/// Returns the worker.
+pub(crate) fn worker(stores: Stores, config: LiveConfig, notices: Warnings) -> Worker {
     let state = (stores, config, notices);
     Worker::calling("upkeep", UPKEEP_CHECK_INTERVAL, state, |(stores, config, notices), shards| {
         Box::pin(async move {
@@ -57,7 +64,7 @@ async fn look_after_due(
     stores: &Stores,
     retention: RetentionSection,
     owned: ShardSet,
-    notices: Option<&MailFilter>,
+    notices: Option<&Warnings>,
 ) -> Result<ShardSet> {
     let now = stores.mail_db.now().await?;
     // Do not change this string: ids that are already stored were derived from it.
@@ -108,7 +115,7 @@ async fn look_after_all(
     retention: RetentionSection,
     shards: ShardSet,
     now: ExpiryTime,
-    notices: Option<&MailFilter>,
+    notices: Option<&Warnings>,
 ) -> Result<()> {
     let spared = Box::pin(SparedAccounts::read(&stores.directory, retention)).await?;
     let expiry = Expiry { now, spared: &spared };
@@ -134,7 +141,7 @@ async fn look_after(
     stores: &Stores,
     shards: ShardSet,
     expiry: Expiry<'_>,
-    notices: Option<&MailFilter>,
+    notices: Option<&Warnings>,
     reports: &mut BTreeMap<String, DomainReport>,
 ) -> Result<()> {
     let mut from = None;
@@ -150,7 +157,7 @@ async fn look_after(
             .iter()
             .map(|(account, domain)| async move {
                 let expired = expire(stores, domain, account, expiry).await;
-                (account, domain, expired, warn_of_quota(stores, account, notices).await)
+                (account, domain, expired, warn(stores, account, notices).await)
             })
             .collect();
         let mut visits = stream::iter(visits).buffered(UPKEEP_CONCURRENCY);
@@ -238,9 +245,15 @@ fn is_discarded_in(mailbox: &Mailbox, bin: &Mailbox) -> bool {
     mailbox.special_use.is_none() && !bin.name.is_inbox() && mailbox.name.is_inferior_to(&bin.name)
 }
 
-async fn warn_of_quota(stores: &Stores, account: &Arc<Account>, notices: Option<&MailFilter>) -> Result<()> {
-    let (Some(notices), Some(quota)) = (notices, account.quota_octets) else { return Ok(()) };
-    notices.warn_of_quota(account, stores.mail.usage(account.id).await?.octets, quota).await
+async fn warn(stores: &Stores, account: &Arc<Account>, notices: Option<&Warnings>) -> Result<()> {
+    let Some(Warnings { sender, authenticator }) = notices else { return Ok(()) };
+    if account.may_log_in()
+        && let Some(end) = authenticator.renew_confirmation(account).await?
+    {
+        sender.warn_of_pause(account, end).await?;
+    }
+    let Some(quota) = account.quota_octets else { return Ok(()) };
+    sender.warn_of_quota(account, stores.mail.usage(account.id).await?.octets, quota).await
 }
 
 #[cfg(test)]

@@ -287,6 +287,9 @@ impl ApiCommands {
             }
             AccountCommand::Password { address, password, revoke_all } => {
                 self.set_password(&address, &password).await?;
+                if !revoke_all {
+                    self.warn_of_credentials(&address).await?;
+                }
                 // The password changes first, so that the old one cannot create new credentials.
                 if revoke_all { self.revoke_all(&address).await } else { Ok(()) }
             }

@@ -57,6 +57,20 @@ impl ApiCommands {
             .say("Its app passwords, API tokens, recovery address and temporary password are deleted.")?)
     }
 
+    /// Names the credentials that work whatever the account's password is. The caller may lack the right to list them.
+    pub(super) async fn warn_of_credentials(&self, address: &Address) -> anyhow::Result<()> {
+        let passwords = self.client.list(&requests::app_passwords(address)).await.unwrap_or_default();
+        let tokens = self.client.list(&requests::tokens(address)).await.unwrap_or_default();
+        let names = passwords.into_iter().map(|one| one.name).chain(tokens.into_iter().map(|one| one.name));
+        let names: Vec<String> = names.collect();
+        if !names.is_empty() {
+            self.output.warn(format!(
+                "these app passwords and API tokens stay, unless you add --revoke-all: {names:?}"
+            ))?;
+        }
+        Ok(())
+    }
+
     pub(super) async fn identity(&self, address: &Address, reset: bool) -> anyhow::Result<()> {
         if !reset {
             return self.show(&requests::identity(address)).await;

@@ -40,6 +40,7 @@ impl ApiCommands {
         revoke_all: bool,
     ) -> anyhow::Result<()> {
         if !revoke_all {
+            self.warn_of_credentials(address).await?;
             return self.with_password_link("The password is unchanged for now.", json!({}), address).await;
         }
         // This fails, before anything is changed, if the account cannot get a link.

@@ -221,6 +221,13 @@ macro_rules! declare_account {
                 scram: Vec<ScramKeys> = Vec::new(),
                 /// The user of an identity provider that first logged in to this account with a token.
                 identity: Option<ExternalIdentity> = None,
+                /// When an administrator last reset `identity`, by the wall clock.
+                identity_reset: Option<Timestamp> = None,
+                /// When a directory last confirmed its user, or was first expected to, by the wall clock. `None` if
+                /// its access does not expire without that.
+                user_confirmed: Option<Timestamp> = None,
+                /// Whether a lookup in LDAP has ever found its user, although its password is stored here.
+                was_found_in_ldap: bool = false,
                 /// Whether a source has suspended the account because its user has left. Its own mail filter then
                 /// sends no mail out of its domain. This ends when the account is enabled again.
                 has_left: bool = false,

@@ -76,6 +76,12 @@ pub(crate) struct AccountRecord {
     on_old_server: bool,
     #[serde(default)]
     unlocked: Option<Timestamp>,
+    #[serde(default)]
+    identity_reset: Option<Timestamp>,
+    #[serde(default)]
+    user_confirmed: Option<Timestamp>,
+    #[serde(default)]
+    was_found_in_ldap: bool,
 }
 
 impl Record for AccountRecord {
@@ -111,6 +117,9 @@ impl From<&Account> for AccountRecord {
             session_epoch: account.session_epoch,
             revocations: account.revocations,
             unlocked: account.unlocked,
+            identity_reset: account.identity_reset,
+            user_confirmed: account.user_confirmed,
+            was_found_in_ldap: account.was_found_in_ldap,
             address_since: account.address_since,
             shared: account.shared,
             second_factor: account.second_factor,
@@ -158,6 +167,9 @@ impl From<AccountRecord> for Account {
             session_epoch: record.session_epoch,
             revocations: record.revocations,
             unlocked: record.unlocked,
+            identity_reset: record.identity_reset,
+            user_confirmed: record.user_confirmed,
+            was_found_in_ldap: record.was_found_in_ldap,
             address_since: record.address_since,
             shared: record.shared,
             second_factor: record.second_factor,

@@ -33,5 +33,5 @@ pub(crate) use link::PendingRename;
 pub use role::StoredRole;
 pub(crate) use role::{AdminRoleRecord, decode_parts};
 pub(crate) use scim::{Endpoint, ScimUser};
-pub use scim::{ScimId, ScimKind, ScimResource};
+pub use scim::{ScimCredential, ScimId, ScimKind, ScimResource};
 pub(crate) use script::{ActiveScriptRecord, ScriptRecord};

@@ -120,6 +120,18 @@ pub(crate) struct Endpoint {
     /// Whether all suspensions that wait come from such tokens.
     #[serde(default)]
     pub(crate) holds_only_limited: bool,
+    /// With what the provider sends its requests. `None` until its first request to Sterna 2.0 or later.
+    #[serde(default)]
+    pub(crate) credential: Option<ScimCredential>,
+}
+
+/// With what a provider is logged in. This enum is stored, so add new variants only at the end.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub enum ScimCredential {
+    /// The admin token, which never expires.
+    AdminToken,
+    /// The id of an account, and that of its API token.
+    Token(u64, [u8; 16]),
 }
 
 impl Record for Endpoint {

@@ -1,8 +1,9 @@
 //! The users and groups that an identity provider has sent by SCIM. Each domain has its own, and they are
 //! deleted with it. Their attributes are opaque here.
 //!
-//! Reading order: `store` (resources), `members`, `suspensions`.
+//! Reading order: `store` (resources), `members`, `suspensions`, `credential`.
 
+mod credential;
 mod members;
 mod merge;
 mod store;

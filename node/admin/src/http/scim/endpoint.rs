@@ -7,7 +7,7 @@ use sterna_node_provision::SyncSource;
 use sterna_node_scim::document::Document;
 use sterna_node_scim::schema::{GROUP, ResourceType, USER};
 use sterna_storage_directory::{
-    Domain, Holder, Link, LinkKind, Occupant, ScimId, ScimKind, ScimResource, ScimStore,
+    Domain, Holder, Link, LinkKind, Occupant, SCIM_SOURCE, ScimId, ScimKind, ScimResource, ScimStore,
 };
 use sterna_storage_types::{Address, DomainName};
 
@@ -33,7 +33,7 @@ pub(super) struct Endpoint {
 
 /// Returns the name of the source for the service of a domain.
 pub(super) fn source_name(domain: &DomainName) -> String {
-    format!("scim:{domain}")
+    format!("{SCIM_SOURCE}{domain}")
 }
 
 pub(super) fn resource_type(kind: ScimKind) -> &'static ResourceType {

@@ -17,7 +17,7 @@ use sterna_node_api::ErrorView;
 use sterna_node_scim::error::ScimError;
 use sterna_node_scim::query::Query;
 use sterna_node_scim::{discovery, response};
-use sterna_storage_directory::{ScimKind, ScimResource};
+use sterna_storage_directory::{ScimCredential, ScimKind, ScimResource};
 use sterna_storage_types::DomainName;
 
 use super::change::Change;
@@ -26,6 +26,7 @@ use super::failure::{Failure, Outcome};
 use crate::http::access::{self, Access, Callers};
 use crate::http::auth;
 use crate::http::author::Author;
+use crate::http::caller::Proof;
 use crate::http::cost::Cost;
 use crate::http::describe::BodyKind;
 use crate::http::extract::ApiPath;
@@ -89,7 +90,17 @@ async fn handle(
         }
         let mut memory = state.budget.empty_reservation();
         let body = read_body(&parts.method, body, &mut memory).await?;
+        let credential = match author.caller.signed_in().map(|caller| (caller.account.id, &caller.proof)) {
+            None => Some(ScimCredential::AdminToken),
+            Some((account, Proof::Token { id, is_read_only: false, .. })) => {
+                Some(ScimCredential::Token(account.0, *id))
+            }
+            Some(_) => None,
+        };
         let endpoint = Endpoint::open(state.0.clone(), author, &name, &origin(&parts)).await?;
+        if let Some(credential) = credential {
+            state.directory.record_scim_credential(endpoint.home.id, credential).await?;
+        }
         let parameters = extract::Query::<BTreeMap<String, String>>::try_from_uri(&parts.uri);
         let parameters = json!(parameters.map_err(|error| ScimError::invalid_value(error.body_text()))?.0);
         let segments: Vec<&str> = rest.split('/').filter(|segment| !segment.is_empty()).collect();
