@@ -48,7 +48,9 @@ class Site:
         self.name, self.folder, self.password = name, folder, "correct horse battery"
         self.values: dict[str, Any] = {
             "nodes": {"resources": {"requests": {"cpu": "10m"}}}, "frontends": {"resources": {"requests": {"cpu": "10m"}}},
-            "config": {"server": {"closing_delay_seconds": 0}}}
+            "config": {"server": {"closing_delay_seconds": 0}},
+            # The test's cluster cannot pull public images.
+            "rspamd": {"enabled": False}, "clamav": {"enabled": False}}
         (folder / "helm").symlink_to(ROOT / "helm")
         (folder / "kubeconfig").write_text(pathlib.Path(os.environ["KUBECONFIG"]).read_text())
         self.s3 = dict(line.split("=", 1) for line in self.run(f"{HERE}/cluster s3").splitlines())

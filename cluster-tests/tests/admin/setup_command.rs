@@ -8,7 +8,7 @@ use serde_json::Value;
 use sterna_cluster_tests::host::wait_for;
 use sterna_cluster_tests::knot::Knot;
 use sterna_cluster_tests::pebble::{Pebble, PebbleOptions};
-use sterna_cluster_tests::programs::run_with;
+use sterna_cluster_tests::programs::{Run, run_with};
 use sterna_cluster_tests::scratch_machine::{DOWNLOADED, ScratchMachine};
 use sterna_cluster_tests::smtp_sink::Sink;
 use sterna_cluster_tests::virtual_network::{Host, Router};
@@ -78,8 +78,12 @@ fn readme_leads_to_signed_mail_and_reply() {
         let before = publish(RECORDS);
         let (_pebble, flags) = authority(&machine);
         let setup = format!("{setup} {flags} --accept-terms");
-        let shown =
-            machine.run_with(&format!("umask 077; {setup} --password-stdin"), PASSWORD).succeeded().stdout;
+        let Run { stdout: shown, stderr: warnings, .. } =
+            machine.run_with(&format!("umask 077; {setup} --password-stdin"), PASSWORD).succeeded();
+        assert!(
+            warnings.contains("ClamAV will not scan") && warnings.contains("rspamd will not"),
+            "{warnings}"
+        );
         for part in ["terms of service: ", "problem   MX", "console: https://mail.example.org/", "setpriv"] {
             assert!(shown.contains(part), "{part}: {shown}");
         }
@@ -234,5 +238,56 @@ fn refused_setup_names_cause_and_changes_nothing() {
         machine.run("smtp-sink -u root 127.0.0.1:25 10 >/dev/null 2>&1 &").succeeded();
         wait_for("the other server", || std::net::TcpStream::connect((Ipv4Addr::LOCALHOST, 25)).ok());
         refused(&format!("{setup} --no-acme"), "smtp-sink");
+    });
+}
+
+/// Stands in for systemd and apt, which a scratch machine lacks. Only ClamAV can be installed; it has one signature.
+const SYSTEM: &str = r#"set -e
+mkdir -p /run/systemd/system /run/clamav /usr/local/sbin
+chown clamav /run/clamav
+echo 'Sterna.Test:0:*:6d616c776172652d6d61726b' > /var/lib/clamav/test.ndb
+echo 'MemTotal: 8000000 kB' > /run/meminfo
+mount --bind /run/meminfo /proc/meminfo
+cd /usr/local/sbin
+printf '#!/bin/sh\necho "$*" >> /run/apt.log\ncase "$*" in *rspamd) echo no such package >&2; exit 100; esac\n' > apt-get
+cat > systemctl <<'END'
+#!/bin/sh
+case "$*" in
+restart*clamav-daemon) clamd >/dev/null 2>&1 ;;
+'start sterna') setpriv --reuid=sterna --regid=sterna --init-groups --inh-caps=+net_bind_service \
+    --ambient-caps=+net_bind_service sterna serve >/run/sterna.log 2>&1 & ;;
+esac
+END
+chmod +x apt-get systemctl"#;
+
+#[test]
+fn setup_brings_filters_that_can_be_installed() {
+    require!(needs::scratch_machine(), needs::knot(), needs::program("clamd"));
+    let router = Router::start(&[ADDRESS]).expect("a virtual network");
+    let program = binary::sterna();
+    router.hosts()[0].run(|| {
+        let machine = ScratchMachine::start(program);
+        let _names = publish(RECORDS);
+        machine.run(SYSTEM).succeeded();
+        let setup = format!("{DOWNLOADED} setup --domain example.org --admin ann@example.org --no-acme");
+        let installs = |flags: &str| {
+            machine.run(&format!("{setup} {flags}")).succeeded().stdout.matches("  install ").count()
+        };
+        assert_eq!([installs("--dry-run"), installs("--dry-run --no-rspamd --no-clamd")], [2, 0]);
+        machine.run("test ! -e /run/apt.log").succeeded();
+
+        let warnings = machine.run_with(&format!("{setup} --password-stdin"), PASSWORD).succeeded().stderr;
+        assert!(warnings.contains("rspamd will not") && warnings.contains("no such package"), "{warnings}");
+        assert_eq!(
+            machine.run("grep ^StreamMaxLength /etc/clamav/clamd.conf").stdout,
+            "StreamMaxLength 51M\n"
+        );
+        let send = format!(
+            "curl -sSk --user ann@example.org:{PASSWORD} smtps://127.0.0.1 --mail-from ann@example.org \
+             --mail-rcpt ann@example.org -T -"
+        );
+        machine.run_with(&send, "From: ann@example.org\r\n\r\nIt works.\r\n").succeeded();
+        machine.run_with(&send, "From: ann@example.org\r\n\r\nmalware-mark\r\n").failed();
+        assert_eq!(installs(""), 0, "a server that has a configuration gets no further filter");
     });
 }

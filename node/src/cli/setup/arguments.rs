@@ -38,12 +38,18 @@ pub struct SetupArgs {
     /// Use the block lists of Spamhaus. By its terms they are free only for small, non-commercial use
     #[arg(long)]
     pub block_lists: bool,
-    /// Let rspamd judge incoming mail. Default address: that of an rspamd on this machine
+    /// Use the rspamd at this address, or fail unless one runs here. By default setup uses or installs one here
     #[arg(long, value_name = "ADDRESS")]
     pub rspamd: Option<Option<String>>,
-    /// Let ClamAV scan incoming mail. Default address: that of a clamd on this machine
+    /// Neither install nor use rspamd
+    #[arg(long, conflicts_with = "rspamd")]
+    pub no_rspamd: bool,
+    /// Use the ClamAV at this address, or fail unless one runs here. By default setup uses or installs one here
     #[arg(long, value_name = "ADDRESS")]
     pub clamd: Option<Option<String>>,
+    /// Neither install nor use ClamAV
+    #[arg(long, conflicts_with = "clamd")]
+    pub no_clamd: bool,
     /// Run the checks and show the steps, but change nothing
     #[arg(long)]
     pub dry_run: bool,

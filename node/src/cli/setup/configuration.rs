@@ -85,7 +85,7 @@ mod tests {
     use crate::cli::{Cli, Command};
 
     fn configuration(flags: &[&str]) -> Config {
-        // A dry run asks for no filter, also if the test runs on a terminal.
+        // A dry run asks for no block list, also if the test runs on a terminal.
         let admin = "o'neil@xn--bcher-kva.example";
         let typed = ["sterna", "setup", "--dry-run", "--domain", "bücher.example", "--admin", admin];
         let Command::Setup(given) = Cli::parse_from([&typed[..], flags].concat()).command else {
@@ -98,7 +98,7 @@ mod tests {
 
     #[test]
     fn new_configuration_is_valid_without_warnings() {
-        let usual = configuration(&[]);
+        let usual = configuration(&["--no-rspamd", "--no-clamd"]);
         assert_eq!(usual.host_name().as_str(), "mail.xn--bcher-kva.example");
         assert!(usual.acme.enabled && usual.acme.contact.is_some() && usual.public.console);
         assert!(usual.public.has_calendars() && usual.public.serves_webmail());

@@ -64,6 +64,13 @@ impl Step {
         report.step(self.name, action, &format!("{} {}", self.name, self.object.display()))
     }
 
+    /// Adds to the text that the step writes.
+    pub(super) fn extend(&mut self, more: &str) {
+        if let Some(Change::File(text) | Change::Append(text)) = &mut self.change {
+            *text += more;
+        }
+    }
+
     pub(super) fn apply(&self) -> anyhow::Result<()> {
         self.make_change().with_context(|| format!("creating the {} {}", self.name, self.object.display()))
     }

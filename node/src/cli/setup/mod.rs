@@ -2,7 +2,7 @@
 //! before the first change. Each step is skipped if its result exists, so an interrupted run can be repeated.
 //!
 //! Reading order: `run` (the order of the work), `present` (what exists), `wishes` (flags and questions),
-//! `protection` (offers of filters),
+//! `protection` (block lists and filters),
 //! `configuration`, `checks` and `ports` (what must hold), `installation` (files and user), `service` (starts the
 //! server), `accounts` (domain and administrator), `summary` (records, findings and links), `report` (text and JSON).
 

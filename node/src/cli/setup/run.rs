@@ -26,8 +26,10 @@ struct Plan {
     wishes: Wishes,
     config: Config,
     supervisor: Supervisor,
-    /// Empty if the server runs.
+    /// Empty if the server runs. The last one is the configuration.
     steps: Vec<Step>,
+    /// Empty unless the steps write a new configuration, so that an upgrade starts no filter.
+    protection: Protection,
     /// `None` if a stopped server has data.
     existing: Option<Existing>,
     /// URL of the terms of service that the new configuration accepts.
@@ -61,13 +63,15 @@ impl Plan {
             None => present.has_data,
         };
         let wishes = Wishes::complete(given, present.config.as_ref(), !may_have_admin)?;
+        let is_written = present.config.is_none() && present.server.is_none();
+        let protection = if is_written { Protection::choose(given)? } else { Protection::default() };
         let (config, settings) = match &present.config {
             Some(kept) => {
                 configuration::compare(given, kept, &present.file, report)?;
                 (kept.clone(), None)
             }
             None => {
-                let settings = configuration::new_settings(given, &wishes, &Protection::choose(given)?);
+                let settings = configuration::new_settings(given, &wishes, &protection);
                 (Config::parse(&settings).context("the flags give an invalid configuration")?, Some(settings))
             }
         };
@@ -97,7 +101,7 @@ impl Plan {
             terms = checks::check_authority(&acme, report).await;
         }
         report.ensure_no_problem()?;
-        Ok(Self { wishes, config, supervisor, steps, existing, terms })
+        Ok(Self { wishes, config, supervisor, steps, protection, existing, terms })
     }
 
     fn doubt(&self) -> Option<String> {
@@ -110,6 +114,7 @@ impl Plan {
         report.document["admin"] = json!(self.wishes.admin);
         report.document["terms_of_service"] = json!(self.terms);
         report.output.say(format!("Steps for the server {}:", self.wishes.host_name))?;
+        self.protection.announce(report)?;
         for step in &self.steps {
             step.announce(report)?;
         }
@@ -119,6 +124,7 @@ impl Plan {
             (None, Supervisor::Absent) => report.step("server", "start", "server, in the background")?,
         }
         Existing::announce(self.existing.as_ref(), &self.wishes, report)?;
+        self.protection.warn(report)?;
         if let Some(doubt) = self.doubt() {
             report.warn(doubt)?;
         }
@@ -131,13 +137,14 @@ impl Plan {
     }
 
     async fn carry_out(
-        &self,
+        mut self,
         options: &GlobalOptions,
         given: &SetupArgs,
         present: Present,
         report: &mut Report,
     ) -> anyhow::Result<()> {
-        let Self { wishes, config, supervisor, .. } = self;
+        let mut steps = std::mem::take(&mut self.steps);
+        let Self { wishes, config, supervisor, .. } = &self;
         if let Some(terms) = self.terms.as_deref().filter(|_| !given.accept_terms) {
             ask_for_consent(terms)?;
         }
@@ -151,7 +158,10 @@ impl Plan {
         }
         // The server's user must be able to read the new files, whatever the mask of root is.
         rustix::process::umask(Mode::WGRP | Mode::WOTH);
-        self.steps.iter().try_for_each(Step::apply)?;
+        if let Some(configuration) = steps.last_mut() {
+            configuration.extend(&Box::pin(self.protection.install(config, report)).await?);
+        }
+        steps.iter().try_for_each(Step::apply)?;
         // Without systemd the server inherits the mask, which must be that of the unit.
         rustix::process::umask(Mode::RWXG | Mode::RWXO);
         let was_running = present.server.is_some();
