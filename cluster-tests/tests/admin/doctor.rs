@@ -16,6 +16,7 @@ use sterna_cluster_tests::host::{free_port, wait_for};
 use sterna_cluster_tests::knot::Knot;
 use sterna_cluster_tests::programs::run;
 use sterna_cluster_tests::server::{DOMAIN, HOST_NAME, Options, Service, TestServer};
+use sterna_cluster_tests::smtp_sink::Sink;
 use sterna_cluster_tests::{needs, require};
 
 use crate::support::mail;
@@ -209,6 +210,39 @@ fn one_node_runs_doctor_at_two_and_alerts() {
     assert!(json(second, &["doctor", "--store"])["started"].is_i64());
     mail::wait_for_empty_queue(second);
     assert_eq!(mail::count(second, "root"), 1);
+}
+
+#[test]
+fn only_its_node_ends_problem_of_node() {
+    require!(needs::program("smtp-sink"));
+    let names = NameServer::start();
+    let host = "closed.test";
+    let port = free_port();
+    names.add_address(host, Ipv4Addr::LOCALHOST);
+    let bodies = tempfile::tempdir().expect("a temporary folder");
+    let cluster = TestCluster::start_each(&["root"], |place| {
+        let own = if place == 1 { format!("outbound_domain = {host:?}\n") } else { String::new() };
+        Options {
+            name_server: Some(names.address()),
+            outbound_port: Some(port),
+            settings: format!("[doctor]\ndaily = false\n{own}[bodies]\nfolder = {:?}\n", bodies.path()),
+            ..Options::default()
+        }
+    });
+    let [first, second, _] = &cluster.nodes;
+    first.cli(&["account", "role", &format!("root@{DOMAIN}"), "--whole-server"]);
+    let notices_after_run = |node: &TestServer| {
+        wait_for("a run", || json(node, &["doctor", "--store"])["started"].as_i64());
+        mail::wait_for_empty_queue(node);
+        let mut notices = mail::messages(node, "root");
+        notices.retain(|notice| notice.contains("outgoing mail"));
+        notices
+    };
+    let counts = [second, first, second, second, first].map(|node| notices_after_run(node).len());
+    assert_eq!(counts, [0, 0, 0, 1, 1]);
+    let _open = Sink::accepting(Ipv4Addr::LOCALHOST, port);
+    let notices = notices_after_run(second);
+    assert!(notices.len() == 2 && notices[1].contains("have ended:"), "{notices:?}");
 }
 
 #[test]

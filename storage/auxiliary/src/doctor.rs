@@ -59,6 +59,9 @@ pub struct LastRun {
     pub node: Option<u64>,
     /// Number of domains and alias domains that the run checked.
     pub domains: u64,
+    /// The node that goes first for the next daily run, because only it can check one of the problems.
+    #[serde(default)]
+    pub next_node: Option<u64>,
 }
 
 /// The findings about one subject: a domain, a mail host or the server.
@@ -93,6 +96,18 @@ pub struct StoredFinding {
     /// Whether the administrators have been sent this problem.
     #[serde(skip)]
     pub is_reported: bool,
+    /// Set if the finding concerns only one node of a cluster.
+    #[serde(skip)]
+    pub of_node: Option<OfNode>,
+}
+
+/// The node that a finding concerns. This type is stored, so it must never change.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct OfNode {
+    /// Number of runs that other nodes have made since it was found.
+    pub missed_runs: u32,
+    /// The node's number.
+    pub node: u64,
 }
 
 /// The stored form of [`SubjectFindings`].
@@ -106,15 +121,19 @@ pub(crate) struct FindingsRecord {
     /// The `is_reported` of each finding.
     #[serde(default)]
     reported: Vec<bool>,
+    /// The `of_node` of each finding.
+    #[serde(default)]
+    nodes: Vec<Option<OfNode>>,
 }
 
 impl From<FindingsRecord> for SubjectFindings {
-    fn from(FindingsRecord { subject, mut findings, phrases, reported }: FindingsRecord) -> Self {
+    fn from(FindingsRecord { subject, mut findings, phrases, reported, nodes }: FindingsRecord) -> Self {
         findings.iter_mut().zip(phrases).for_each(|(finding, phrases)| finding.phrases = phrases);
         findings
             .iter_mut()
             .zip(reported)
             .for_each(|(finding, is_reported)| finding.is_reported = is_reported);
+        findings.iter_mut().zip(nodes).for_each(|(finding, of_node)| finding.of_node = of_node);
         Self { subject, findings }
     }
 }
@@ -206,8 +225,9 @@ impl DoctorStore {
     pub async fn replace(&self, found: SubjectFindings, outdated: &[String]) -> Result<()> {
         let phrases = found.findings.iter().map(|finding| finding.phrases.clone()).collect();
         let reported = found.findings.iter().map(|finding| finding.is_reported).collect();
+        let nodes = found.findings.iter().map(|finding| finding.of_node).collect();
         let mut found =
-            FindingsRecord { subject: found.subject, findings: found.findings, phrases, reported };
+            FindingsRecord { subject: found.subject, findings: found.findings, phrases, reported, nodes };
         let mut value = found.encode();
         while value.len() > VALUE_OCTETS && (found.phrases.pop().is_some() || found.findings.pop().is_some())
         {
@@ -324,6 +344,7 @@ mod tests {
             is_confirmed: false,
             phrases: String::new(),
             is_reported: false,
+            of_node: None,
         };
         let found = SubjectFindings { subject: "a.example".into(), findings: (0..4).map(finding).collect() };
         store.replace(found, &[]).await.expect("stored");

@@ -8,6 +8,9 @@ use sterna_storage_auxiliary::doctor::{Acceptance, StoredFinding};
 /// Number of consecutive doctor runs that must have the same finding before an alert is raised.
 const DOCTOR_EQUAL_RESULTS: u32 = 3;
 
+/// Number of runs by other nodes after which the problem of a node is forgotten, since the node may be removed.
+const DOCTOR_MISSED_RUNS: u32 = 7;
+
 /// Counts of the stored findings, by category.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Tally {
@@ -58,6 +61,7 @@ pub(super) fn merge(earlier: &[StoredFinding], found: &[Finding]) -> Vec<StoredF
             is_confirmed: finding.state.needs_attention() && (runs >= DOCTOR_EQUAL_RESULTS || continues),
             phrases: serde_json::to_string(&finding.phrases).unwrap_or_default(),
             is_reported,
+            of_node: None,
         }
     };
     let is_undecided = |check: &str| {
@@ -69,6 +73,25 @@ pub(super) fn merge(earlier: &[StoredFinding], found: &[Finding]) -> Vec<StoredF
     let mut merged: Vec<StoredFinding> = kept.cloned().chain(found.iter().map(follow)).collect();
     merged.sort_by_key(|one| (!is_problem(&one), !State::named(&one.state).needs_attention()));
     merged
+}
+
+/// Removes the findings from `earlier` that only another node than `node` can check, and returns the problems among
+/// them that stay.
+pub(super) fn take_foreign(
+    earlier: &mut Vec<StoredFinding>,
+    found: &[Finding],
+    node: Option<u64>,
+) -> Vec<StoredFinding> {
+    let is_foreign = |one: &mut StoredFinding| {
+        one.of_node.is_some_and(|of| Some(of.node) != node) && found.iter().all(|new| new.id != one.id)
+    };
+    let mut foreign: Vec<StoredFinding> = earlier.extract_if(.., is_foreign).collect();
+    foreign.retain_mut(|one| {
+        let Some(of_node) = &mut one.of_node else { return false };
+        of_node.missed_runs += 1;
+        of_node.missed_runs < DOCTOR_MISSED_RUNS && State::named(&one.state) == State::Problem
+    });
+    foreign
 }
 
 /// Returns the reported problems among `earlier` whose check no longer finds a problem.

@@ -18,6 +18,9 @@ const DOCTOR_CHECK_INTERVAL: Duration = Duration::from_secs(10);
 /// How long a node waits after a failed doctor run before it starts another one.
 const DOCTOR_RETRY_INTERVAL: Duration = Duration::from_secs(10 * 60);
 
+/// How long the other nodes leave the daily run to a node that has a problem of its own.
+const DOCTOR_YIELD_SECONDS: i64 = 5 * 60;
+
 const HOUR_SECONDS: i64 = 60 * 60;
 const DAY_SECONDS: i64 = 24 * HOUR_SECONDS;
 
@@ -60,8 +63,9 @@ impl Schedule {
             now.as_secs() - (now.as_secs() - i64::from(self.hour) * HOUR_SECONDS).rem_euclid(DAY_SECONDS);
         let last = doctor.store().last_run().await?;
         let is_due = match &last {
-            Some(LastRun { started, started_in_store, .. }) => {
-                started.as_secs() < scheduled
+            Some(last @ LastRun { started, started_in_store, .. }) => {
+                let waits = doctor.yields_after(last) && now.as_secs() - scheduled < DOCTOR_YIELD_SECONDS;
+                (started.as_secs() < scheduled && !waits)
                     || doctor.store().now().await?.since(*started_in_store) > LONGEST_GAP
             }
             // The wall clock may also have been ahead at the start.

@@ -6,7 +6,9 @@ use std::sync::Arc;
 use bytes::Bytes;
 use futures::future::join_all;
 use sterna_node_api::finding::{Finding, State};
-use sterna_storage_auxiliary::doctor::{Acceptance, DoctorStore, LastRun, StoredFinding, SubjectFindings};
+use sterna_storage_auxiliary::doctor::{
+    Acceptance, DoctorStore, LastRun, OfNode, StoredFinding, SubjectFindings,
+};
 use sterna_storage_kv::Lease;
 use sterna_storage_kv::lease::RENEW_INTERVAL;
 use sterna_storage_types::{DomainName, Error, Live, Result, Timestamp, boxed};
@@ -24,8 +26,8 @@ pub const DOCTOR_PAGE_SUBJECTS: usize = 100;
 /// The installation that a run checks.
 #[boxed]
 pub trait Installation: Send + Sync {
-    /// Checks the server and its mail hosts.
-    async fn check_server(&self, checker: &Checker) -> Result<Vec<Finding>>;
+    /// Checks the server and its mail hosts. Also returns the ids of the findings that concern only this node.
+    async fn check_server(&self, checker: &Checker) -> Result<(Vec<Finding>, HashSet<String>)>;
 
     /// Returns the names of all domains and domain aliases.
     async fn domain_names(&self) -> Result<Vec<DomainName>>;
@@ -55,6 +57,8 @@ struct Unreported {
     changes: Vec<ProblemChanges>,
     /// For each of `changes`, the findings to store and the ids of outdated acceptances.
     results: Vec<(SubjectFindings, Vec<String>)>,
+    /// The node with a problem that has not been checked for the longest time.
+    next_node: Option<OfNode>,
 }
 
 /// What a run has found about one subject.
@@ -62,6 +66,8 @@ struct Checked<'a> {
     subject: &'a str,
     domain: Option<&'a DomainName>,
     found: &'a [Finding],
+    /// The ids of the findings that concern only this node.
+    of_node: &'a HashSet<String>,
 }
 
 /// Runs the checks and provides their stored results.
@@ -93,6 +99,11 @@ impl Doctor {
     /// a finding.
     pub fn store(&self) -> &DoctorStore {
         &self.store
+    }
+
+    /// Returns whether the next daily run is for another node, if that is running.
+    pub(super) fn yields_after(&self, last: &LastRun) -> bool {
+        last.next_node.is_some() && last.next_node != self.node
     }
 
     /// Returns a new checker with an empty DNS cache.
@@ -173,7 +184,9 @@ impl Doctor {
         // The checks of domains can add findings about hosts. So the hosts' findings are stored last,
         // together with the server's findings.
         let mut shared: BTreeMap<String, Vec<Finding>> = BTreeMap::new();
-        add_by_subject(&mut shared, installation.check_server(&checker).await?);
+        let (of_server, of_node) = installation.check_server(&checker).await?;
+        let of_node = &of_node;
+        add_by_subject(&mut shared, of_server);
         let names = installation.domain_names().await?;
         let domains = names.len() as u64;
         let mut unreported = Unreported::default();
@@ -187,28 +200,36 @@ impl Doctor {
                 let (own, others): (Vec<_>, Vec<_>) = found.into_iter().partition(is_own);
                 add_by_subject(&mut shared, others);
                 if !own.is_empty() {
-                    let checked = Checked { subject: name.as_str(), domain: Some(name), found: &own };
+                    let checked =
+                        Checked { subject: name.as_str(), domain: Some(name), found: &own, of_node };
                     self.record(checked, &accepted, &mut unreported).await?;
                 }
                 progress.send_modify(|done| *done += 1);
             }
         }
         for (subject, found) in &shared {
-            self.record(Checked { subject, domain: None, found }, &accepted, &mut unreported).await?;
+            self.record(Checked { subject, domain: None, found, of_node }, &accepted, &mut unreported)
+                .await?;
         }
         subjects.extend(shared.into_keys());
         let mut known: BTreeSet<String> = accepted.iter().map(|one| one.subject.clone()).collect();
         self.each_subject(|stored| known.extend([stored.subject])).await?;
         known.retain(|subject| !subjects.contains(subject));
         for gone in &known {
-            self.record(Checked { subject: gone, domain: None, found: &[] }, &accepted, &mut unreported)
-                .await?;
+            let checked = Checked { subject: gone, domain: None, found: &[], of_node };
+            self.record(checked, &accepted, &mut unreported).await?;
         }
+        let next_node = unreported.next_node.map(|of| of.node);
         self.report(installation, unreported).await?;
         for gone in &known {
-            self.store.forget(gone).await?;
+            // The name of another node can still have problems.
+            if self.store.findings(gone).await?.is_empty() {
+                self.store.forget(gone).await?;
+            }
         }
-        self.store.finish(&LastRun { started, started_in_store, node: self.node, domains }).await?;
+        self.store
+            .finish(&LastRun { started, started_in_store, node: self.node, domains, next_node })
+            .await?;
         let Tally { problems, unknown, accepted, alerts } = self.tally().await?;
         // Meaning: a [stored run](docs/admin/doctor.md#daily-run) of the checks.
         tracing::info!(domains, problems, unknown, accepted, alerts, "doctor finished");
@@ -223,14 +244,26 @@ impl Doctor {
         accepted: &[Acceptance],
         unreported: &mut Unreported,
     ) -> Result<()> {
-        let Checked { subject, domain, found } = checked;
+        let Checked { subject, domain, found, of_node } = checked;
         let accepted: Vec<&Acceptance> = accepted.iter().filter(|one| one.subject == subject).collect();
-        let outdated = accepted.iter().filter(|one| history::is_outdated(one, found));
-        let outdated: Vec<String> = outdated.map(|one| one.id.clone()).collect();
         let mut earlier = self.store.findings(subject).await?;
         // An accepted problem must not keep the next one of its check from being reported.
         earlier.iter_mut().for_each(|one| one.is_reported &= accepted.iter().all(|it| it.id != one.id));
-        let findings = history::merge(&earlier, found);
+        let mut findings = history::take_foreign(&mut earlier, found, self.node);
+        let outdated = accepted
+            .iter()
+            .filter(|one| history::is_outdated(one, found) && findings.iter().all(|it| it.id != one.id));
+        let outdated: Vec<String> = outdated.map(|one| one.id.clone()).collect();
+        let mut merged = history::merge(&earlier, found);
+        for one in merged.iter_mut().filter(|one| of_node.contains(&one.id)) {
+            one.of_node = self.node.map(|node| OfNode { missed_runs: 0, node });
+        }
+        let ended = history::ended(earlier, &merged);
+        findings.extend(merged);
+        for one in findings.iter().filter(|one| accepted.iter().all(|it| it.id != one.id)) {
+            let is_problem = State::named(&one.state) == State::Problem;
+            unreported.next_node = unreported.next_node.max(one.of_node.filter(|_| is_problem));
+        }
         let mut begun = Vec::new();
         for one in findings.iter().filter(|one| one.is_confirmed && accepted.iter().all(|it| it.id != one.id))
         {
@@ -247,7 +280,6 @@ impl Doctor {
                 begun.push(one.clone());
             }
         }
-        let ended = history::ended(earlier, &findings);
         let result = SubjectFindings { subject: subject.to_owned(), findings };
         if begun.is_empty() && ended.is_empty() {
             return self.store.replace(result, &outdated).await;

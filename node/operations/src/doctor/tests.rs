@@ -1,5 +1,6 @@
 //! Tests of runs: their schedule, their history and acceptances.
 
+use std::collections::HashSet;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
@@ -34,10 +35,10 @@ impl Scripted {
 
 #[boxed]
 impl Installation for Scripted {
-    async fn check_server(&self, _: &Checker) -> Result<Vec<Finding>> {
+    async fn check_server(&self, _: &Checker) -> Result<(Vec<Finding>, HashSet<String>)> {
         self.runs.fetch_add(1, Ordering::Relaxed);
         tokio::task::yield_now().await;
-        Ok(self.about(HOST))
+        Ok((self.about(HOST), HashSet::new()))
     }
 
     async fn domain_names(&self) -> Result<Vec<DomainName>> {

@@ -2,6 +2,7 @@
 
 use sterna_gateway_language::Language;
 use sterna_node_operations::doctor::ProblemChanges;
+use sterna_storage_auxiliary::doctor::StoredFinding;
 use sterna_storage_types::Result;
 
 use crate::http::state::ApiState;
@@ -50,16 +51,19 @@ fn compose(language: Language, changes: &[&ProblemChanges]) -> (&'static str, St
     let mut begun = Vec::new();
     let mut ended = Vec::new();
     for change in changes {
-        let subject = &change.subject;
+        let described = |one: &StoredFinding| {
+            let node = one.of_node.map(|of| format!("/node-{}", of.node)).unwrap_or_default();
+            line(format!("{}{node}, {}: {}", change.subject, one.check, one.text))
+        };
         for one in &change.begun {
-            let found = line(format!("{subject}, {}: {} [{}]", one.check, one.text, one.id));
+            let found = format!("{} [{}]", described(one), one.id);
             begun.push(if one.cure.is_empty() {
                 found
             } else {
                 format!("{found}\n-> {}", line(one.cure.clone()))
             });
         }
-        ended.extend(change.ended.iter().map(|one| line(format!("{subject}, {}: {}", one.check, one.text))));
+        ended.extend(change.ended.iter().map(described));
     }
     let subject = match begun.is_empty() {
         true => language.translate("Problems of the mail server have ended"),

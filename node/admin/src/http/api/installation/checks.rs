@@ -1,5 +1,6 @@
 //! Handlers that run the checks of `sterna doctor`. The daily run uses the same checks.
 
+use std::collections::HashSet;
 use std::sync::Arc;
 
 use axum::Json;
@@ -28,7 +29,7 @@ use crate::http::state::{ApiState, Context};
 /// Checks the state of the server, and checks its mail hosts from the point of view of other mail servers.
 pub(crate) async fn server(state: Context, query: ApiQuery<ChecksQuery>) -> ApiResult<Json<Vec<Finding>>> {
     let checker = state.doctor.checker()?;
-    let findings = server_findings(&state, &checker, query.hosts.unwrap_or(true)).await?;
+    let (findings, _) = server_findings(&state, &checker, query.hosts.unwrap_or(true)).await?;
     marked(&state, findings).await
 }
 
@@ -55,11 +56,12 @@ async fn marked(state: &ApiState, mut findings: Vec<Finding>) -> ApiResult<Json<
     Ok(Json(findings))
 }
 
+/// Returns what [`Installation::check_server`] returns.
 async fn server_findings(
     state: &Arc<ApiState>,
     checker: &Checker,
     with_hosts: bool,
-) -> ApiResult<Vec<Finding>> {
+) -> ApiResult<(Vec<Finding>, HashSet<String>)> {
     let counts = queue::counts_of(&state.queue).await?;
     let cluster = match state.cluster {
         Some(_) => Some(cluster::status(Shared(state.clone())).await?.0),
@@ -94,10 +96,10 @@ async fn server_findings(
     findings.extend(check_protection(protection).await);
     findings.extend(dns_records::senders(state, checker.resolver()).await.check());
     let zones = zone::status();
-    findings.push(check_time_zones(&zones.version, zones.year, zones.fault.as_deref()));
-    findings.extend(Ceiling::DirectoryCache.check(SERVER, state.directory.cache_percent()));
+    let mut of_node = vec![check_time_zones(&zones.version, zones.year, zones.fault.as_deref())];
+    of_node.extend(Ceiling::DirectoryCache.check(SERVER, state.directory.cache_percent()));
     if let Some(jmap) = &state.jmap {
-        findings.extend(Ceiling::PushWatches.check(SERVER, jmap.push_watch_percent()));
+        of_node.extend(Ceiling::PushWatches.check(SERVER, jmap.push_watch_percent()));
     }
     let mut hosts = Vec::new();
     if with_hosts {
@@ -105,7 +107,9 @@ async fn server_findings(
         hosts.extend(all.primary.iter().chain(&all.backup).map(ToString::to_string));
     }
     let (machine, hosts) = tokio::join!(Box::pin(checker.machine()), checker.hosts(&hosts));
-    Ok([findings, machine, hosts].concat())
+    of_node.extend(machine);
+    let ids = of_node.iter().map(|one| one.id.clone()).collect();
+    Ok(([findings, of_node, hosts].concat(), ids))
 }
 
 async fn domain_findings(
@@ -154,7 +158,7 @@ pub struct CheckedInstallation(pub Arc<ApiState>);
 
 #[boxed]
 impl Installation for CheckedInstallation {
-    async fn check_server(&self, checker: &Checker) -> Result<Vec<Finding>, Error> {
+    async fn check_server(&self, checker: &Checker) -> Result<(Vec<Finding>, HashSet<String>), Error> {
         let findings = server_findings(&self.0, checker, true).await;
         findings.map_err(|error| Error::Unavailable(error.into_view().message.into()))
     }
