@@ -103,6 +103,9 @@ fn digest_comes_once_a_day() {
         assert!(digest.contains(part), "{part} in {digest}");
     }
     assert!(!digest.contains("recalled") && !digest.contains(&id), "{digest}");
+    // A suspended account reads no digest.
+    let unseen = mail::wait_for_messages(&server, "boss", 1).concat();
+    assert!(unseen.contains(&format!("quarantine:\r\n\r\n  {}  1\r\n\r\n", address("cid"))), "{unseen}");
     let ann = address("ann");
     server.cli(&["spam", "learn", &ann]);
     assert_eq!(token.get(&format!("/accounts/{ann}/spam"))["good"], 0);
@@ -114,10 +117,31 @@ fn digest_comes_once_a_day() {
     hold(&server, &["bob"], "first", "Hello.");
     mail::wait_for_messages(&server, "bob", 1);
     assert_eq!(post(&server, "ann", "ann", &format!("{id}/request"), &json!({})), 200);
-    let notice = mail::wait_for_messages(&server, "boss", 1).concat();
+    let notice = mail::wait_for_messages(&server, "boss", 2).concat();
     assert!(notice.contains(&format!("{ann}  {id}")) && !notice.contains("casino"), "{notice}");
     let stored = |account: &str| token.get(&format!("/accounts/{}", address(account)))["messages"].take();
     assert_eq!(["ann", "bob", "cid", "team"].map(stored), [1, 1, 0, 1]);
+}
+
+#[test]
+fn postmaster_hears_of_quarantine_without_digests() {
+    let names = NameServer::start();
+    let mut server = checking_server(&names, &["ann", "bob"], "");
+    let rule = "quarantine header Subject: casino";
+    server.cli(&["domain", "set", DOMAIN, "--rule", rule, "--quarantine-digest", "off"]);
+    server.cli(&["alias", "add", &address("postmaster"), &address("bob")]);
+    for subject in ["royal", "night"] {
+        hold(&server, &["ann"], subject, "Hello.");
+    }
+    server.stop();
+    server.shorten_intervals("quarantine_digests=1");
+    server.run();
+    let digest = mail::wait_for_messages(&server, "bob", 1).concat();
+    assert!(
+        digest.contains(&format!("  {}  2\r\n", address("ann"))) && !digest.contains("casino"),
+        "{digest}"
+    );
+    assert_eq!(mail::count(&server, "ann"), 0);
 }
 
 #[test]

@@ -115,7 +115,11 @@ fn junk_is_never_forwarded() {
         server.open_group(&address(group));
     }
     let ids = ["ann", "bob", "eve", "both", "team"].map(|to| forwarder.send(FORGED, to, "250"));
-    assert!(forwarder.held().is_empty());
+    // The outside targets of the alias and the group have no Junk mailbox here, unlike `ann`.
+    let held = forwarder.held();
+    let shown: String = held.iter().map(|id| server.cli(&["queue", "show", id]).stdout).collect();
+    assert!(shown.contains("both@far.test") && shown.contains("team@far.test"), "{shown}");
+    assert!(held.len() == 2 && !shown.contains("ann@far.test"), "{shown}");
     assert_eq!(sink.messages(), [""; 0]);
     assert_eq!(["ann", "bob", "eve"].map(|account| forwarder.counts(account)), [[0, 3], [0, 1], [0, 1]]);
     ids.iter().for_each(|id| forwarder.assert_traced(id, "not_forwarded"));
@@ -125,13 +129,16 @@ fn junk_is_never_forwarded() {
     let id = forwarder.send(FORGED, "away", "250");
     forwarder.send("", "away", "250");
     forwarder.send(FORGED, "club", "250");
-    assert_eq!(forwarder.held().len(), 3);
+    assert_eq!(forwarder.held().len(), 5);
     assert_eq!(sink.messages(), [""; 0]);
     let shown = server.cli(&["queue", "show", &id]).stdout;
     assert!(shown.contains("junk is not forwarded"), "{shown}");
     server.cli(&["queue", "release", &id]);
     let sent = sink.wait_for(1).remove(0);
     assert!(sent.contains("away@far.test") && sent.contains("SRS0="), "{sent}");
+    server.cli(&["queue", "release", &ids[3]]);
+    assert!(sink.wait_for(2).concat().contains("X-Rcpt-Args: <both@far.test>"));
+    assert_eq!(forwarder.counts("ann"), [0, 3]);
 }
 
 #[test]
@@ -184,15 +191,22 @@ fn copy_stays_where_dmarc_fails_elsewhere() {
 }
 
 #[test]
-fn held_junk_expires_unless_administrator_holds_it() {
+fn held_junk_expires_only_after_its_digest() {
     require!(needs::program("smtp-sink"));
     let mut forwarder = Forwarder::start("[queue]\nheld_junk_seconds = 3600\n");
-    let [kept, _] = [FORGED, ""].map(|sender| forwarder.send(sender, "away", "250"));
+    let [kept, expiring] = [FORGED, ""].map(|sender| forwarder.send(sender, "away", "250"));
     assert_eq!(forwarder.held().len(), 2);
     let counts = forwarder.server.cli(&["queue", "counts", "--json"]).stdout;
     assert!(counts.contains("\"oldest\": null"), "{counts}");
     forwarder.server.cli(&["queue", "hold", &kept]);
+    forwarder.server.add_account("root");
+    forwarder.server.cli(&["account", "role", &address("root"), "--whole-server"]);
+    // The first round of the expiry precedes that of the digests.
+    forwarder.server.shorten_intervals("quarantine_digests=3");
     forwarder.server.restart_with("held_junk_seconds = 3600", "held_junk_seconds = 1");
+    let digest = mail::wait_for_messages(&forwarder.server, "root", 1).concat();
+    let line = format!("unless it is released:\r\n\r\n  {kept}  <x@bank[.]test>  {}\r\n", address("away"));
+    assert!(digest.contains(&line) && digest.contains(&expiring) && !digest.contains("far.test"), "{digest}");
     wait_for("the junk to expire", || (forwarder.held().len() < 2).then_some(()));
     assert_eq!(forwarder.held(), [kept]);
     assert_eq!(forwarder.sink.messages(), [""; 0]);

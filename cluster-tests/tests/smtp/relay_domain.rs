@@ -1,16 +1,16 @@
 //! Tests a domain that has its mailboxes on another server, here Postfix. Mail waits in the queue until that
-//! server accepts it. The sender gets no delivery report.
+//! server accepts it. Only a confirmed sender gets a delivery report.
 
 use std::net::Ipv4Addr;
 
 use sterna_cluster_tests::dns::NameServer;
 use sterna_cluster_tests::host::{free_port, wait_for};
 use sterna_cluster_tests::relay_host::RelayHost;
-use sterna_cluster_tests::server::{Options, TestServer};
+use sterna_cluster_tests::server::{DOMAIN, Options, TestServer, address};
 use sterna_cluster_tests::smtp_sink::Sink;
 use sterna_cluster_tests::{needs, require};
 
-use crate::support::mail;
+use crate::support::{incoming, mail};
 
 /// Sends a message from outside. Returns the replies to RCPT.
 fn send(server: &TestServer, recipients: &[&str], subject: &str) -> Vec<String> {
@@ -79,4 +79,52 @@ fn relay_domain_waits_for_its_server() {
     send(&server, &["carl@relay.test"], "refused");
     wait_for("a held message", || server.cli(&["queue", "list"]).stdout.contains("held").then_some(()));
     assert_eq!((mail::queue(&server).len(), sink.messages().len()), (1, 2));
+}
+
+#[test]
+fn refused_mail_ends_in_bounce_or_digest() {
+    require!(needs::program("smtp-sink"));
+    let [sink_port, strict_port] = [free_port(), free_port()];
+    let sink = Sink::accepting(Ipv4Addr::LOCALHOST, sink_port);
+    let _strict = Sink::rejecting(Ipv4Addr::LOCALHOST, strict_port, "RCPT");
+    let names = NameServer::start();
+    for domain in ["sure.test", "unsure.test"] {
+        names.add_address(domain, Ipv4Addr::LOCALHOST);
+    }
+    names.add_text("sure.test", "v=spf1 ip4:127.0.0.1 -all");
+    let settings = "[policy]\nunchecked_networks = []\n".to_owned();
+    let options = Options {
+        name_server: Some(names.address()),
+        outbound_port: Some(sink_port),
+        settings,
+        ..Options::default()
+    };
+    let mut server = TestServer::start_with(&["ann", "bob"], &options);
+    let target = format!("127.0.0.1:{strict_port}");
+    server.cli(&["domain", "add", "relay.test", "--relay-to", &target, "--any-recipient"]);
+    server.cli(&["domain", "set", "relay.test", "--rule", "junk header Subject: casino"]);
+    server.cli(&["account", "role", &address("ann"), "--domains", "relay.test"]);
+    server.cli(&["account", "role", &address("bob"), "--domains", DOMAIN]);
+    let [_, junk, unsure] = [("a@sure.test", "order"), ("a@sure.test", "casino"), ("a@unsure.test", "order")]
+        .map(|(from, subject)| {
+            let message = format!("From: {from}\r\nSubject: {subject}\r\n\r\nHello.\r\n");
+            incoming::send(&server, from, &["gone@relay.test"], &message)
+        });
+    let bounce = sink.wait_for(1).concat();
+    assert!(bounce.contains("X-Rcpt-Args: <a@sure.test>") && bounce.contains("Subject: order"), "{bounce}");
+    let held = || incoming::json(&server, &["queue", "list", "--state", "held"]).as_array().map(Vec::len);
+    wait_for("two held messages", || (held() == Some(2)).then_some(()));
+
+    server.stop();
+    server.shorten_intervals("quarantine_digests=1");
+    server.run();
+    let digest = mail::wait_for_messages(&server, "ann", 1).concat();
+    for line in [
+        format!("their senders are not told:\r\n\r\n  {unsure}  <a@unsure[.]test>  gone@relay.test\r\n"),
+        format!("unless it is released:\r\n\r\n  {junk}  "),
+    ] {
+        assert!(digest.contains(&line), "{line} in {digest}");
+    }
+    mail::wait_for_queue(&server, 2);
+    assert_eq!((mail::count(&server, "bob"), sink.messages().len()), (0, 1));
 }

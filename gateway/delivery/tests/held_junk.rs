@@ -32,7 +32,10 @@ async fn hold(queue: &TestQueue, reasons: &[&str]) -> QueueId {
 async fn only_old_junk_on_hold_is_deleted() {
     let queue = TestQueue::new(1, &["away A 127.0.2.9"]).await;
     let junk = hold(&queue, &[JUNK, JUNK]).await;
-    hold(&queue, &[JUNK, "mailbox full"]).await;
+    let failed = hold(&queue, &[JUNK, "mailbox full"]).await;
+    queue.queue.announce_holds(&[junk, failed]).await.expect("stored");
+    let unannounced = hold(&queue, &[JUNK]).await;
+    assert_eq!(queue.queue.unannounced_holds(10).await.expect("read"), [unannounced]);
     queue.queue.release(hold(&queue, &[JUNK]).await).await.expect("released");
     let now = queue.queue.now();
     for (until, expected) in [(now.minus(HOUR), vec![]), (now.plus(HOUR), vec![junk])] {
@@ -40,6 +43,6 @@ async fn only_old_junk_on_hold_is_deleted() {
         queue.queue.delete_held_junk(until, |id| deleted.push(id)).await.expect("deleted");
         assert_eq!(deleted, expected);
     }
-    assert_eq!(queue.queue.counts().await.expect("counted").entries, 2);
+    assert_eq!(queue.queue.counts().await.expect("counted").entries, 3);
     assert!(queue.drain.shut_down(TIMEOUT).await);
 }

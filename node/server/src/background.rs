@@ -215,11 +215,11 @@ fn scrubs(context: &NodeContext) -> bool {
 
 /// Returns the sender of the quarantine's digests.
 fn digests(config: &Config, context: &NodeContext) -> Digests {
-    let Stores { directory, mail, .. } = context.stores.clone();
+    let Stores { directory, mail, queue, .. } = context.stores.clone();
     let notices = Notices::new(directory.clone(), context.deliverer.clone(), config.host_name());
     let servers = config.public.mail_servers(&config.public_names());
     let has_own_pages = (config.public.console || config.public.webmail) && !config.public.https.is_empty();
-    Digests { directory, mail, notices, console_url: has_own_pages.then(|| servers.url("/")) }
+    Digests { directory, mail, queue, notices, console_url: has_own_pages.then(|| servers.url("/")) }
 }
 
 /// Returns the workers of the primary region that stop together with the sessions, when the shutdown starts.

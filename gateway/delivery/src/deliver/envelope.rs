@@ -69,7 +69,7 @@ pub struct Envelope {
     ///
     /// - A backup region held the message while the primary region was unavailable.
     /// - The message is from an external sender, and was merged from the queue of a former primary region.
-    /// - This system accepted the message for a recipient that has its mailbox on another server.
+    /// - A recipient has its mailbox on another server, and the sender may be forged or the recipient is moving.
     /// - The message is junk, and is put on hold instead of being forwarded.
     #[serde(default)]
     pub holds_on_failure: bool,

@@ -5,7 +5,7 @@
 use std::collections::HashSet;
 
 use sterna_gateway_smtp::codec::SmtpAddress;
-use sterna_storage_types::QueueId;
+use sterna_storage_types::{Address, QueueId};
 
 use super::envelope::{DeliveryTarget, Envelope, Recipient, RecipientState};
 use super::expand::ResolvedRecipient;
@@ -44,8 +44,8 @@ impl RestrictedForwards {
     /// members.
     ///
     /// With either restriction, forward-only accounts get a local copy. For junk, the addresses at other
-    /// systems are also removed. However, if removing them would leave no destination, these addresses stay,
-    /// and [`Self::hold`] later puts them on hold.
+    /// systems to which accounts forward are also removed, since their users have it in Junk. The other addresses
+    /// at other systems stay, and [`Self::hold`] later puts them on hold.
     pub fn restrict(
         &mut self,
         address: &SmtpAddress,
@@ -64,12 +64,16 @@ impl RestrictedForwards {
             return;
         }
         self.steps.push(not_forwarded(address, external().map(ToString::to_string)));
-        let external: HashSet<SmtpAddress> = external().map(SmtpAddress::from).collect();
-        if destinations.iter().all(ResolvedRecipient::has_no_mailbox) {
-            return self.held.extend(external);
-        }
         for one in destinations {
-            one.remote_addresses.retain(|address| !external.contains(address));
+            let of_accounts: HashSet<String> =
+                one.accounts.iter().flat_map(|account| &account.forward).map(Address::lookup_key).collect();
+            let mut removed = HashSet::new();
+            for address in &one.external.addresses {
+                let set =
+                    if of_accounts.contains(&address.lookup_key()) { &mut removed } else { &mut self.held };
+                set.insert(SmtpAddress::from(address));
+            }
+            one.remote_addresses.retain(|address| !removed.contains(address));
         }
     }
 
@@ -121,8 +125,12 @@ impl RestrictedForwards {
 /// Returns whether [`RestrictedForwards::hold`] has marked the recipient. Such a recipient does not count as
 /// receiving the message.
 pub fn is_held(recipient: &Recipient) -> bool {
-    recipient.state == RecipientState::Failed
-        && recipient.last_failure.as_ref().is_some_and(|failure| failure.text == JUNK_HELD)
+    recipient.state == RecipientState::Failed && was_held(recipient)
+}
+
+/// Like [`is_held`], also after the worker has made the recipient pending again for a release.
+pub(crate) fn was_held(recipient: &Recipient) -> bool {
+    recipient.last_failure.as_ref().is_some_and(|failure| failure.text == JUNK_HELD)
 }
 
 /// Returns the trace step for junk that `address` does not forward to `targets`.

@@ -5,7 +5,7 @@
 //! only once. A group of remote recipients can get the message twice only if its delivery was in flight at
 //! the crash.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -26,9 +26,9 @@ use super::remote::DueRecipients;
 use super::reresolve::RoutedRecipients;
 use super::slots::Slot;
 use super::worker::{QUEUE_BACKOFF, Worker};
-use crate::deliver::envelope::{Envelope, LastFailure, Recipient, RecipientState};
+use crate::deliver::envelope::{DeliveryTarget, Envelope, LastFailure, Recipient, RecipientState};
 use crate::deliver::{DueCopies, EndBackoff, LocalMessage, RecipientFailure, reserve_queue_id};
-use crate::deliver::{forwarding, further_domains, marking, metrics, parties, submission_status};
+use crate::deliver::{forwarding, further_domains, marking, metrics, parties, quarantine, submission_status};
 use crate::outbound::content::QUEUE_MEMORY_TIMEOUT;
 use crate::trace::{Trace, steps};
 
@@ -45,6 +45,35 @@ fn only_junk_has_failed(envelope: &Envelope, servers: &MailboxServers) -> bool {
     failed.all(|one| {
         forwarding::is_held(one) || servers.relay_domain(one).is_some_and(|domain| envelope.is_junk(domain))
     })
+}
+
+/// Returns whether mail that the server of a relay domain refuses is put on hold, in place of a DSN. A DSN must not go
+/// to a forged sender or answer junk, and an account that is moving can still get the message here.
+fn holds_refused(envelope: &Envelope, servers: &MailboxServers) -> bool {
+    let may_report = |domain| {
+        !envelope.is_junk(domain) && envelope.verdict_for(domain).is_some_and(|one| one.is_sender_confirmed)
+    };
+    let is_held = |one: &Recipient| {
+        servers.relay_domain(one).is_some_and(|domain| servers.has_account(one) || !may_report(domain))
+    };
+    servers.has_any() && envelope.origin.account.is_none() && envelope.recipients.iter().any(is_held)
+}
+
+/// Ends the hold for the outside targets of an alias that has a copy in quarantine. Its release forwards the message.
+fn leave_to_quarantine(envelope: &mut Envelope) {
+    let is_quarantined = |one: &&Recipient| match one.target {
+        DeliveryTarget::Local { account, domain } => quarantine::of(envelope, account, domain).is_some(),
+        DeliveryTarget::Remote => false,
+    };
+    let aliases: HashSet<_> =
+        envelope.recipients.iter().filter(is_quarantined).map(|one| &one.address).collect();
+    let forwarded = envelope.forwarders().into_iter().filter(|(_, alias)| aliases.contains(alias));
+    let positions: Vec<usize> = forwarded.map(|(at, _)| at).collect();
+    for at in positions {
+        if let Some(recipient) = envelope.recipients.get_mut(at) {
+            recipient.reported |= forwarding::is_held(recipient);
+        }
+    }
 }
 
 impl Worker {
@@ -90,9 +119,7 @@ impl Worker {
         let retry_requested = self.retry_requested(&claim.entry, &envelope);
         let routed = Box::pin(self.route_due(&claim, &mut envelope)).await;
         let Some(RoutedRecipients { positions, groups, servers }) = routed else { return lost() };
-        // Set `holds_on_failure` for mail from an external sender to a relay domain. If the delivery to the
-        // domain's mailbox server then fails, the mail is put on hold and the sender gets no DSN.
-        envelope.holds_on_failure |= servers.has_any() && envelope.origin.account.is_none();
+        envelope.holds_on_failure |= holds_refused(&envelope, &servers);
         if !self.expand_groups(&claim, &mut envelope, groups, &servers).await {
             return lost();
         }
@@ -106,6 +133,9 @@ impl Worker {
         }
         let servers = due.servers;
         self.give_up_expired(&claim, &mut envelope, &servers);
+        if envelope.holds_on_failure {
+            leave_to_quarantine(&mut envelope);
+        }
         let is_junk = only_junk_has_failed(&envelope, &servers);
         if envelope.holds_on_failure
             && envelope.recipients.iter().all(Recipient::is_final)

@@ -95,7 +95,7 @@ impl Worker {
             }
         }
         for recipient in &envelope.recipients {
-            // Only the trace needs this, so a failed lookup does no harm.
+            // After a failed lookup, a refusal is reported to a confirmed sender, so no mail is lost.
             if !recipient.is_final()
                 && found.find(recipient).is_some()
                 && let Some(address) = recipient.address.address()

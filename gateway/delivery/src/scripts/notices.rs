@@ -1,11 +1,12 @@
 //! Signs, queues and traces the messages that the server writes for an account.
 
 use bytes::Bytes;
+use sterna_gateway_language::Language;
 use sterna_gateway_message::{footer, header};
 use sterna_gateway_smtp::codec::SmtpAddress;
 use sterna_storage_auxiliary::trace::{Term, TracedSteps};
-use sterna_storage_directory::{Account, Directory};
-use sterna_storage_types::{Address, DomainName, Error, QueueId, Result, Timestamp, boxed};
+use sterna_storage_directory::{Account, Directory, Domain};
+use sterna_storage_types::{Address, DomainId, DomainName, Error, QueueId, Result, Timestamp, boxed};
 
 use super::compose::AutomaticMessage;
 use crate::deliver::paths::DeliveryPath;
@@ -32,14 +33,40 @@ impl Notices {
     /// Queues a text from the postmaster of the account's domain. It counts against no daily limit, so the caller
     /// must limit the notices to an address that a user has chosen.
     pub async fn send(&self, account: &Account, to: &Address, subject: &str, text: &str) -> Result<()> {
-        let author = Address::new("postmaster", account.address.domain().clone())
-            .map_err(|error| Error::Invalid(error.to_string().into()))?;
+        let author = postmaster(account.address.domain())?;
         let to = SmtpAddress::from(to);
+        let fields = [("To", &*to.to_string())];
         let language = self.language(account).await;
-        let message = AutomaticMessage {
+        let message = AutomaticMessage { fields: &fields, ..self.notice(&author, language, subject, text) };
+        self.queue(account, Route::for_account(DeliveryPath::Notice, account.id, None), &to, &message).await
+    }
+
+    /// Queues a text for the postmaster of a domain. Returns `false` if that address leads nowhere.
+    pub(crate) async fn tell_postmaster(
+        &self,
+        domain: &Domain,
+        language: Language,
+        subject: &str,
+        text: &str,
+    ) -> Result<bool> {
+        let author = postmaster(&domain.name)?;
+        let to = SmtpAddress::from(&author);
+        let fields = [("To", &*to.to_string())];
+        let message = AutomaticMessage { fields: &fields, ..self.notice(&author, language, subject, text) };
+        Ok(self.queue_in(domain.id, Route::new(DeliveryPath::Notice), &to, &message).await?.is_some())
+    }
+
+    fn notice<'a>(
+        &'a self,
+        author: &'a Address,
+        language: Language,
+        subject: &'a str,
+        text: &'a str,
+    ) -> AutomaticMessage<'a> {
+        AutomaticMessage {
             author_name: language.translate("Mail server"),
-            author: &author,
-            fields: &[("To", &to.to_string())],
+            author,
+            fields: &[],
             subject,
             kind: "auto-generated",
             in_reply_to: None,
@@ -47,8 +74,7 @@ impl Notices {
             text,
             host: self.host.as_str(),
             now: Timestamp::now(),
-        };
-        self.queue(account, Route::for_account(DeliveryPath::Notice, account.id, None), &to, &message).await
+        }
     }
 
     /// Queues a message with the null reverse-path, signed by its author's domain. Scripts do not run on it.
@@ -59,6 +85,22 @@ impl Notices {
         to: &SmtpAddress,
         message: &AutomaticMessage<'_>,
     ) -> Result<()> {
+        if let Some(id) = self.queue_in(account.domain, route, to, message).await? {
+            // Meaning: the server has queued a message of its own under `id`: a reply or notification from a
+            // mail filter script, or a notice to the user.
+            tracing::info!(%id, account = %account.address, "automatic message queued");
+        }
+        Ok(())
+    }
+
+    /// Queues the message with the key of `body_domain`. Returns what [`AutomaticMail::queue`] returns.
+    async fn queue_in(
+        &self,
+        body_domain: DomainId,
+        route: Route,
+        to: &SmtpAddress,
+        message: &AutomaticMessage<'_>,
+    ) -> Result<Option<QueueId>> {
         let author = message.author;
         let mut octets = message.compose();
         if matches!(route.path, DeliveryPath::Vacation | DeliveryPath::Notify)
@@ -82,17 +124,19 @@ impl Notices {
             to: to.clone(),
             message: octets.clone(),
             signatures,
-            body_domain: account.domain,
+            body_domain,
             written: message.now,
         };
-        if let Some(id) = mail.queue(&self.deliverer, &self.directory).await? {
-            // Meaning: the server has queued a message of its own under `id`: a reply or notification from a
-            // mail filter script, or a notice to the user.
-            tracing::info!(%id, account = %account.address, "automatic message queued");
+        let queued = mail.queue(&self.deliverer, &self.directory).await?;
+        if let Some(id) = queued {
             self.deliverer.trace().record(accepted(id, message.now, author, to, &octets));
         }
-        Ok(())
+        Ok(queued)
     }
+}
+
+fn postmaster(domain: &DomainName) -> Result<Address> {
+    Address::new("postmaster", domain.clone()).map_err(|error| Error::Invalid(error.to_string().into()))
 }
 
 /// Returns the footer of the author's domain, if the recipient is outside it.

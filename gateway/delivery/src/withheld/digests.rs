@@ -1,30 +1,31 @@
-//! Sends users the digests of their quarantine, and notifies administrators of requests for a release. The work follows
-//! the mail in quarantine: accounts without any are never read.
+//! Sends users the digests of their quarantine. Sends administrators the requests for a release, and a digest of all
+//! other held mail (invariant I3). The work follows the held mail: accounts without any are never read.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use sterna_gateway_language::Language;
 use sterna_storage_directory::{Account, Directory, Domain, QuarantineDigest};
 use sterna_storage_kv::shards::{Duty, FailureLog, Outcome, Shard, ShardSet, Worker};
 use sterna_storage_mail::mailstore::{DueDigest, MailStore, QuarantinedMessage, RequestState};
-use sterna_storage_types::{AccountId, Address, DomainId, Error, QueueId, Result};
+use sterna_storage_mail::queue::Queue;
+use sterna_storage_types::{AccountId, DomainId, Error, QueueId, Result};
 
 use super::own::describe;
-use super::texts::{self, Digest, Notice};
+use super::texts::{self, DIGEST_MESSAGES, Digest, Notice};
+use super::unseen::{self, Held, UnseenMail};
 use crate::scripts::Notices;
 
 /// Interval at which a node looks for due digests and new requests.
 const DIGEST_INTERVAL: Duration = Duration::from_secs(5 * 60);
-/// Maximum messages that a digest of the quarantine lists.
-///
-/// Past the limit: further messages are only counted.
-const DIGEST_MESSAGES: usize = 50;
 /// Maximum requests in one notice. The next notice has the others.
 const NOTICE_REQUESTS: usize = 500;
 /// Maximum administrators that are notified of a domain's requests.
 ///
 /// Past the limit: further administrators of a domain get no mail about requests for a release.
 const NOTIFIED_ADMINISTRATORS: usize = 20;
+/// Maximum messages on hold in the queue that one digest announces. Another digest soon has the others.
+const DIGEST_HOLDS: usize = 10_000;
 /// Number of messages that are read at once.
 const DIGEST_PAGE: usize = 200;
 
@@ -34,6 +35,8 @@ pub struct Digests {
     pub directory: Directory,
     /// The quarantine.
     pub mail: MailStore,
+    /// The mail on hold.
+    pub queue: Queue,
     /// Sends the mail.
     pub notices: Notices,
     /// The URL at which users reach the console, with its final slash, if there is one.
@@ -64,6 +67,10 @@ impl Digests {
                 failure = failure.or(told.err());
             }
         }
+        if shards.contains(Shard::of_job("digest of held mail")) {
+            let told = Box::pin(self.tell_of_unseen()).await;
+            failure = failure.or(told.err());
+        }
         let mut after = None;
         loop {
             let (page, next) = self.mail.due_digests(shards, after).await?;
@@ -78,11 +85,11 @@ impl Digests {
         }
     }
 
-    /// Sends an account's digest. A suspended account stays due, and so does one in a domain without digests.
+    /// Sends an account's digest, unless its mail belongs in that of the administrators.
     async fn send_digest(&self, due: &DueDigest) -> Result<()> {
         let Some(account) = self.directory.account(due.account).await? else { return Ok(()) };
         let Some(domain) = self.directory.domain_by_id(account.domain).await? else { return Ok(()) };
-        if !account.enabled || !has_digests(&domain) {
+        if !gets_digest(&account, &domain) {
             return Ok(());
         }
         let (newest, all) = self.unannounced(&account).await?;
@@ -100,11 +107,11 @@ impl Digests {
                 console_url: self.console_url.as_deref(),
             }
             .notice();
-            if !self.mail.begin_digest(account.id).await? {
+            if !self.mail.begin_digest(Some(account.id)).await? {
                 return Ok(());
             }
             self.notices.send(&account, &account.address, &subject, &text).await?;
-            self.mail.pause_digests(account.id).await?;
+            self.mail.pause_digests(Some(account.id), domain.quarantine_days).await?;
         }
         self.mail.end_digest(due, &all).await
     }
@@ -132,6 +139,99 @@ impl Digests {
         }
     }
 
+    /// Sends the administrators their digest, if one is due. Only mail of which somebody is told counts as announced.
+    async fn tell_of_unseen(&self) -> Result<()> {
+        if self.mail.is_administrators_digest_paused().await? {
+            return Ok(());
+        }
+        let holds = self.queue.unannounced_holds(DIGEST_HOLDS).await?;
+        let mut all = self.unseen_quarantines().await?;
+        if (holds.is_empty() && all.is_empty()) || !self.mail.begin_digest(None).await? {
+            return Ok(());
+        }
+        all.splice(..0, unseen::on_hold(&self.directory, &self.queue, &holds).await?);
+        let (told, outcome) = self.send_unseen(&all).await?;
+        if !told.is_empty() && holds.len() < DIGEST_HOLDS {
+            self.mail.pause_digests(None, 1).await?;
+        }
+        let mut announced = Vec::new();
+        for one in all.iter().filter(|one| told.contains(&one.domain)) {
+            match &one.held {
+                Held::InQueue { id, .. } => announced.push(*id),
+                Held::InQuarantine { due, ids } => self.mail.end_digest(due, ids).await?,
+            }
+        }
+        announced.dedup();
+        self.queue.announce_holds(&announced).await.and(outcome)
+    }
+
+    /// Returns the new mail in quarantine of the accounts that get no digest.
+    async fn unseen_quarantines(&self) -> Result<Vec<UnseenMail>> {
+        let mut found = Vec::new();
+        let mut after = None;
+        loop {
+            let (page, next) = self.mail.due_digests(ShardSet::ALL, after).await?;
+            for due in page {
+                if let Some(account) = self.directory.account(due.account).await?
+                    && let Some(domain) = self.directory.domain_by_id(account.domain).await?
+                    && !gets_digest(&account, &domain)
+                {
+                    let (_, ids) = self.unannounced(&account).await?;
+                    if ids.is_empty() {
+                        self.mail.end_digest(&due, &ids).await?;
+                        continue;
+                    }
+                    let held = Held::InQuarantine { due, ids };
+                    found.push(UnseenMail { domain: Some(domain.id), to: account.address.to_string(), held });
+                }
+            }
+            after = next;
+            if after.is_none() {
+                return Ok(found);
+            }
+        }
+    }
+
+    /// Sends each administrator the mail of its domains, and the postmaster that of a domain without one. Returns the
+    /// domains of which somebody is told, and the first failure to send.
+    async fn send_unseen(&self, all: &[UnseenMail]) -> Result<(BTreeSet<Option<DomainId>>, Result<()>)> {
+        let mut told = BTreeSet::new();
+        let mut outcome = Ok(());
+        let mut roles = self.directory.all_admin_roles();
+        while let Some((id, role)) = roles.next_role().await? {
+            let visible: Vec<&UnseenMail> = all.iter().filter(|one| role.administers(one.domain)).collect();
+            if !visible.is_empty()
+                && let Some(reader) = self.directory.account(id).await?
+                && let Some(domain) = self.directory.domain_by_id(reader.domain).await?
+                && reader.enabled
+                && domain.enabled
+            {
+                let chosen = self.notices.chosen_language(&reader).await.ok().flatten();
+                let Notice { subject, text } =
+                    texts::unseen(chosen.unwrap_or_else(|| digest_language(&domain)), &visible);
+                match self.notices.send(&reader, &reader.address, &subject, &text).await {
+                    Ok(()) => told.extend(visible.iter().map(|one| one.domain)),
+                    failure => outcome = outcome.and(failure),
+                }
+            }
+        }
+        let domains: BTreeSet<DomainId> = all.iter().filter_map(|one| one.domain).collect();
+        for id in domains {
+            if !told.contains(&Some(id))
+                && let Some(domain) = self.directory.domain_by_id(id).await?
+            {
+                let own: Vec<&UnseenMail> = all.iter().filter(|one| one.domain == Some(id)).collect();
+                let language = digest_language(&domain);
+                let Notice { subject, text } = texts::unseen(language, &own);
+                match self.notices.tell_postmaster(&domain, language, &subject, &text).await {
+                    Ok(is_told) => told.extend(is_told.then_some(Some(id))),
+                    Err(error) => outcome = outcome.and(Err(error)),
+                }
+            }
+        }
+        Ok((told, outcome))
+    }
+
     /// Sends one notice of a domain's new requests to each of its administrators.
     async fn tell_of_requests(&self, id: DomainId) -> Result<()> {
         let Some(domain) = self.directory.domain_by_id(id).await? else { return Ok(()) };
@@ -140,15 +240,13 @@ impl Digests {
         }
         let requests = self.mail.unannounced_requests(id, NOTICE_REQUESTS).await?;
         let mut asked = Vec::with_capacity(requests.len());
-        let mut asker = None;
         for request in &requests {
             let account = self.directory.account(request.account).await?;
             if let Some(account) = account.filter(|account| account.domain == id) {
                 asked.push((account.address.clone(), request.id));
-                asker = Some(account);
             }
         }
-        if let Some(asker) = asker {
+        if !asked.is_empty() {
             let notice =
                 |language| texts::requests(language, &domain.name, &asked, self.console_url.as_deref());
             let mut is_told = false;
@@ -161,10 +259,9 @@ impl Digests {
                 }
             }
             if !is_told {
-                let postmaster = Address::new("postmaster", domain.name.clone())
-                    .map_err(|error| Error::Invalid(error.to_string().into()))?;
-                let Notice { subject, text } = notice(digest_language(&domain));
-                self.notices.send(&asker, &postmaster, &subject, &text).await?;
+                let language = digest_language(&domain);
+                let Notice { subject, text } = notice(language);
+                self.notices.tell_postmaster(&domain, language, &subject, &text).await?;
             }
         }
         self.mail.announce_requests(&requests).await
@@ -193,6 +290,10 @@ impl Digests {
 fn digest_language(domain: &Domain) -> Language {
     let given = domain.language.as_ref().and_then(|tag| Language::named(tag.as_str()));
     given.or_else(|| Language::named(domain.digest_language.tag())).unwrap_or_default()
+}
+
+fn gets_digest(account: &Account, domain: &Domain) -> bool {
+    account.enabled && has_digests(domain)
 }
 
 fn has_digests(domain: &Domain) -> bool {

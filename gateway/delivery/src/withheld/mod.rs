@@ -1,13 +1,15 @@
 //! Mail that is recalled or in quarantine: its release, and the notices to users and administrators.
 //!
 //! Reading order: `release` (hands copies to the queue), `forwards` (where a released copy goes), `own` (what a user
-//! sees and may do), `digests` (the worker that sends digests and notices of requests), `texts` (their wording).
+//! sees and may do), `digests` (the worker that sends digests and notices of requests), `unseen` (the held mail that
+//! no user's digest shows), `texts` (their wording).
 
 mod digests;
 mod forwards;
 mod own;
 mod release;
 mod texts;
+mod unseen;
 
 pub use digests::Digests;
 pub use own::{OwnMessage, UserAction, describe};

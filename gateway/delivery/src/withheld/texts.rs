@@ -5,7 +5,12 @@ use sterna_storage_directory::QuarantineDigest;
 use sterna_storage_types::{Address, DomainName, QueueId};
 
 use super::own::OwnMessage;
+use super::unseen::{Cause, Held, UnseenMail};
 
+/// Maximum messages that a digest of the quarantine lists.
+///
+/// Past the limit: further messages are only counted.
+pub(super) const DIGEST_MESSAGES: usize = 50;
 /// Longest subject or sender in a digest, in characters.
 const DIGEST_LINE_CHARACTERS: usize = 120;
 
@@ -135,6 +140,63 @@ pub(super) fn requests(
         .translate("Release or decline them in the console, under Quarantine, or with `sterna quarantine`.");
     let link = console_url.map(|url| format!("\n{url}#/quarantine?requested=true")).unwrap_or_default();
     Notice { subject, text: format!("{opening}\n\n{}\n\n{closing}{link}", lines.join("\n")) }
+}
+
+/// Returns the administrators' digest. Like [`requests`], it has nothing of the messages' content.
+pub(super) fn unseen(language: Language, all: &[&UnseenMail]) -> Notice {
+    let mut junk = Vec::new();
+    let mut failed = Vec::new();
+    let mut other = Vec::new();
+    let mut quarantined = Vec::new();
+    for UnseenMail { to, held, .. } in all.iter().copied() {
+        match held {
+            Held::InQuarantine { ids, .. } => quarantined.push(format!("  {to}  {}", ids.len())),
+            Held::InQueue { id, sender, cause } => {
+                let lines = match cause {
+                    Cause::Junk => &mut junk,
+                    Cause::Failure => &mut failed,
+                    Cause::Other => &mut other,
+                };
+                lines.push(format!("  {id}  <{}>  {to}", without_links(sender)).trim_end().to_owned());
+            }
+        }
+    }
+    let mut ways = Vec::new();
+    if quarantined.len() < all.len() {
+        ways.push(language.translate(
+            "An administrator of the server can see why with `sterna queue show ID`, send a message with `sterna queue release ID`, and delete it with `sterna queue cancel ID`.",
+        ));
+    }
+    if !quarantined.is_empty() {
+        ways.push(language.translate(
+            "Mail in quarantine is deleted unless you release it in the console, under Quarantine, or with `sterna quarantine`.",
+        ));
+    }
+    let mut parts = Vec::new();
+    for (heading, lines) in [
+        (language.translate("These messages cannot be delivered, and their senders are not told:"), failed),
+        (language.translate("This junk is not passed on, and will be deleted unless it is released:"), junk),
+        (language.translate("These messages are on hold in the queue:"), other),
+        (
+            language.translate("These accounts get no digest, and have new messages in quarantine:"),
+            quarantined,
+        ),
+    ] {
+        let (listed, further) = lines.split_at(lines.len().min(DIGEST_MESSAGES));
+        if !listed.is_empty() {
+            parts.push(format!("{heading}\n\n{}", listed.join("\n")));
+        }
+        if !further.is_empty() {
+            parts.push(language.translate_count(
+                further.len(),
+                "And {count} more.",
+                "And {count} more.",
+                &[],
+            ));
+        }
+    }
+    parts.extend(ways.into_iter().map(str::to_owned));
+    Notice { subject: language.translate("Held mail needs a decision").to_owned(), text: parts.join("\n\n") }
 }
 
 /// Returns the English sentence for a reason code.

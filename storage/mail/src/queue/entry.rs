@@ -134,7 +134,7 @@ pub(super) struct EntryHeader {
     /// Whether `blame` is the only reason for `held`.
     #[serde(default)]
     pub(super) is_held_for_crashes: bool,
-    /// Since when the entry is held as junk, by the store clock. Only such a hold expires.
+    /// Since when the entry is held as junk, by the store clock. Only such a hold expires, once it is announced.
     #[serde(default)]
     pub(super) junk_since: Option<Timestamp>,
     /// The account that has sent the message, if it has a stored submission or was scheduled.
@@ -146,6 +146,9 @@ pub(super) struct EntryHeader {
     /// Whether the only reason for `held` is that a former primary region may have sent this scheduled entry.
     #[serde(default)]
     pub(super) is_overdue: bool,
+    /// Whether a digest has told somebody of the present hold.
+    #[serde(default)]
+    pub(super) is_announced: bool,
 }
 
 impl Record for EntryHeader {
@@ -171,6 +174,7 @@ impl EntryHeader {
             submitter: None,
             is_scheduled: false,
             is_overdue: false,
+            is_announced: false,
         }
     }
 

@@ -1,14 +1,15 @@
-//! Junk that is on hold instead of being passed on. Unlike other entries on hold, it expires.
+//! Records which holds are announced, and deletes junk that is on hold instead of being passed on. Unlike other
+//! entries on hold, junk expires, but only after its announcement.
 
 use bytes::Bytes;
-use sterna_storage_kv::{RangeOptions, Transaction};
+use sterna_storage_kv::{PageOptions, Pager, Transaction};
 use sterna_storage_types::{Error, OperationId, QueueId, Result, Timestamp, boxed};
 
 use super::claim::{Claim, claimed_header};
 use super::entry::{self, EntryHeader, HELD_JUNK};
-use super::store::Queue;
+use super::store::{QUEUE_LISTED_BATCH, Queue};
 
-/// Number of entries that one transaction deletes.
+/// Number of entries that one transaction announces or deletes.
 const HELD_JUNK_BATCH: usize = 100;
 
 #[boxed]
@@ -27,19 +28,55 @@ impl Queue {
         hold.await
     }
 
-    /// Deletes the junk that was put on hold at or before `until`, by the store clock. Calls `on_deleted` for
+    /// Returns up to `limit` entries on hold that no digest has named, oldest first. Reads every header.
+    pub async fn unannounced_holds(&self, limit: usize) -> Result<Vec<QueueId>> {
+        let mut found = Vec::new();
+        let mut after = None;
+        while found.len() < limit {
+            let heads = self.heads(&mut self.inner.db.begin(), after, QUEUE_LISTED_BATCH).await?;
+            let Some((last, _)) = heads.last() else { break };
+            after = Some(*last);
+            let is_new = |head: &EntryHeader| head.held && head.claim.is_none() && !head.is_announced;
+            found.extend(heads.iter().filter(|(_, head)| is_new(head)).map(|(id, _)| *id));
+        }
+        found.truncate(limit);
+        Ok(found)
+    }
+
+    /// Records that a digest has named these entries. The retention of held junk begins now.
+    pub async fn announce_holds(&self, ids: &[QueueId]) -> Result<()> {
+        for batch in ids.chunks(HELD_JUNK_BATCH) {
+            let announce = async |tx: &mut Transaction| {
+                let now = tx.now().await?;
+                for id in batch {
+                    let before = match entry::head(tx, *id).await {
+                        Err(Error::NotFound(_)) => continue,
+                        head => head?,
+                    };
+                    if before.held {
+                        let junk_since = before.junk_since.map(|_| now);
+                        let head = EntryHeader { is_announced: true, junk_since, ..before.clone() };
+                        head.replace(tx, *id, Some(&before));
+                    }
+                }
+                Ok(())
+            };
+            self.inner.db.run_idempotent(announce).await?;
+        }
+        Ok(())
+    }
+
+    /// Deletes the held junk that was announced at or before `until`, by the store clock. Calls `on_deleted` for
     /// each entry.
     pub async fn delete_held_junk(
         &self,
         until: Timestamp,
         mut on_deleted: impl FnMut(QueueId) + Send,
     ) -> Result<()> {
-        let options = RangeOptions { limit: Some(HELD_JUNK_BATCH), ..RangeOptions::SNAPSHOT };
-        loop {
-            let expired = HELD_JUNK.prefix().through(until);
-            let pairs = self.inner.db.begin().range(expired, options).collect().await?;
+        let mut pager = Pager::new(HELD_JUNK.prefix().through(until), PageOptions::pairs(HELD_JUNK_BATCH));
+        while let Some(pairs) = pager.next(&self.inner.db).await? {
             if pairs.is_empty() {
-                return Ok(());
+                continue;
             }
             let delete = self.inner.db.run_once(OperationId::random(), async |tx| {
                 let mut deleted = Vec::new();
@@ -50,19 +87,24 @@ impl Queue {
             });
             delete.await?.into_iter().for_each(&mut on_deleted);
         }
+        Ok(())
     }
 
-    /// Deletes an index key, and its entry if the key is current. A node of an earlier release leaves the key
-    /// behind when it releases or cancels the entry.
+    /// Deletes the entry of an index key if it is announced, or only the key if that is outdated. A node of an
+    /// earlier release leaves the key behind when it releases or cancels the entry.
     async fn delete_indexed(&self, tx: &mut Transaction, key: &Bytes) -> Result<Option<QueueId>> {
         let (_, id) = HELD_JUNK.parse(key)?;
-        tx.clear(key.clone());
         match entry::head(tx, id).await {
             Ok(head) if head.index_key(id).as_ref() == Some(key) => {
-                self.clear(tx, id, &head);
-                Ok(Some(id))
+                if head.is_announced {
+                    self.clear(tx, id, &head);
+                }
+                Ok(head.is_announced.then_some(id))
             }
-            Ok(_) | Err(Error::NotFound(_) | Error::Corrupt(_)) => Ok(None),
+            Ok(_) | Err(Error::NotFound(_) | Error::Corrupt(_)) => {
+                tx.clear(key.clone());
+                Ok(None)
+            }
             Err(error) => Err(error),
         }
     }

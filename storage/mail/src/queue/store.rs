@@ -240,6 +240,7 @@ impl Queue {
             (head.held, head.is_held_for_crashes) = (held, false);
             head.junk_since = None;
             head.is_overdue = false;
+            head.is_announced &= held;
             Ok(())
         };
         self.change(id, set).await

@@ -183,8 +183,8 @@ async fn digest_names_each_message_once() {
     let [first, second] = [1, 0].map(|days| QueueId::new(Timestamp::now().minus(DAY * days)));
     fixture.arrive(first, Some(3)).await;
     let read = due().await;
-    assert!(store.begin_digest(ACCOUNT).await.expect("stored"));
-    assert!(!store.begin_digest(ACCOUNT).await.expect("read"), "another node");
+    assert!(store.begin_digest(Some(ACCOUNT)).await.expect("stored"));
+    assert!(!store.begin_digest(Some(ACCOUNT)).await.expect("read"), "another node");
     fixture.arrive(second, Some(4)).await;
     store.end_digest(&read[0], &[first]).await.expect("stored");
     let (listed, _) = store.quarantine_of(ACCOUNT, None, 10).await.expect("read");
@@ -196,16 +196,18 @@ async fn digest_names_each_message_once() {
 
 #[tokio::test]
 async fn only_queued_digest_pauses_for_a_day() {
-    for (is_queued, hours, is_due) in [(false, 1, true), (true, 23, false), (true, 25, true)] {
+    for (is_queued, days, hours, is_due) in
+        [(false, 14, 1, true), (true, 14, 23, false), (true, 14, 25, true), (true, 1, 13, true)]
+    {
         let fixture = Fixture::with_restore_window().await;
         let store = &fixture.store;
-        assert!(store.begin_digest(ACCOUNT).await.expect("stored"));
+        assert!(store.begin_digest(Some(ACCOUNT)).await.expect("stored"));
         if is_queued {
-            store.pause_digests(ACCOUNT).await.expect("stored");
+            store.pause_digests(Some(ACCOUNT), days).await.expect("stored");
         }
         let later = Timestamp::now().plus(DAY / 24 * hours);
         store.database().delete_expired_results(later).await.expect("deleted");
-        assert_eq!(store.begin_digest(ACCOUNT).await.expect("read"), is_due, "after {hours} hours");
+        assert_eq!(store.begin_digest(Some(ACCOUNT)).await.expect("read"), is_due, "after {hours} hours");
     }
 }
 

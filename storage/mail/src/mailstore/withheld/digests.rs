@@ -11,7 +11,7 @@ use super::by_account::{ACCOUNT_QUARANTINES, DUE_DIGESTS};
 use super::listing::WithheldMessage;
 use crate::mailstore::MailStore;
 
-/// Least time between two digests for one account.
+/// Least time between two digests for one account. Half of it applies to administrators, and to a quarantine of one day.
 const DIGEST_PAUSE: Duration = Duration::from_secs(24 * 60 * 60);
 /// Time after which a digest is tried again if it could not be queued.
 const DIGEST_RETRY_PAUSE: Duration = Duration::from_secs(15 * 60);
@@ -27,13 +27,17 @@ pub struct DueDigest {
     mark: WithheldMessage,
 }
 
-/// Returns the id of the marker that lasts until the account may get its next digest.
-fn pause(account: AccountId) -> OperationId {
-    // The string literal is part of stored ids, so it must not change.
-    OperationId::derived(&[b"quarantine digest", &account.0.to_be_bytes()])
+/// Returns the id of the marker that lasts until the account may get its next digest. `None` stands for the
+/// administrators.
+fn pause(account: Option<AccountId>) -> OperationId {
+    // The string literals are part of stored ids, so they must not change.
+    match account {
+        Some(account) => OperationId::derived(&[b"quarantine digest", &account.0.to_be_bytes()]),
+        None => OperationId::derived(&[b"digest of held mail"]),
+    }
 }
 
-async fn is_paused(tx: &mut Transaction, account: AccountId) -> Result<bool> {
+async fn is_paused(tx: &mut Transaction, account: Option<AccountId>) -> Result<bool> {
     let until = idempotency::load_result::<Timestamp>(tx, pause(account)).await?;
     let now = tx.now().await?;
     Ok(until.is_some_and(|until| until > now))
@@ -55,19 +59,25 @@ impl MailStore {
             .await?;
         let entries = DUE_DIGESTS.entries(&page.pairs)?;
         let own: Vec<_> = entries.into_iter().map(|(account, mark)| DueDigest { account, mark }).collect();
-        tx.read_ahead(|| own.iter().map(|one| idempotency::key(pause(one.account))));
+        tx.read_ahead(|| own.iter().map(|one| idempotency::key(pause(Some(one.account)))));
         let mut due = Vec::with_capacity(own.len());
         for one in own {
-            if !is_paused(&mut tx, one.account).await? {
+            if !is_paused(&mut tx, Some(one.account)).await? {
                 due.push(one);
             }
         }
         Ok((due, page.rest.into_begin()))
     }
 
-    /// Reserves an account's digest for the caller, among all nodes. Returns `false` if none is due. The caller then
-    /// queues it, and calls [`Self::pause_digests`]. If it fails before that, the digest soon becomes due again.
-    pub async fn begin_digest(&self, account: AccountId) -> Result<bool> {
+    /// Returns whether the administrators' next digest has to wait.
+    pub async fn is_administrators_digest_paused(&self) -> Result<bool> {
+        is_paused(&mut self.inner.db.begin(), None).await
+    }
+
+    /// Reserves an account's digest for the caller, among all nodes, or with `None` that of the administrators.
+    /// Returns `false` if none is due. The caller then queues it, and calls [`Self::pause_digests`]. If it fails before
+    /// that, the digest soon becomes due again.
+    pub async fn begin_digest(&self, account: Option<AccountId>) -> Result<bool> {
         let begin = async |tx: &mut Transaction| {
             if is_paused(tx, account).await? {
                 return Ok(false);
@@ -79,10 +89,11 @@ impl MailStore {
         self.inner.db.run_once(OperationId::random(), begin).await
     }
 
-    /// Records that the account has got its digest for today.
-    pub async fn pause_digests(&self, account: AccountId) -> Result<()> {
+    /// Records that a digest is sent. `days` is the shortest time for which its readers' mail stays in quarantine. The
+    /// pause ends after half of that at the latest, so that no message expires before its digest.
+    pub async fn pause_digests(&self, account: Option<AccountId>, days: u32) -> Result<()> {
         let renew = async |tx: &mut Transaction| {
-            let until = tx.now().await?.plus(DIGEST_PAUSE);
+            let until = tx.now().await?.plus(DIGEST_PAUSE / 2 * days.clamp(1, 2));
             idempotency::renew_marker(tx, pause(account), until).await
         };
         self.inner.db.run_idempotent(renew).await
