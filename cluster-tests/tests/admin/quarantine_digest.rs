@@ -6,10 +6,11 @@ use sterna_cluster_tests::dns::NameServer;
 use sterna_cluster_tests::host::{free_port, wait_for};
 use sterna_cluster_tests::mail_filter::{MALWARE, MailFilter};
 use sterna_cluster_tests::server::{DOMAIN, TestServer, address};
+use sterna_cluster_tests::worst_cases::delivery::put_script;
 use sterna_cluster_tests::{needs, require};
 
 use crate::support::incoming::{checking_server, json, send};
-use crate::support::mail;
+use crate::support::{mail, spam};
 
 const SENDER: &str = "win@spam.test";
 
@@ -142,6 +143,22 @@ fn postmaster_hears_of_quarantine_without_digests() {
         "{digest}"
     );
     assert_eq!(mail::count(&server, "ann"), 0);
+}
+
+#[test]
+fn release_teaches_filter_of_its_recipients() {
+    let names = NameServer::start();
+    let server = checking_server(&names, &["ann", "bob", "cid"], "");
+    server.cli(&["domain", "set", DOMAIN, "--rule", "quarantine header Subject: casino"]);
+    // Bob's copy goes through the queue.
+    put_script(&server, &address("bob"), "keep;");
+    let id = hold(&server, &["ann", "bob", "cid"], "night", "Hello.");
+    let learned = |account: &str| spam::status(&server, &address(account))["good"].take();
+    for account in ["ann", "bob"] {
+        server.cli(&["quarantine", "release", &id, "--recipient", &address(account)]);
+    }
+    wait_for("the lessons", || (["ann", "bob"].map(learned) == [1, 1]).then_some(()));
+    assert_eq!(learned("cid"), 0);
 }
 
 #[test]

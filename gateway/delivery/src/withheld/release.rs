@@ -1,13 +1,15 @@
 //! Releases withheld copies within the quota. A copy from quarantine goes through the queue if it is forwarded, or if
 //! its account or domain has a script. A recalled copy returns to its mailbox: its delivery has done both.
 
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
 use std::time::Duration;
 
 use futures::FutureExt as _;
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
+use sterna_gateway_checks::VirusScan;
 use sterna_gateway_smtp::codec::SmtpAddress;
+use sterna_storage_auxiliary::spam::{Evidence, Learner, MovedMessage};
 use sterna_storage_auxiliary::trace::{Term, TracedSteps};
 use sterna_storage_directory::Directory;
 use sterna_storage_kv::Transaction;
@@ -57,6 +59,8 @@ pub struct MessageRelease<'a> {
     deadline: Instant,
     /// For each copy that goes through the queue, the first step of its trace, with its new queue id.
     queued: Mutex<HashMap<(MailboxKey, Uid), TracedSteps>>,
+    /// The copies that have left the quarantine without a virus, each with the domain of its account.
+    good: Mutex<BTreeMap<(MailboxKey, Uid), DomainId>>,
 }
 
 impl<'a> MessageRelease<'a> {
@@ -75,7 +79,20 @@ impl<'a> MessageRelease<'a> {
             body_domain,
             deadline,
             queued: Mutex::default(),
+            good: Mutex::default(),
         }
+    }
+
+    /// Returns what the spam filter learns from the release. A lesson names the copy's record in quarantine, which
+    /// stays until it expires, wherever forwards and scripts take the message.
+    pub fn lessons(&self) -> Vec<(Learner, MovedMessage)> {
+        let lesson = |((MailboxKey { account, mailbox }, uid), domain)| {
+            (
+                Learner { account, domain },
+                MovedMessage { mailbox, uid, is_junk: false, evidence: Evidence::Certain },
+            )
+        };
+        std::mem::take(&mut *self.good.lock()).into_iter().map(lesson).collect()
     }
 
     fn invited(&self, mailbox: MailboxKey) -> Invited {
@@ -100,6 +117,9 @@ impl<'a> MessageRelease<'a> {
         // The caller has checked this too, but a recall may have begun since.
         if MailStore::is_recalled(tx, self.body_domain, self.original).await? {
             return Err(Error::Denied("the message is recalled".into()));
+        }
+        if quarantine::virus_scan(&copy.local_header) != VirusScan::Infected {
+            self.good.lock().insert((copy.mailbox, copy.uid), copy.domain);
         }
         let now = self.queue.now();
         let Some(mut envelope) = quarantine::envelope(&copy, self.body_domain, now) else { return Ok(false) };

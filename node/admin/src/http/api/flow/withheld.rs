@@ -247,6 +247,11 @@ pub(in crate::http::api) async fn release(
             let released = waiting.difference(&left).copied().filter(|one| accounts.contains(one)).collect();
             record_releases(state, message.id, released).await?;
         }
+        if state.learns() {
+            for (learner, lesson) in releaser.lessons() {
+                state.spam.add_moves(learner, &[lesson]).await?;
+            }
+        }
         total += counts;
     }
     Ok(total)
