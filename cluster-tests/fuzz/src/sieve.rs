@@ -24,6 +24,7 @@ pub fn compile_and_run(input: &[u8]) {
         sender: "bob@example.net",
         recipient: "ann+detail@example.org",
         now: Timestamp::from_secs(1_800_000_000),
+        is_junk: false,
         spam_percent: Some(40),
         virus_score: None,
         host: "mx.example.org",

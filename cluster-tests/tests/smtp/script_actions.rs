@@ -1,14 +1,16 @@
-//! The mail and the folders that the actions of Sieve scripts create.
+//! The mail and the folders that the actions of Sieve scripts create, and the ways in which junk leaves Junk.
 
+use serde_json::json;
+use sterna_cluster_tests::admin_api::ApiCaller;
 use sterna_cluster_tests::dns::NameServer;
 use sterna_cluster_tests::host::{free_port, loopback_address};
 use sterna_cluster_tests::line_client::LineClient;
-use sterna_cluster_tests::server::{Options, TestServer, address};
+use sterna_cluster_tests::server::{DOMAIN, Options, PASSWORD, Service, TestServer, address};
 use sterna_cluster_tests::smtp_sink::Sink;
 use sterna_cluster_tests::worst_cases::delivery::put_script;
 use sterna_cluster_tests::{needs, require};
 
-use crate::support::mail;
+use crate::support::{incoming, mail};
 
 fn activate(server: &TestServer, account: &str, commands: &str) {
     let require = r#"require ["editheader", "enotify", "fileinto", "mailbox", "reject", "vacation"];"#;
@@ -140,4 +142,76 @@ fn redirect_forwards_changed_header() {
     send(&server, "x@far.test", &format!("DKIM-Signature: v=1; h=to: x-secret\r\n{fields}")).expect("250");
     mail::wait_for_empty_queue(&server);
     assert_eq!(mail::count(&server, "ann"), 1, "the next server may refuse a broken signature");
+}
+
+#[test]
+fn only_tests_for_spam_move_junk() {
+    let names = NameServer::start();
+    let server = incoming::checking_server(&names, &["ann"], "");
+    server.cli(&["domain", "set", DOMAIN, "--rule", "junk header Subject: casino"]);
+    let script = r#"require ["fileinto", "mailbox", "spamtest"];
+        if allof (header :contains "x-spam-status" "Yes", header :contains "subject" "field") {
+            fileinto :create "Suspects"; stop;
+        }
+        if not spamtest "0" { if header :contains "subject" "score" { fileinto "Suspects"; stop; } }
+        if address "from" "boss@far.test" { fileinto :create "Boss"; }"#;
+    put_script(&server, &address("ann"), script);
+    for subject in ["casino", "casino field", "casino score", "agenda"] {
+        let message = format!("From: boss@far.test\r\nSubject: {subject}\r\n\r\nHello.\r\n");
+        incoming::send(&server, "boss@far.test", &[&address("ann")], &message);
+        mail::wait_for_empty_queue(&server);
+    }
+    let mut wire = mail::log_in(&server, "ann");
+    for (folder, count) in [("Boss", 1), ("Junk", 1), ("Suspects", 2), ("INBOX", 0)] {
+        let status = mail::command(&mut wire, &format!("STATUS {folder} (MESSAGES)")).concat();
+        assert!(status.contains(&format!("(MESSAGES {count})")), "{status}");
+    }
+}
+
+#[test]
+fn pop3_has_junk_once_user_chooses_it() {
+    let names = NameServer::start();
+    let server = incoming::checking_server(&names, &["ann", "bob"], "");
+    let ann = address("ann");
+    server.cli(&["domain", "set", DOMAIN, "--rule", "junk header Subject: casino"]);
+    for subject in ["casino", "agenda"] {
+        let message = format!("From: a@far.test\r\nSubject: {subject}\r\n\r\nHello.\r\n");
+        incoming::send(&server, "a@far.test", &[&ann], &message);
+    }
+    mail::wait_for_empty_queue(&server);
+    let log_in = |messages: usize| {
+        let mut wire = LineClient::connect_tls(server.port(Service::Pop3s), server.authority());
+        wire.expect("+OK");
+        for line in [format!("USER {ann}"), format!("PASS {PASSWORD}")] {
+            wire.send_line(&line);
+            wire.expect("+OK");
+        }
+        wire.send_line("STAT");
+        wire.expect(&format!("+OK {messages} "));
+        wire
+    };
+    let finish = |mut wire: LineClient, commands: &str| {
+        wire.send_line(&format!("{commands}QUIT"));
+        wire.until_closed()
+    };
+    let before = finish(log_in(1), "UIDL 1\r\n");
+    let choose = |user: &str| {
+        let path = format!("/accounts/{ann}/spam");
+        ApiCaller::log_in(&server, &address(user)).call("PATCH", &path, &json!({ "pop3_junk": true })).0
+    };
+    assert!(choose("bob") >= 400 && choose("ann") == 200);
+    // Both messages have the UID 1.
+    let read = finish(log_in(2), "UIDL 1\r\nUIDL 2\r\nRETR 1\r\nRETR 2\r\nDELE 1\r\n");
+    let ids: Vec<_> = read.lines().take(2).map(|line| line.rsplit(' ').next()).collect();
+    assert!(
+        ids[0] != ids[1] && ids[1] == before.lines().next().and_then(|line| line.rsplit(' ').next()),
+        "{read}"
+    );
+    let [junk, good] = ["Subject: casino", "Subject: agenda"].map(|field| read.find(field).expect(field));
+    assert!(junk < good, "{read}");
+    assert!(finish(log_in(1), "RETR 1\r\n").contains("Subject: agenda"));
+    server.cli(&["account", "set", &ann, "--no-pop3-junk"]);
+    incoming::send(&server, "a@far.test", &[&ann], "From: a@far.test\r\nSubject: casino\r\n\r\nAgain.\r\n");
+    mail::wait_for_empty_queue(&server);
+    log_in(1);
 }

@@ -22,6 +22,8 @@ pub struct Facts<'a> {
     /// The current time, by the wall clock.
     pub now: Timestamp,
 
+    /// Whether the message belongs in the recipient's folder for junk.
+    pub is_junk: bool,
     /// Probability that the message is spam, in percent; `None` if the message was not examined.
     pub spam_percent: Option<u8>,
     /// The score for `virustest`, from 1 (clean) to 5 (certainly malware); `None` if the message was not

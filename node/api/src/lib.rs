@@ -193,7 +193,8 @@ pub use single_sign_on::{
     LinkLogin, LoginLinkView, LoginOptionsView, LoginProviderView, SignOnResponse, SignOnStart, SignOnStarted,
 };
 pub use spam::{
-    ExplainRequest, SenderListsChange, SenderListsView, SpamExplanationView, SpamStatusView, WeightView,
+    ExplainRequest, JunkChoices, SenderListsChange, SenderListsView, SpamExplanationView, SpamStatusView,
+    WeightView,
 };
 pub use statistics::{
     LastBackupState, LastBackupView, MailCountsView, StatisticsPeriod, StatisticsQuery, StatisticsRowView,

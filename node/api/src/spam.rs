@@ -76,6 +76,14 @@ impl From<SenderLists> for SenderListsView {
     }
 }
 
+/// The choices about junk that a user makes.
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct JunkChoices {
+    /// Whether POP3 offers the messages in Junk besides those in INBOX.
+    pub pop3_junk: bool,
+}
+
 /// Changes of an account's lists of senders. A sender is in one list at most. Each text may have several senders, in
 /// forms such as `Name <ann@example.org>`, `mailto:ann@example.org` and `*.example.org`.
 #[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]

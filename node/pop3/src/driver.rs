@@ -207,7 +207,7 @@ impl Pop3Handler<'_> {
         };
         let lock = self.context.locks.acquire(account.id).await.map_err(unavailable)?;
         let lock = lock.ok_or(LoginRefusal::InUse)?;
-        let (inbox, maildrop) = Inbox::open(&self.context.store, account.id).await.map_err(unavailable)?;
+        let (inbox, maildrop) = Inbox::open(&self.context.store, &account).await.map_err(unavailable)?;
         driver.log_in(Arc::clone(&account))?;
         tracing::info!(%peer, account = %account.address, messages = maildrop.remaining(), "pop3 login");
         self.opened = Some(OpenMaildrop { inbox, lock });
@@ -259,7 +259,7 @@ impl Pop3Handler<'_> {
     }
 
     /// Removes the messages marked by DELE, in the UPDATE state (RFC 1939 §6).
-    async fn update(&mut self, messages: &UidSet, driver: &mut Driver<'_>) {
+    async fn update(&mut self, messages: &[UidSet; 2], driver: &mut Driver<'_>) {
         let Some(opened) = &mut self.opened else { return };
         let removed = opened.inbox.remove(messages).await;
         if let Err(error) = &removed {

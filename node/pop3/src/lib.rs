@@ -1,6 +1,6 @@
 //! POP3 (RFC 1939) with CAPA and response codes (RFC 2449), STLS (RFC 2595), AUTH-RESP-CODE (RFC 3206) and
-//! AUTH (RFC 5034). Only INBOX is served. The only change that a session makes is to remove deleted messages
-//! at QUIT.
+//! AUTH (RFC 5034). It serves INBOX, and Junk if the account has `pop3_junk`.
+//! The only change that a session makes is to remove deleted messages at QUIT.
 
 pub mod codec;
 mod driver;

@@ -1,4 +1,4 @@
-//! The maildrop of one session (RFC 1939 §4): INBOX as it was at login, with messages numbered from 1, and
+//! The maildrop of one session (RFC 1939 §4): INBOX, and perhaps Junk, as they were at login, with messages numbered from 1, and
 //! their deletion marks. Contains no message data.
 
 use sterna_storage_types::{Uid, UidSet};
@@ -6,8 +6,10 @@ use sterna_storage_types::{Uid, UidSet};
 /// A message in the maildrop.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Entry {
-    /// UID in INBOX.
+    /// UID in its mailbox.
     pub uid: Uid,
+    // Whether that is Junk.
+    is_junk: bool,
     /// Size in octets as sent by RETR, without byte-stuffing.
     pub size_octets: u64,
     // Whether DELE has marked the message. Marked messages are removed at QUIT.
@@ -29,6 +31,7 @@ pub enum NoMessage {
 #[derive(Debug, Clone, Default)]
 pub struct Maildrop {
     uid_validity: u32,
+    junk_uid_validity: u32,
     entries: Vec<Entry>,
     // Number of messages that are not marked as deleted.
     remaining: usize,
@@ -38,13 +41,21 @@ pub struct Maildrop {
 impl Maildrop {
     /// Creates a maildrop from INBOX's UIDVALIDITY and its messages, in ascending order of UIDs.
     pub fn new(uid_validity: u32, messages: impl IntoIterator<Item = (Uid, u64)>) -> Self {
-        let entries: Vec<Entry> = messages
-            .into_iter()
-            .map(|(uid, size_octets)| Entry { uid, size_octets, deleted: false })
-            .collect();
-        let mut maildrop = Self { uid_validity, entries, ..Self::default() };
-        maildrop.reset();
+        let mut maildrop = Self { uid_validity, ..Self::default() };
+        maildrop.prepend(messages, false);
         maildrop
+    }
+
+    /// Adds the messages of Junk. They come first, because some clients look for new mail only at the end.
+    pub(crate) fn add_junk(&mut self, uid_validity: u32, messages: Vec<(Uid, u64)>) {
+        self.junk_uid_validity = uid_validity;
+        self.prepend(messages, true);
+    }
+
+    fn prepend(&mut self, messages: impl IntoIterator<Item = (Uid, u64)>, is_junk: bool) {
+        let entry = |(uid, size_octets)| Entry { uid, is_junk, size_octets, deleted: false };
+        self.entries.splice(..0, messages.into_iter().map(entry));
+        self.reset();
     }
 
     /// Returns the number of messages that are not marked as deleted.
@@ -71,9 +82,9 @@ impl Maildrop {
         Ok(&self.entries[position])
     }
 
-    /// Returns the UID of the message with this number, also if it is marked as deleted.
-    pub(crate) fn uid_of(&self, number: usize) -> Option<Uid> {
-        self.entries.get(number.checked_sub(1)?).map(|entry| entry.uid)
+    /// Returns whether the message with this number is in Junk, and its UID, also if it is marked as deleted.
+    pub(crate) fn place_of(&self, number: usize) -> Option<(bool, Uid)> {
+        self.entries.get(number.checked_sub(1)?).map(|entry| (entry.is_junk, entry.uid))
     }
 
     /// Finds the first message that is not marked as deleted, starting at `number`. Returns the message's
@@ -87,7 +98,7 @@ impl Maildrop {
 
     /// Formats the unique-id for UIDL (RFC 1939 §7) from UIDVALIDITY and UID. This pair is never reused.
     pub fn unique_id(&self, entry: &Entry) -> impl std::fmt::Display + use<> {
-        let uid_validity = self.uid_validity;
+        let uid_validity = if entry.is_junk { self.junk_uid_validity } else { self.uid_validity };
         let uid = entry.uid;
         std::fmt::from_fn(move |f| write!(f, "{uid_validity}.{uid}"))
     }
@@ -109,9 +120,12 @@ impl Maildrop {
         self.remaining_octets = self.entries.iter().map(|entry| entry.size_octets).sum();
     }
 
-    /// Returns the UIDs of the messages marked as deleted.
-    pub fn deleted(&self) -> UidSet {
-        self.entries.iter().filter(|entry| entry.deleted).map(|entry| entry.uid).collect()
+    /// Returns the UIDs of the messages marked as deleted: those in INBOX, and those in Junk.
+    pub fn deleted(&self) -> [UidSet; 2] {
+        [false, true].map(|is_junk| {
+            let marked = self.entries.iter().filter(|entry| entry.deleted && entry.is_junk == is_junk);
+            marked.map(|entry| entry.uid).collect()
+        })
     }
 
     fn position(&self, number: u32) -> Result<usize, NoMessage> {

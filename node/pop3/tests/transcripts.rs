@@ -90,7 +90,7 @@ impl Player {
             },
             Step::List(mut listing) => while self.session.list(&mut listing, &mut self.output) {},
             Step::Retrieve(retrieval) => self.retrieve(&retrieval),
-            Step::Update(deleted) => self.update(&deleted),
+            Step::Update([deleted, _]) => self.update(&deleted),
             Step::Close => self.close(),
         }
     }

@@ -53,7 +53,7 @@ impl Revised for Account {
         });
         // Without the octets of `unlocked` and the later fields, nodes of 1.1 compute the same revision.
         let encoded = record.encode();
-        of_octets(&encoded[..encoded.len() - 4])
+        of_octets(&encoded[..encoded.len() - if self.pop3_junk { 0 } else { 5 }])
     }
 }
 

@@ -113,7 +113,7 @@ impl Dialogue {
             Step::LogIn(_) => return self.log_in(),
             Step::List(mut listing) => while self.session.list(&mut listing, &mut self.output) {},
             Step::Retrieve(retrieval) => self.retrieve(&retrieval),
-            Step::Update(deleted) => {
+            Step::Update([deleted, _]) => {
                 assert!(deleted.iter().all(|uid| (10..15).contains(&uid.get())));
                 self.session.updated(&Ok(()), &mut self.output);
                 return false;

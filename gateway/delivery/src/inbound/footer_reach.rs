@@ -43,6 +43,7 @@ pub(super) async fn leaves(
             sender: &sender,
             recipient: "",
             now: message.received,
+            is_junk: false,
             spam_percent: None,
             virus_score: None,
             host: resolver.host().as_str(),

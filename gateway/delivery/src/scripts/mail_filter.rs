@@ -280,6 +280,7 @@ impl MailFilter {
             sender: sender.as_deref().unwrap_or_default(),
             recipient: &address,
             now: envelope.origin.received,
+            is_junk: envelope.is_junk_for(account.id, account.domain),
             spam_percent: verdict.map(|verdict| verdict.score_tenths.min(100) as u8),
             virus_score: verdict.and_then(|verdict| virus_score(verdict.virus_scan)),
             host: self.host.as_str(),

@@ -152,7 +152,12 @@ impl State<'_> {
         let id = self.expand_some(file_into.mailbox_id.as_ref())?;
         let by_id = id.and_then(|id| all.iter().find(|folder| folder.id == id));
         let found = by_use.or(by_id).or_else(|| folders::find(all, &wanted));
+        // Junk can have any sender and subject, so only a rule that has tested for it takes it out of Junk.
+        let stays_in_junk = self.facts.is_junk
+            && !self.knows_verdict.get()
+            && found.is_none_or(|folder| folder.special_use.as_deref() != Some("\\Junk"));
         let destination = match found {
+            _ if stays_in_junk => Destination::Keep,
             Some(folder) => Destination::Folder(folder.name.clone()),
             None if file_into.create => Destination::NewFolder(folders::new_name(&wanted)),
             None => return Err(Stop::Failed(format!("fileinto: there is no folder {wanted:?}"))),

@@ -91,6 +91,9 @@ impl State<'_> {
 
     /// Evaluates a test that compares values with keys.
     fn compare(&mut self, test: &Test) -> Step<bool> {
+        if matches!(test, Test::SpamScore { .. } | Test::VirusScore(_)) {
+            self.knows_verdict.set(true);
+        }
         let (values, matching) = match test {
             Test::Header { names, element, source, index, matching } => {
                 (self.field_values(&self.fields(*source, names, *index)?, element)?, matching)

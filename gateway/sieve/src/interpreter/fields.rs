@@ -21,7 +21,9 @@ impl State<'_> {
     ) -> Step<Vec<FieldView<'_>>> {
         let mut fields = Vec::new();
         for name in names {
-            self.push_fields(source, &self.expand(name)?, &mut fields)?;
+            let name = self.expand(name)?;
+            self.note_tested(&name);
+            self.push_fields(source, &name, &mut fields)?;
         }
         Ok(match index {
             None => fields,
@@ -43,6 +45,7 @@ impl State<'_> {
     }
 
     pub(super) fn has_field(&self, source: HeaderSource, name: &str) -> Step<bool> {
+        self.note_tested(name);
         let mut fields = Vec::new();
         self.push_fields(source, name, &mut fields)?;
         Ok(!fields.is_empty())

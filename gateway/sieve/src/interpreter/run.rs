@@ -152,12 +152,16 @@ impl State<'_> {
             Command::Stop => Ok(Flow::Stop),
             Command::Return => Ok(Flow::Return),
             Command::If(branches) => {
+                let outer = self.knows_verdict.get();
+                let mut flow = Flow::Next;
                 for (test, block) in branches {
                     if self.test(test)? {
-                        return self.block(block);
+                        flow = self.block(block)?;
+                        break;
                     }
                 }
-                Ok(Flow::Next)
+                self.knows_verdict.set(outer);
+                Ok(flow)
             }
             Command::ForEveryPart(block) => self.for_every_part(block),
             Command::Break(loops) => Ok(Flow::Break(*loops)),

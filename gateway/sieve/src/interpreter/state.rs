@@ -1,6 +1,6 @@
 //! The state of a running script: its variables, limits, and the actions that it has requested.
 
-use std::cell::OnceCell;
+use std::cell::{Cell, OnceCell};
 use std::collections::{HashMap, HashSet};
 
 use sterna_gateway_message::header;
@@ -18,6 +18,9 @@ use crate::template::{Piece, Template, Variable};
 pub(crate) const SIEVE_STRING_OCTETS: usize = 16 * 1024;
 /// Maximum variables of a Sieve script; RFC 5229 §6 requires at least 128.
 const SIEVE_VARIABLES: usize = 256;
+
+/// The start of the names of the fields with a spam filter's verdict.
+const VERDICT_FIELDS: &str = "X-Spam";
 
 /// Why a script stops. `Failed` has no line number; the caller adds it.
 pub(super) enum Stop {
@@ -85,6 +88,8 @@ pub(super) struct State<'a> {
     /// Number of header changes that the message had before the first script.
     pub(super) earlier_edits: usize,
     pub(super) implicit_keep: bool,
+    /// Whether a test of an `if` that is running has read the verdict on the message.
+    pub(super) knows_verdict: Cell<bool>,
     /// Whether any script of the chain has started.
     pub(super) has_begun: bool,
     /// Index of the current script's first action.
@@ -120,6 +125,7 @@ impl<'a> State<'a> {
             outcome: Outcome::default(),
             earlier_edits: 0,
             implicit_keep: true,
+            knows_verdict: Cell::new(false),
             has_begun: false,
             first_action: 0,
             open_scripts: Vec::new(),
@@ -132,6 +138,7 @@ impl<'a> State<'a> {
     pub(super) fn begin(&mut self) {
         (self.frame, self.implicit_keep, self.has_begun) = (Frame::default(), true, true);
         (self.shared, self.matched) = Default::default();
+        self.knows_verdict.set(false);
         self.meter.begin_script();
         self.open_scripts.clear();
         self.included.clear();
@@ -174,6 +181,13 @@ impl<'a> State<'a> {
         let edits = self.outcome.edits.len();
         let kept = Filing { destination: Destination::Keep, flags, edits };
         self.outcome.actions.push(Action::File(kept));
+    }
+
+    /// Notes that a test reads the field with this name.
+    pub(super) fn note_tested(&self, name: &str) {
+        if name.get(..VERDICT_FIELDS.len()).is_some_and(|start| start.eq_ignore_ascii_case(VERDICT_FIELDS)) {
+            self.knows_verdict.set(true);
+        }
     }
 
     /// Returns the actions of the current script.

@@ -81,6 +81,7 @@ impl Case {
             sender: self.sender,
             recipient: self.recipient,
             now: Timestamp::from_secs(self.now),
+            is_junk: false,
             spam_percent: Some(40),
             virus_score: None,
             host: "mx.example.org",

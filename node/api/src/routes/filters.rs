@@ -93,6 +93,12 @@ macro_rules! filter_routes {
                 account_spam(address: &Address) -> SpamStatusView = GET "/accounts/{address}/spam"
                     => mail::spam::show_account, Account, Free;
 
+                /// Chooses whether POP3 offers junk.
+                /// It changes the account's setting `pop3_junk`.
+                choose_junk(address: &Address) body(JunkChoices) -> Changed<Empty>
+                    = PATCH "/accounts/{address}/spam"
+                    => mail::spam::choose, Account, ForOthers;
+
                 /// Learns from the mailboxes of an account.
                 /// Errors: 400 if learning is off.
                 learn_account_spam(address: &Address) -> ProgressLine<SpamStatusView>

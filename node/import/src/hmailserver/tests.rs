@@ -50,6 +50,7 @@ fn result(rules: &[String], header: &str) -> String {
         sender: "bob@b.example",
         recipient: "ann@a.example",
         now: Timestamp::from_secs(1_800_000_000),
+        is_junk: false,
         spam_percent: None,
         virus_score: None,
         host: "mx.a.example",

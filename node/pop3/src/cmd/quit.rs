@@ -2,7 +2,7 @@
 //! the only state in which messages are removed.
 
 use bytes::BytesMut;
-use sterna_storage_types::Error;
+use sterna_storage_types::{Error, UidSet};
 
 use crate::codec::{ResponseCode, err, ok};
 use crate::session::{Session, State, Step};
@@ -22,7 +22,7 @@ pub(super) fn quit(session: &mut Session, output: &mut BytesMut) -> Step {
     let deleted = maildrop.deleted();
     let remaining = maildrop.remaining();
     session.state = State::Update { remaining };
-    if deleted.is_empty() {
+    if deleted.iter().all(UidSet::is_empty) {
         updated(session, &Ok(()), output);
         return Step::Close;
     }

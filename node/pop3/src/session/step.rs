@@ -23,8 +23,8 @@ pub enum Step {
     /// message. If the message cannot be read, instead call
     /// [`Session::retrieval_failed`](super::Session::retrieval_failed).
     Retrieve(Retrieval),
-    /// Remove these messages, then call [`Session::updated`](super::Session::updated).
-    Update(UidSet),
+    /// Remove these messages of INBOX and Junk, then call [`Session::updated`](super::Session::updated).
+    Update([UidSet; 2]),
     /// Send the output and close the connection.
     Close,
 }
@@ -49,7 +49,7 @@ pub(crate) enum ListingKind {
 pub struct Retrieval {
     /// Number in the maildrop.
     pub number: u32,
-    /// UID in INBOX.
+    /// UID in its mailbox.
     pub uid: Uid,
     /// Size in octets, without byte-stuffing.
     pub size_octets: u64,

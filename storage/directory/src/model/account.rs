@@ -170,6 +170,13 @@ macro_rules! account_settings {
                     off_help: "Deliver mail here, not to the domain's old server",
                 },
             }
+
+            /// Whether POP3 offers the messages in Junk besides those in INBOX.
+            #[view(default)]
+            pop3_junk: bool {
+                default: false, changed_by: Domain, needs_mail_access: Always,
+                flags: { help: "Let POP3 download the folder Junk too", off_help: "Let POP3 download only INBOX" },
+            }
         ]
         }
     };

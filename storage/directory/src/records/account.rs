@@ -82,6 +82,8 @@ pub(crate) struct AccountRecord {
     user_confirmed: Option<Timestamp>,
     #[serde(default)]
     was_found_in_ldap: bool,
+    #[serde(default)]
+    pop3_junk: bool,
 }
 
 impl Record for AccountRecord {
@@ -135,6 +137,7 @@ impl From<&Account> for AccountRecord {
             department: account.department.clone(),
             hidden: account.hidden,
             room: account.room,
+            pop3_junk: account.pop3_junk,
             on_old_server: account.on_old_server,
             password_forms: account.password_forms.clone(),
             password_origin: account.password_origin,
@@ -185,6 +188,7 @@ impl From<AccountRecord> for Account {
             department: record.department,
             hidden: record.hidden,
             room: record.room,
+            pop3_junk: record.pop3_junk,
             on_old_server: record.on_old_server,
             password_forms: record.password_forms,
             password_origin: record.password_origin,

@@ -120,6 +120,7 @@ pub(crate) fn of_account(account: &Account) -> Facts {
         .with_each("title", if_set(&account.title))
         .with_each("department", if_set(&account.department))
         .with_each(HIDDEN, account.hidden.then_some(true))
+        .with_each("pop3_junk", account.pop3_junk.then_some(true))
         .with_each("room", account.room.then_some(true))
         .with_each("on_old_server", account.on_old_server.then_some(true))
         .with_unreported(SESSIONS, account.session_epoch)

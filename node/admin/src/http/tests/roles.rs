@@ -139,6 +139,7 @@ const OWN: &[&str] = &[
     "GET /accounts/{address}/filter",
     "PATCH /accounts/{address}/filter",
     "GET /accounts/{address}/spam",
+    "PATCH /accounts/{address}/spam",
     "DELETE /accounts/{address}/spam",
     "POST /accounts/{address}/spam/learn",
     "POST /accounts/{address}/spam/explain",

@@ -8,7 +8,7 @@ import { confirm, dialog, withProgress } from '../forms.js';
 import { t } from '../i18n.js';
 import { body, facts } from '../layout.js';
 import { reloadPage } from '../location.js';
-import { attempt, badge, button, card, field, notice } from '../ui.js';
+import { attempt, badge, button, card, checkbox, field, notice } from '../ui.js';
 
 /** The start of a message that suffices to judge it, in octets. */
 const EXPLAINED_OCTETS = 128 * 1024;
@@ -46,6 +46,12 @@ function explain(address) {
 export async function spamFilter(address, mayExplain, mayForget) {
   const path = { address };
   const { classifying, good, junk, sent } = await call('GET /accounts/{address}/spam', { path });
+  const { pop3_junk: hasJunk } = await call('GET /accounts/{address}', { path });
+  const choice = checkbox(t('Download junk by POP3 too'), 'pop3_junk', hasJunk);
+  choice.addEventListener('change', async () => {
+    if (await attempt(() => call('PATCH /accounts/{address}/spam', { path, body: { pop3_junk: !hasJunk } }))) notice(t('Saved.'));
+    reloadPage();
+  });
   const learn = () => attempt(async () => {
     await withProgress(t('Learn from the folders'), (report, signal) => follow('POST /accounts/{address}/spam/learn', { path, signal }, report));
     notice(t('The filter has learned from the folders.'));
@@ -63,6 +69,7 @@ export async function spamFilter(address, mayExplain, mayForget) {
       [t('State'), classifying ? badge(t('Active'), 'good') : badge(t('Needs more examples'))],
       [t('Examples'), t('{good} good, {junk} junk, {sent} sent', { good: number(good), junk: number(junk), sent: number(sent) })],
     ]),
+    mayExplain && choice,
     h('div', { class: 'row' }, button(t('Learn from the folders'), learn), mayExplain && button(t('Check a message'), () => explain(address)),
       mayForget && good + junk + sent > 0 && button(t('Forget'), forget, 'danger'))));
 }

@@ -9,10 +9,11 @@ use sterna_gateway_checks::spam_fields;
 use sterna_gateway_classifier::{Basis, JUDGED_OCTETS};
 use sterna_gateway_message::header;
 use sterna_node_api::{
-    Empty, ExplainRequest, SenderListsChange, SenderListsView, SpamExplanationView, SpamStatusView,
-    WeightView,
+    Empty, ExplainRequest, JunkChoices, SenderListsChange, SenderListsView, SpamExplanationView,
+    SpamStatusView, WeightView, WithPropagation,
 };
 use sterna_storage_auxiliary::spam::{ExampleClass, Learner, Owner};
+use sterna_storage_directory::Account;
 use sterna_storage_types::{AccountId, Address, DomainId, DomainName, Error, MailboxId, Uid};
 
 use crate::http::api::{account, domain};
@@ -68,6 +69,20 @@ pub(crate) async fn show_account(
 ) -> ApiResult<Json<SpamStatusView>> {
     let account = learner(&state, &address).await?.account;
     account_status(&state, account).await.map(Json)
+}
+
+pub(crate) async fn choose(
+    state: Context,
+    address: ApiPath<Address>,
+    choices: ApiJson<JunkChoices>,
+) -> ApiResult<Json<WithPropagation<Empty>>> {
+    let JunkChoices { pop3_junk } = choices.0;
+    let choose = |account: &mut Account| {
+        account.pop3_junk = pop3_junk;
+        Ok(())
+    };
+    state.directory.update_account(learner(&state, &address).await?.account, choose).await?;
+    Ok(state.changed(Empty {}).await)
 }
 
 pub(crate) async fn show_domain(
