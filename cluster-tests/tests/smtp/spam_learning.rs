@@ -1,5 +1,7 @@
 //! Tests the built-in spam filter: what it learns from, and whom that affects.
 
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
 use serde_json::{Value, json};
 use sterna_cluster_tests::admin_api::ApiCaller;
 use sterna_cluster_tests::dns::NameServer;
@@ -349,4 +351,39 @@ fn explanation_hides_senders_of_colleagues() {
     let inbox = &inbox.expect("INBOX")["id"];
     let stored = |uid: u32| tells(eve.get(&format!("{own}/mailboxes/{inbox}/messages/{uid}/spam")));
     assert_eq!([stored(1), stored(2)], [false, true]);
+}
+
+#[test]
+fn greek_padding_hides_no_junk() {
+    let server = TestServer::start(&["ann"]);
+    let message = |from: &str, words: &str| {
+        format!(
+            "From: {from}\r\nSubject: hello\r\nContent-Type: text/plain; charset=utf-8\r\n\r\n{words}\r\n"
+        )
+    };
+    // Only the header tells the classes apart.
+    for (mailbox, from, count) in
+        [("INBOX", "Colleague <colleague@office", 200), ("Junk", "Prize Desk <winner@casino", 50)]
+    {
+        let literal = |number: u64| {
+            let one = message(&format!("{from}{number}.test>"), &text(OFFICE, number));
+            format!(" (\\Seen) {{{}+}}\r\n{one}", one.len())
+        };
+        let literals: String = (0..count).map(literal).collect();
+        mail::command(&mut mail::log_in(&server, "ann"), &format!("APPEND {mailbox}{literals}"));
+    }
+    let ann = address("ann");
+    server.cli(&["spam", "learn", &ann]);
+    let is_junk = |from: &str, padding: &str| {
+        let words = format!("{padding} {} {padding}", text(OFFICE, 1000));
+        let body = json!({ "message_base64": STANDARD.encode(message(from, &words)) });
+        let explained = ApiCaller::token(&server).ok("POST", &format!("/accounts/{ann}/spam/explain"), &body);
+        explained["margin"].as_f64().expect("a model") > 0.0
+    };
+    for padding in [String::new(), "Καλημέρα σας, στέλνουμε τα πρακτικά της συνάντησης. ".repeat(40)]
+    {
+        let found = ["Prize Desk <winner@casino99.test>", "Colleague <colleague@office999.test>"]
+            .map(|from| is_junk(from, &padding));
+        assert_eq!(found, [true, false], "{padding}");
+    }
 }

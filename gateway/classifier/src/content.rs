@@ -31,8 +31,9 @@ impl Content {
     /// Reads a message, or its first [`JUDGED_OCTETS`]. Never fails.
     pub fn of(message: &[u8]) -> Self {
         let message = &message[..message.len().min(JUDGED_OCTETS)];
-        let (sections, body) = sections(message);
-        let unpadded = Unpadded::new(message, other_characters(&sections[HEADER]) + body.other_characters);
+        let (texts, in_body) = texts(message);
+        let sections = sections(&texts);
+        let unpadded = Unpadded::new(message, &texts, other_characters(&sections[HEADER]) + in_body);
         Self { sections, unpadded: Arc::new(unpadded) }
     }
 
@@ -43,12 +44,17 @@ impl Content {
 
     /// Returns the stored form of a message's features, and computes little that only judging needs.
     pub fn encoded_features(message: &[u8]) -> Vec<u8> {
-        Features::without_wording(&sections(message).0).encode()
+        Features::without_wording(&sections(&texts(message).0)).encode()
     }
 }
 
-/// Returns the sections from which examples are made, and the body that they are from.
-fn sections(message: &[u8]) -> ([String; SECTIONS], Body) {
+/// Returns the sections from which examples are made.
+fn sections(texts: &[String; SECTIONS]) -> [String; SECTIONS] {
+    std::array::from_fn(|at| normalized(&texts[at], SECTION_OCTETS[at]))
+}
+
+/// Returns the whole text of each section, and [`Body::other_characters`].
+fn texts(message: &[u8]) -> ([String; SECTIONS], usize) {
     let message = &message[..message.len().min(CLASSIFIED_OCTETS)];
     let body = Body::of(message, Purpose::Whole);
     let header = fields(message, &mut |_, value| {
@@ -56,6 +62,5 @@ fn sections(message: &[u8]) -> ([String; SECTIONS], Body) {
         let value = header::unfold(&value[..value.len().min(4 * FIELD_OCTETS)]);
         Some(encoded_word::decode(&value).into_owned())
     });
-    let texts = [&header, &body.text, &body.markup];
-    (std::array::from_fn(|at| normalized(texts[at], SECTION_OCTETS[at])), body)
+    ([header, body.text, body.markup], body.other_characters)
 }

@@ -83,6 +83,11 @@ impl Languages {
         if doubt > 0.0 && self.foreign_junk.matches(body, letters) { 0.0 } else { doubt }
     }
 
+    /// Returns the share of these features of a body that are frequent in the good mail.
+    pub(crate) fn coverage(&self, body: &[u16]) -> f32 {
+        self.good.coverage(body)
+    }
+
     /// Returns the first `octets` of those passages of a body that are in a known language.
     pub(crate) fn known_passages(&self, body: &Passages, octets: usize) -> String {
         body.known(&self.good, self.knows_chinese, octets)

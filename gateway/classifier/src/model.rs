@@ -6,6 +6,7 @@ use super::content::Content;
 use super::features::{Features, feature_value};
 use super::languages::Languages;
 use super::sequences::{BODY, FEATURES, HEADER, SECTIONS, each_feature};
+use super::unpadded::Stripped;
 use super::wording::{Wording, word_letters};
 
 /// Maximum length of a word in an explanation, in characters.
@@ -23,6 +24,10 @@ const CONTENT_SCORE: f32 = 0.1;
 const HEADER_FACTOR: f32 = 8.0;
 /// Share of the threshold that applies to the known passages. Junk loses some signs with the rest.
 const KNOWN_THRESHOLD_SHARE: f32 = 0.8;
+/// Coverage below which the good examples lack an alphabet. Texts in a known language mostly have 0.25 to 0.6.
+const UNKNOWN_COVERAGE: f32 = 0.15;
+/// Score below which the junk lacks it too. Colliding hashes give any text a small score.
+const UNKNOWN_SCORE: f32 = 0.3;
 
 /// What a margin is computed from.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -31,7 +36,7 @@ pub enum Basis {
     Whole,
     /// The whole message, at a higher threshold because the good examples lack its language.
     UnknownLanguage,
-    /// The message without the text in unknown languages, a little below the model's threshold.
+    /// The message without the text in unknown languages.
     KnownPassages,
 }
 
@@ -42,6 +47,8 @@ pub(crate) struct Judgement {
     pub(crate) basis: Basis,
     /// The share of its score with which the header counts.
     header_share: f32,
+    /// Whether it is that of the message without other alphabets.
+    is_stripped: bool,
 }
 
 /// A linear model. Its stored form has at most 95 KiB, however much it has learned.
@@ -87,18 +94,40 @@ impl Model {
     /// Judges the whole message. If it may be padded, also judges what remains without the padding. The higher margin
     /// counts, so text that raises the threshold of the first judgement or dilutes its score does not help junk.
     pub(crate) fn judge(&self, features: &Features) -> Judgement {
-        let doubt = self.doubt(&features.wording, features);
+        let whole = self.judge_whole(&features.wording, features);
+        if whole.basis == Basis::Whole && !features.unpadded.as_ref().is_some_and(|one| one.may_be_padded) {
+            return whole;
+        }
+        let Some(known) = self.unpadded(features).and_then(|sections| self.judge_known(&sections)) else {
+            return whole;
+        };
+        let others = std::iter::once(known).chain(self.judge_stripped(features));
+        others.fold(whole, |highest, other| if other.margin > highest.margin { other } else { highest })
+    }
+
+    fn judge_whole(&self, wording: &Wording, features: &Features) -> Judgement {
+        let doubt = self.doubt(wording, features);
         let threshold = self.threshold + doubt * (FOREIGN_THRESHOLD - self.threshold).max(0.0);
-        let whole = Judgement {
+        Judgement {
             margin: self.scores(features).iter().sum::<f32>() - threshold,
             basis: if doubt > 0.0 { Basis::UnknownLanguage } else { Basis::Whole },
             header_share: 1.0,
-        };
-        if doubt <= 0.0 && !features.unpadded.as_ref().is_some_and(|unpadded| unpadded.may_be_padded) {
-            return whole;
+            is_stripped: false,
         }
-        let known = self.unpadded(features).and_then(|sections| self.judge_known(&sections));
-        known.filter(|known| known.margin > whole.margin).unwrap_or(whole)
+    }
+
+    /// Judges a message as if it lacked the words in an alphabet that no example has. The model then has learned
+    /// nothing about that country's mail programs either, so the header counts fully.
+    fn judge_stripped(&self, features: &Features) -> Option<Judgement> {
+        let Stripped { sections, removed } = stripped(features)?;
+        let removed = Features::without_wording(removed);
+        let is_unknown = self.languages.as_ref()?.coverage(&removed.sections[BODY]) < UNKNOWN_COVERAGE
+            && self.scores(&removed)[BODY] < UNKNOWN_SCORE;
+        is_unknown.then(|| {
+            let wording = Wording::of(&sections[HEADER], &sections[BODY]);
+            let whole = self.judge_whole(&wording, &Features::without_wording(sections));
+            Judgement { basis: Basis::KnownPassages, is_stripped: true, ..whole }
+        })
     }
 
     /// Returns 0 for a text in a known language, and up to 1 for others.
@@ -121,6 +150,7 @@ impl Model {
             margin: counted + body + markup - KNOWN_THRESHOLD_SHARE * self.threshold,
             basis: Basis::KnownPassages,
             header_share: if counted < header { counted / header } else { 1.0 },
+            is_stripped: false,
         })
     }
 
@@ -138,8 +168,12 @@ impl Model {
     /// which it first occurs.
     pub(crate) fn word_weights(&self, content: &Content) -> Vec<(String, f32)> {
         let whole = content.features();
-        let Judgement { basis, header_share, .. } = self.judge(&whole);
-        let known = if basis == Basis::KnownPassages { self.unpadded(&whole) } else { None };
+        let Judgement { basis, header_share, is_stripped, .. } = self.judge(&whole);
+        let known = match is_stripped {
+            true => stripped(&whole).map(|one| one.sections.clone()),
+            false if basis == Basis::KnownPassages => self.unpadded(&whole),
+            false => None,
+        };
         let sections = known.as_ref().unwrap_or(&content.sections);
         let features = Features::without_wording(sections);
         let mut words = Vec::new();
@@ -190,6 +224,10 @@ impl Model {
             languages,
         })
     }
+}
+
+fn stripped(features: &Features) -> Option<&Stripped> {
+    features.unpadded.as_ref()?.stripped.as_ref()
 }
 
 /// Returns the length of the first word with the space in front of it, in octets. Text without spaces is cut

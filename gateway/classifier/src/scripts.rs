@@ -78,6 +78,29 @@ pub(crate) fn by_script(text: &str) -> [String; Script::ALL.len()] {
     texts
 }
 
+/// Returns whether a character is a letter that is neither Latin nor Chinese, Japanese or Korean.
+pub(crate) fn is_of_other_alphabet(character: char) -> bool {
+    !matches!(Script::of(character), None | Some(Script::Latin | Script::Wide))
+}
+
+/// Returns a text without the words in other alphabets, and those words.
+pub(crate) fn split_alphabets(text: &str) -> [String; 2] {
+    let mut kept = String::new();
+    let mut removed = String::new();
+    for word in text.split_inclusive(char::is_whitespace) {
+        if !word.contains(is_of_other_alphabet) {
+            kept.push_str(word);
+            continue;
+        }
+        removed.push_str(word);
+        let rest = word.replace(is_of_other_alphabet, "");
+        if rest.contains(char::is_alphabetic) {
+            kept.push_str(&rest);
+        }
+    }
+    [kept, removed]
+}
+
 /// Returns the words of a text that are in ASCII, with a space after each.
 pub(crate) fn ascii_words(text: &str) -> String {
     let [latin, ..] = by_script(text);
