@@ -181,3 +181,40 @@ fn share_with_group_ends_with_group() {
     server.cli(&["account", "shares", &ann, "--repair"]);
     assert!(!shares().contains("deleted group"));
 }
+
+#[test]
+fn withdrawal_reaches_subfolders_and_deletion_ends_share() {
+    let server = TestServer::start(&["ann", "bob", "cid"]);
+    let [mut ann, mut bob, mut cid] = ["ann", "bob", "cid"].map(|name| mail::log_in(&server, name));
+    let share = |mailbox: &str, name: &str, flag: &str| {
+        server.cli(&[
+            "account",
+            "share",
+            &address("ann"),
+            "--mailbox",
+            mailbox,
+            "--with",
+            &address(name),
+            flag,
+        ]);
+    };
+    mail::command(&mut ann, "CREATE Plans/Merger");
+    share("Plans", "bob", "--read-only");
+    share("Plans/Merger", "cid", "--read-only");
+    let status = |mailbox: &str| format!("STATUS {} (MESSAGES)", of_ann(mailbox));
+    assert!(is_ok(&ask(&mut bob, &status("Plans/Merger"))));
+    share("Plans", "bob", "--remove");
+    assert!(!is_ok(&ask(&mut bob, &status("Plans/Merger"))));
+    assert!(is_ok(&ask(&mut cid, &status("Plans/Merger"))));
+
+    // A sharee takes nothing from a folder that it may not administer.
+    for command in ["SETACL Plans bob lra", "SETACL Plans cid lr"] {
+        mail::command(&mut ann, command);
+    }
+    mail::command(&mut bob, &format!("DELETEACL {} cid", of_ann("Plans")));
+    assert!(is_ok(&ask(&mut cid, &status("Plans/Merger"))));
+
+    mail::command(&mut ann, "RENAME Plans Trash/Plans");
+    assert!(!is_ok(&ask(&mut bob, &status("Trash/Plans"))));
+    assert!(!is_ok(&ask(&mut cid, &status("Trash/Plans/Merger"))));
+}

@@ -117,7 +117,7 @@ impl MailStore {
     }
 
     /// Changes one entry of a mailbox's access control list. A mailbox without a list of its own first gets a
-    /// copy of the list that it inherits. May fail with `NotFound` or `TooLarge`, or with `Denied` if the
+    /// copy of the list that it inherits. What it loses, its inferiors lose too. May fail with `NotFound` or `TooLarge`, or with `Denied` if the
     /// change would grant rights to an account of another domain.
     pub async fn change_acl(&self, account: AccountId, name: &MailboxName, change: AclChange) -> Result<()> {
         self.change_acl_entries(None, account, name, &[change]).await
@@ -133,7 +133,7 @@ impl MailStore {
         changes: &[AclChange],
     ) -> Result<()> {
         let edit = AclEdit { changed_by, account, name, changes };
-        let change = async |tx: &mut Transaction| self.change_acl_in(tx, edit).await;
+        let change = async |tx: &mut Transaction| self.change_acl_of_tree(tx, edit).await;
         self.inner.db.run_idempotent(change).await
     }
 

@@ -163,7 +163,7 @@ impl MailStore {
         }
         if !change.acl.is_empty() {
             let edit = AclEdit { changed_by: Some(user), account, name: &record.name, changes: &change.acl };
-            self.change_acl_in(tx, edit).await?;
+            self.change_acl_of_tree(tx, edit).await?;
         }
         Ok(())
     }

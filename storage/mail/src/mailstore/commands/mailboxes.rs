@@ -9,6 +9,7 @@ use sterna_storage_kv::table::Counter;
 use sterna_storage_kv::{RangeOptions, Read, Transaction};
 use sterna_storage_types::{AccountId, Error, MailboxId, MailboxKey, ModSeq, Result, Timestamp, boxed};
 
+use super::inferior_acls::end_shares_in_trash;
 use super::metadata::copy_metadata;
 use super::notifications::names_changed;
 use super::placement::{place, place_created};
@@ -249,6 +250,7 @@ impl MailStore {
             place(tx, &mut mailbox).await?;
             MAILBOXES.at(MailboxKey { account, mailbox: id }).set(tx, &mailbox);
         }
+        end_shares_in_trash(tx, record.domain, account, from, to).await?;
         move_subscriptions(tx, account, from, to).await?;
         names_changed(tx, account);
         check_count(tx, account).await?;

@@ -18,6 +18,7 @@ pub(in crate::mailstore) mod follow;
 mod hold;
 pub(crate) mod identities;
 pub(crate) mod import;
+mod inferior_acls;
 pub(crate) mod known_states;
 pub(in crate::mailstore) mod list_messages;
 pub(crate) mod logins;

@@ -70,6 +70,7 @@ async fn inferior_mailboxes_inherit_rights() {
     assert_eq!(fixture.rights_of(EVE, "INBOX/a").await, "", "EVE is in another domain");
     fixture.share("INBOX", Grantee::Account(BOB), "").await;
     assert_eq!(fixture.seen_by(BOB).await, ["INBOX/a", "INBOX/a/b"], "the mailbox has a list of its own");
+    assert_eq!(fixture.rights_of(BOB, "INBOX/a/b").await, "l", "only the domain's entry is left");
 }
 
 #[tokio::test]
