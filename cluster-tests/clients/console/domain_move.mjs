@@ -77,6 +77,14 @@ await withBrowser(async (page) => {
   await click('Finish the move', dialog);
   await dialog.getByText('--force to end the move anyway').waitFor();
   await click('Cancel', dialog);
+  const search = page.getByRole('main').getByLabel('Search');
+  await search.fill(bob);
+  await page.getByRole('row', { name: ann }).waitFor({ state: 'detached' });
+  await click('Switch all');
+  await dialog.getByText('Selected: 1').waitFor();
+  await click('Cancel', dialog);
+  await search.fill('');
+  await state(ann, 'Following');
   await click('Switch all');
   await click('Switch', dialog);
   await page.getByText('Accounts that now get their mail here: 2').waitFor();

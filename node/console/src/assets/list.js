@@ -49,11 +49,11 @@ export const PAGE_ITEMS = 50;
  * Returns a list. Its filters and order are parameters of the page's URL. The first `value` names an item.
  * @template T
  * @param {ListOptions<T>} options
- * @returns {HTMLElement & {reload: () => void, refresh: () => void, state: import('./list_source.js').ListState}}
+ * @returns {HTMLElement & {reload: () => void, refresh: () => void, matches: () => import('./bulk.js').Items<T>, state: import('./list_source.js').ListState}}
  */
 export function list(options) {
   const made = new List(options);
-  return Object.assign(made.element, { reload: () => made.reload(), refresh: () => made.refresh(), state: made.state });
+  return Object.assign(made.element, { reload: () => made.reload(), refresh: () => made.refresh(), matches: () => made.matches(), state: made.state });
 }
 
 /** @template T */
@@ -86,10 +86,10 @@ class List {
     /** @type {import('./list_source.js').ListState} */
     this.state = { sort: isSortKey ? query.sort : sort };
     const hasMore = () => this.#next !== undefined;
-    this.selection = actions.length ? new Selection({ actions, matches: () => this.#matches(), hasMore, done: () => this.reload() }) : undefined;
+    this.selection = actions.length ? new Selection({ actions, matches: () => this.matches(), hasMore, done: () => this.reload() }) : undefined;
     const fields = this.filters.map((filter) => this.#filterField(filter, query[filter.name]));
     const exported = this.columns.flatMap(({ title: heading, value }) => (value ? [{ title: heading, value }] : []));
-    const save = exported.length > 1 && button(t('Export'), () => attempt(() => exportAll(title, exported, this.#matches())), 'plain export');
+    const save = exported.length > 1 && button(t('Export'), () => attempt(() => exportAll(title, exported, this.matches())), 'plain export');
     /** @type {HTMLElement} */
     this.element = h('section', { class: `card list ${options.isCompact ? 'compact' : ''}` },
       h('div', { class: 'title' }, h('h2', {}, title), this.#count, h('span', { class: 'push' }), save, options.buttons),
@@ -112,7 +112,7 @@ class List {
   }
 
   /** @returns {import('./bulk.js').Items<T>} */
-  #matches() {
+  matches() {
     const state = { ...this.state };
     const value = this.columns.find((column) => column.value)?.value;
     return { pages: () => pagesOf(this.load, state), total: this.#total, name: (item) => String(value?.(item) ?? '') };

@@ -9,7 +9,7 @@ import { href } from '../../../location.js';
 import { readable } from '../../../names.js';
 import { ask } from '../../../selection.js';
 import { serverText } from '../../../server_text.js';
-import { attempt, button } from '../../../ui.js';
+import { button } from '../../../ui.js';
 import { movingAccounts } from './requests.js';
 import { admitAction, deletionsAction, switchAction } from './switch.js';
 import { leftText, reasonText, stateBadge, stateName, stateNames } from './words.js';
@@ -35,7 +35,7 @@ export function accountList(name, mayChange) {
   const [forth, back, decide] = [switchAction(name, false), switchAction(name, true), deletionsAction(name)];
   const askFor = (/** @type {typeof forth} */ action, /** @type {Account[]} */ accounts) =>
     ask(action, { pages: () => [accounts], total: accounts.length, name: (one) => readable(one.address) }, element.reload);
-  const forAll = (/** @type {typeof forth} */ action) => () => attempt(async () => askFor(action, await movingAccounts(name)));
+  const forAll = (/** @type {typeof forth} */ action) => () => ask(action, element.matches(), element.reload);
   const decision = (/** @type {Account} */ one) => mayChange && one.reason === 'source_suspicious' && h('div', {}, button(decide.label, () => askFor(decide, [one])));
   const states = [['', t('All')], ...Object.entries(stateNames()), ['no_login', t('Cannot log in here')]];
   /** @type {ReturnType<typeof list<Account>>} */
