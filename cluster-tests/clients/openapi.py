@@ -65,6 +65,7 @@ check("POST", "/accounts/{address}/tokens", 201, {"name": "Ansible", "domains": 
 check("PATCH", "/domains/{name}", 200, {"personal_aliases": 1}, name="example.test")
 check("POST", "/accounts/{address}/personal-aliases", 201, {"name": "shop", "days": 7}, address=ann)
 check("POST", "/aliases", 201, {"address": "all@example.test", "targets": [ann, bob]})
+check("PUT", "/aliases/{address}/send-as", 200, [ann], address="all@example.test")
 check("PUT", "/aliases/{address}", 200, [ann], address="all@example.test")
 check("POST", "/groups", 201, {"address": "news@example.test", "list": True, "owners": [ann]})
 check("PATCH", "/groups/{address}/members", 200, {"add": [ann, bob], "remove": []}, address="news@example.test")

@@ -38,7 +38,7 @@ async function expectWarning(page) {
 
 await createPeople({ staff: 2 });
 await api('POST', '/domains', { name: MOVING });
-await api('PATCH', `/domains/${MOVING}`, { relay_to: 'old.elsewhere.test' });
+await api('PATCH', `/domains/${MOVING}`, { relay_to: 'old.elsewhere.test', new_accounts_here: true });
 await api('PATCH', `/domains/${MOVING}/recipients`, { add: ['eve', 'fay', 'gus', 'info'].map((name) => `${name}@${MOVING}`) });
 await withBrowser(async (page) => {
   await logIn(page, ann);

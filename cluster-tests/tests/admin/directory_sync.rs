@@ -905,7 +905,7 @@ fn long_list_of_senders_opens_no_group() {
 }
 
 #[test]
-fn doctor_names_large_open_groups() {
+fn doctor_names_open_groups() {
     let server = TestServer::start(&["ann"]);
     let guests: Vec<String> = (0..20).map(|number| format!("guest{number}@elsewhere.test")).collect();
     for (local, members) in [("staff", guests.join(",")), ("all", address("staff")), ("few", address("ann"))]
@@ -918,12 +918,13 @@ fn doctor_names_large_open_groups() {
     let found = findings.as_array().expect("a list").iter().find(|finding| finding["check"] == "groups");
     let found = found.expect("a finding");
     assert_eq!(found["state"], "optional");
-    assert_eq!(found["text"], format!("large groups that accept mail from anyone (1): {}", address("all")));
+    assert_eq!(
+        found["text"],
+        format!("groups that accept mail from anyone (2): {}, {}", address("all"), address("few"))
+    );
     server.cli(&["domain", "set", DOMAIN, "--no-phishing-checks"]);
     let printed = sterna_cluster_tests::programs::run(&mut server.command(&["doctor"])).stdout;
-    for line in
-        ["groups: large groups that accept mail from anyone (1)", "phishing checks: the checks are off"]
-    {
+    for line in ["groups: groups that accept mail from anyone (2)", "phishing checks: the checks are off"] {
         assert_eq!(printed.matches(line).count(), 1, "{printed}");
     }
 }

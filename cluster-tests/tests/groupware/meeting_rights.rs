@@ -235,7 +235,15 @@ fn older_account_gains_no_meeting_with_address() {
     }
     server.cli(&["account", "rename", &address("max"), &address("ann")]);
     server.cli(&["alias", "add", &address("boss"), &address("cat")]);
-    server.cli(&["alias", "add", &address("desk"), &address("cat"), &address("ann")]);
+    server.cli(&[
+        "alias",
+        "add",
+        &address("desk"),
+        &address("cat"),
+        &address("ann"),
+        "--send-as",
+        &address("cat"),
+    ]);
     for (uid, login, from) in
         [("ann", "ann", "ann"), ("boss", "cat", "boss"), ("boss", "cat", "cat"), ("desk", "cat", "desk")]
     {

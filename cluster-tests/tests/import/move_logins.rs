@@ -609,7 +609,8 @@ fn bounce_of_deleted_writer_stays_with_shared_alias() {
     old.cli(&["account", "delete", &address("ann"), "--yes"]);
     old.stop();
     let ids = [("sales", "sales+shop"), ("help", "help")].map(|(alias, from)| {
-        new.cli(&["alias", "add", &address(alias), &format!("{bob},{cai}")]);
+        let both = format!("{bob},{cai}");
+        new.cli(&["alias", "add", &address(alias), &both, "--send-as", &both]);
         send_as_and_hold(&new, from, "")
     });
     new.cli(&["account", "delete", &cai, "--yes"]);

@@ -196,3 +196,21 @@ fn returned_mail_waits_and_arrives_once() {
     waiting_with(&new, "4.4.6");
     mail::wait_for_empty_queue(&old);
 }
+
+#[test]
+fn new_account_leaves_relayed_mail_there() {
+    let server = TestServer::start(&["ann"]);
+    let target = format!("127.0.0.1:{}", free_port());
+    let mut relay = server.command(&["domain", "set", DOMAIN, "--relay-to", &target, "--recipients", "-"]);
+    run_with(&mut relay, ["bob", "cai"].map(address).join("\n").as_bytes()).succeeded();
+    let starts_there = |name: &str| {
+        server.add_account(name);
+        ApiCaller::token(&server).get(&format!("/accounts/{}", address(name)))["on_old_server"] == true
+    };
+    assert!(starts_there("bob"));
+    assert!(!starts_there("dan"), "the old server does not have this address");
+    server.cli(&["domain", "set", DOMAIN, "--new-accounts-here"]);
+    assert!(!starts_there("cai"));
+    server.cli(&["domain", "set", DOMAIN, "--new-accounts-on-old-server"]);
+    assert!(starts_there("eli"));
+}

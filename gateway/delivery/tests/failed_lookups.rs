@@ -67,7 +67,7 @@ async fn bounces_with_relay_domain(to: &str, good_reads: i64) -> u64 {
     let relay = Some(DomainRelay { host: "127.0.2.4".into(), port, any_recipient: true });
     let domain = NewDomain { relay, ..NewDomain::named("relay.test".parse().expect("a name")) };
     directory.create_domain(domain).await.expect("made");
-    let alias = Alias { address: address("out@us.test"), targets: vec![address("eve@relay.test")] };
+    let alias = Alias::new(address("out@us.test"), vec![address("eve@relay.test")]);
     directory.create_alias(&alias).await.expect("made");
     faulty.deliver(to, good_reads).await;
     taking.abort();

@@ -110,7 +110,7 @@ async fn report_to_list_owners_hides_forwarding_targets() {
     let list = address("dev@us.test");
     let new = NewGroup { address: list.clone(), is_list: true, owners: vec![address("ann@us.test")] };
     queue.directory.create_group(new).await.expect("made");
-    let alias = Alias { address: address("carl@us.test"), targets: vec![address("home@private.test")] };
+    let alias = Alias::new(address("carl@us.test"), vec![address("home@private.test")]);
     queue.directory.create_alias(&alias).await.expect("made");
     let members = [alias.address, address("dora@null.test")];
     queue.directory.add_group_members(&list, &members).await.expect("added");

@@ -277,10 +277,7 @@ async fn people(directory: &Directory, mail: &MailStore, authenticator: &Authent
         let made = directory.create_account(new, |id, domain| mail.init_account(id, domain)).await;
         made.expect("an account");
     }
-    let alias = |from, to: &[&str]| Alias {
-        address: address(from),
-        targets: to.iter().map(|to| address(to)).collect(),
-    };
+    let alias = |from, to: &[&str]| Alias::new(address(from), to.iter().map(|to| address(to)).collect());
     let all = ["ann@a.example", "bob@a.example", "eve@b.example"];
     directory.create_alias(&alias("all@a.example", &all)).await.expect("an alias");
     directory.create_alias(&alias("out@a.example", &["far@away.example"])).await.expect("an alias");

@@ -19,17 +19,29 @@ pub struct AliasView {
     #[schemars(with = "Vec<AddressText>", length(min = 1))]
     #[arg(required = true, value_delimiter = ',')]
     pub targets: Vec<TypedAddress>,
+    /// Those of several targets that may send as the alias; absent if there is none. A sole target always may.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(with = "Vec<AddressText>")]
+    #[arg(long, value_name = "ADDRESS", value_delimiter = ',')]
+    pub send_as: Vec<TypedAddress>,
 }
 
 impl From<Alias> for AliasView {
     fn from(alias: Alias) -> Self {
-        Self { address: alias.address.into(), targets: alias.targets.into_iter().map(Into::into).collect() }
+        let named = if alias.targets.len() > 1 { alias.senders() } else { &[] };
+        let send_as = named.iter().cloned().map(Into::into).collect();
+        Self {
+            address: alias.address.into(),
+            targets: alias.targets.into_iter().map(Into::into).collect(),
+            send_as,
+        }
     }
 }
 
 impl From<AliasView> for Alias {
     fn from(view: AliasView) -> Self {
-        Self { address: view.address.into_inner(), targets: into_addresses(view.targets) }
+        let send_as = Some(into_addresses(view.send_as));
+        Self { address: view.address.into_inner(), targets: into_addresses(view.targets), send_as }
     }
 }
 
@@ -42,6 +54,10 @@ pub struct AliasDetails {
     /// Addresses that receive its mail.
     #[schemars(with = "Vec<AddressText>")]
     pub targets: Vec<TypedAddress>,
+    /// Those of several targets that may send as the alias; absent if there is none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(with = "Vec<AddressText>")]
+    pub send_as: Vec<TypedAddress>,
     /// Whether this is a personal alias, that is, one that the target account has created for itself; absent
     /// if false.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -70,9 +86,9 @@ pub struct AliasQuery {
 
 impl From<(Alias, Option<PersonalAlias>)> for AliasDetails {
     fn from((alias, personal): (Alias, Option<PersonalAlias>)) -> Self {
-        let AliasView { address, targets } = alias.into();
+        let AliasView { address, targets, send_as } = alias.into();
         let expires = personal.as_ref().and_then(|own| own.expires);
-        Self { address, targets, personal: personal.is_some(), expires, unknown_targets: Vec::new() }
+        Self { address, targets, send_as, personal: personal.is_some(), expires, unknown_targets: Vec::new() }
     }
 }
 

@@ -26,7 +26,7 @@ impl Groupware {
         let mut addresses = self.directory.addresses_of(account, CALENDAR_ADDRESSES).await?;
         let identities = self.store.mail().identities(account.id).await?;
         for address in identities.into_iter().filter_map(|(_, identity)| identity.email?.parse().ok()) {
-            if !addresses.contains(&address) && self.directory.may_send_as(account.id, &address).await? {
+            if !addresses.contains(&address) && self.directory.is_address_of(account.id, &address).await? {
                 addresses.push(address);
             }
         }
@@ -99,7 +99,7 @@ impl Groupware {
             let Some(alias) = self.directory.alias(&address).await? else { break };
             let [target] = &alias.targets[..] else { break };
             let personal = self.directory.as_personal(domain.id, std::slice::from_ref(&alias)).await?;
-            if personal.iter().any(Option::is_some) && !self.directory.may_send_as(user, &address).await? {
+            if personal.iter().any(Option::is_some) && !self.directory.is_address_of(user, &address).await? {
                 break;
             }
             address = target.clone();

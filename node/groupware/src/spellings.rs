@@ -28,7 +28,7 @@ impl Groupware {
         let Ok(address) = address.parse::<Address>() else { return Ok(false) };
         let name = address.local_part();
         let is_similar = name.contains('+') || name.eq_ignore_ascii_case(account.address.local_part());
-        Ok(is_similar && self.directory.may_send_as(account.id, &address).await?)
+        Ok(is_similar && self.directory.is_address_of(account.id, &address).await?)
     }
 
     /// Fits an account's addresses to a meeting, and returns whether it has added a spelling. An attendee answers as it

@@ -76,11 +76,7 @@ async fn alias_stands_for_its_accounts() {
         ("away", vec![outside]),
         ("all", ["ann", "robert", "away"].map(address).to_vec()),
     ] {
-        node.context
-            .directory
-            .create_alias(&Alias { address: address(name), targets })
-            .await
-            .expect("created");
+        node.context.directory.create_alias(&Alias::new(address(name), targets)).await.expect("created");
     }
     for name in ["robert", "all"] {
         expect(&mut ann, &format!("SETACL INBOX {name} lr"), "t OK").await;

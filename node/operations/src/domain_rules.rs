@@ -101,6 +101,9 @@ impl DomainRules<'_> {
         }
         let apply = |domain: &mut Domain| -> Result<()> {
             change.apply(domain)?;
+            if change.new_accounts_on_old_server == Some(false) && change.new_accounts_here.is_none() {
+                domain.new_accounts_here = true;
+            }
             if domain.relay.is_none() && change.new_accounts_on_old_server == Some(true) {
                 return Err(Error::Invalid("the domain has no old server: set relay_to first".into()));
             }

@@ -29,6 +29,9 @@ pub struct DirectoryState {
     pub accounts: BTreeMap<TypedAddress, AccountState>,
     /// The targets of each alias.
     pub aliases: BTreeMap<TypedAddress, BTreeSet<TypedAddress>>,
+    /// The targets that may send as an alias.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub alias_senders: BTreeMap<TypedAddress, BTreeSet<TypedAddress>>,
     pub groups: BTreeMap<TypedAddress, GroupState>,
     /// Only in an export: the `on_old_server` of each account at that time. A value that still equals it has not been
     /// edited, and does not switch an existing account.

@@ -20,6 +20,8 @@ pub enum Kind {
     DomainAlias,
     Account,
     Alias,
+    /// The targets that may send as an alias.
+    AliasSenders,
     Group,
 }
 
@@ -33,6 +35,7 @@ impl Kind {
             Self::DomainAlias => "domain alias",
             Self::Account => "account",
             Self::Alias => "alias",
+            Self::AliasSenders => "alias senders",
             Self::Group => "group",
         }
     }
@@ -171,7 +174,9 @@ fn compare_addresses(
     compare(Kind::Account, &account, &current.accounts, &wanted.accounts, steps)?;
     let group = fields(&GroupState::default())?;
     compare(Kind::Group, &group, &current.groups, &wanted.groups, steps)?;
-    compare(Kind::Alias, &Map::new(), &targets(&current.aliases), &targets(&wanted.aliases), steps)
+    compare(Kind::Alias, &Map::new(), &targets(&current.aliases), &targets(&wanted.aliases), steps)?;
+    let [now, later] = [current, wanted].map(|state| targets(&state.alias_senders));
+    compare(Kind::AliasSenders, &Map::new(), &now, &later, steps)
 }
 
 /// Fails if the files list a renamed account under its old address. Applying the files would create an empty
@@ -203,7 +208,7 @@ pub fn fields(state: &impl Serialize) -> anyhow::Result<Map<String, Value>> {
 /// Returns the domains that a state mentions.
 pub fn domains(state: &DirectoryState) -> BTreeSet<DomainName> {
     let addresses = state.accounts.keys().chain(state.aliases.keys()).chain(state.groups.keys());
-    let of_addresses = addresses.map(|address| address.domain());
+    let of_addresses = addresses.chain(state.alias_senders.keys()).map(|address| address.domain());
     let names = state.domains.keys().chain(state.domain_aliases.keys()).chain(state.domain_aliases.values());
     names.chain(of_addresses).cloned().collect()
 }
@@ -232,7 +237,7 @@ pub(crate) fn is_kept_if_absent(field: &str) -> bool {
         // The server gives them their initial values, and a stored object may have had other ones.
         "phishing_checks" | "quarantine_digest" | "hold_executables" | "senders" | "role.mail_access" => true,
         // A move changes them while the files stay the same.
-        "on_old_server" | "new_accounts_on_old_server" => true,
+        "on_old_server" | "new_accounts_on_old_server" | "new_accounts_here" => true,
         _ => false,
     }
 }

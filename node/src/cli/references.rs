@@ -27,7 +27,9 @@ impl ApiCommands {
         for reference in references {
             self.output.warn(match reference.is_in_group() {
                 true => format!("{address} is no longer {}.", reference.phrase()),
-                false => format!("Warning: {address} is still {}.", reference.phrase()),
+                false => {
+                    format!("Warning: {address} was {}. Name another address there.", reference.phrase())
+                }
             })?;
         }
         Ok(())

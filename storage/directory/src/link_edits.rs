@@ -22,7 +22,7 @@ use crate::groups::group;
 use crate::groups::group_references::Spellings;
 use crate::lifecycle::alias_removal::remove_alias;
 use crate::lifecycle::rename::readdress;
-use crate::model::AddressGroup;
+use crate::model::{AddressGroup, Alias};
 use crate::records::{CacheKey, GroupRecord, Link, PendingRename};
 use crate::store::DIRECTORY_PAGE;
 use crate::tables::{
@@ -88,6 +88,9 @@ impl Directory {
     pub async fn edit_links(&self, edits: &[LinkEdit]) -> Result<()> {
         let mut new = Vec::new();
         for edit in edits {
+            for (alias, _) in &edit.freed {
+                self.bypass_former_address(alias).await?;
+            }
             if let (Linked::Account(_), Some(address)) = (edit.link.object, &edit.address)
                 && !edit.freed.contains(&(address.clone(), edit.link.object))
                 && let Some(domain) = self.domain(address.domain()).await?
@@ -110,6 +113,7 @@ impl Directory {
 
     /// Deletes an alias if it leads only to `owner`. Other aliases that lead there through it keep doing so.
     pub async fn free_alias(&self, alias: &Address, owner: Linked) -> Result<()> {
+        self.bypass_former_address(alias).await?;
         self.change(async |tx| {
             let touched = remove_alias(tx, alias, owner).await?;
             change_log::append(tx, touched).await
@@ -144,6 +148,9 @@ impl Directory {
         for (_, value) in pairs {
             let rename = PendingRename::decode(value)?;
             if let Some(account) = self.account(rename.account).await? {
+                if rename.old == interim_address(account.id, &rename.old) {
+                    self.bypass_interim_address(&account, &rename.old).await?;
+                }
                 old.push(Spellings::new(self, rename.old_domain, &rename.old));
                 new.push(account.address.clone());
             }
@@ -193,7 +200,7 @@ async fn apply(tx: &mut Transaction, edit: &LinkEdit) -> Result<Vec<CacheKey>> {
 
 async fn add_alias(tx: &mut Transaction, alias: &Address, target: &Address) -> Result<Vec<CacheKey>> {
     let domain = domain_in(tx, alias.domain()).await?;
-    let record = AddressRecord::Alias(alias.clone(), vec![target.clone()]);
+    let record = AddressRecord::from(&Alias::new(alias.clone(), vec![target.clone()]));
     let mut touched = vec![claim_address(tx, domain, alias, &record).await?];
     disown(tx, domain, alias).await?;
     touched.extend(retarget(tx, domain, alias, &[], std::slice::from_ref(target)).await?);

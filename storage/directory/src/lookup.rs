@@ -8,13 +8,18 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use sterna_storage_kv::record::Record;
 use sterna_storage_types::{AccountId, Address, DomainId, DomainName, Error, Result, boxed};
 
-use super::model::{Account, Domain, MaybeStale, Settings};
-use super::records::{AccountRecord, AddressRecord, NameRecord, SettingsRecord};
+use super::model::{Account, AdminRole, Domain, MaybeStale, Settings};
+use super::records::{AccountRecord, AddressRecord, AdminRoleRecord, NameRecord, SettingsRecord};
 use super::store::Directory;
 use crate::caching::cache::CachedValue;
 use crate::caching::source::{ReadSource, RemoteSource};
 use crate::records::CacheKey;
-use crate::tables::{ACCOUNTS, ADDRESSES, DOMAIN_ACCOUNTS, DOMAIN_NAMES, DOMAINS, SETTINGS, folded};
+use crate::tables::{
+    ACCOUNTS, ADDRESSES, ADMIN_ROLES, DOMAIN_ACCOUNTS, DOMAIN_NAMES, DOMAINS, SETTINGS, folded,
+};
+
+/// Roles that are read from the local replica.
+const REPLICA_ROLES: usize = 10_000;
 
 type AccountWithDomain = (Arc<Account>, Arc<Domain>);
 
@@ -295,6 +300,36 @@ impl Lookup<'_> {
             CachedValue::Address(record) => Ok(Some(record)),
             _ => Ok(None),
         }
+    }
+
+    /// Returns the addresses of the active administrators of a domain, or else of the server.
+    pub(super) async fn administrators_of(&self, domain: DomainId) -> Result<Vec<Address>> {
+        let read = async |source: ReadSource| {
+            let mut roles = Vec::new();
+            for value in source.values(ADMIN_ROLES.all(), REPLICA_ROLES).await? {
+                let record = AdminRoleRecord::decode(&value)?;
+                roles.push((AccountId(record.account), AdminRole::from(record)));
+            }
+            Ok(CachedValue::Roles(roles.into()))
+        };
+        let CachedValue::Roles(roles) = self.find(CacheKey::Roles, read).await? else {
+            return Ok(Vec::new());
+        };
+        let mut found = Vec::new();
+        for of_server in [false, true] {
+            for (id, role) in roles.iter() {
+                if (role.domains.contains(&domain) || (of_server && role.server))
+                    && let Some(account) = self.account(*id).await?.filter(|account| account.may_log_in())
+                    && let Some(account) = self.of_enabled_domain(account).await?
+                {
+                    found.push(account.address.clone());
+                }
+            }
+            if !found.is_empty() {
+                break;
+            }
+        }
+        Ok(found)
     }
 
     /// Returns the oldest account of the domain.

@@ -58,7 +58,7 @@ pub(crate) fn addresses_in(key: &[u8], value: &[u8]) -> Result<Vec<Address>> {
         [owners, named_senders].concat()
     } else if GROUP_MEMBERSHIPS.has(key) {
         vec![GroupMemberRecord::decode(value)?.address]
-    } else if let AddressRecord::Alias(_, targets) = AddressRecord::decode(value)? {
+    } else if let AddressRecord::Alias(_, targets, _) = AddressRecord::decode(value)? {
         targets
     } else {
         Vec::new()

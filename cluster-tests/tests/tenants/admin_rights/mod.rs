@@ -13,5 +13,6 @@ mod queue;
 mod references;
 mod searches;
 mod subdomains;
+mod targets;
 mod unattended;
 mod worst_cases;

@@ -105,9 +105,12 @@ fn commands_name_what_refers_to_account() {
     for part in ["no longer an owner of board@other.test", "a target of the alias sales@example.test"] {
         assert!(deleted.contains(part), "{part} in {deleted}");
     }
+    token.ok("POST", "/aliases", &json!({ "address": address("info"), "targets": [ANN] }));
     let created = server.cli(&["account", "add", ANN, "--no-password"]).stderr;
     assert!(
-        created.contains("a target of the alias sales@example.test") && !created.contains("board"),
+        created.contains("a target of the alias info@example.test")
+            && !created.contains("board")
+            && !created.contains("sales"),
         "{created}"
     );
 }

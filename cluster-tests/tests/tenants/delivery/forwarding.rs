@@ -6,7 +6,7 @@ use std::net::TcpListener;
 use serde_json::json;
 use sterna_cluster_tests::admin_api::ApiCaller;
 use sterna_cluster_tests::host::wait_for;
-use sterna_cluster_tests::programs::run;
+use sterna_cluster_tests::programs::{run, run_with};
 use sterna_cluster_tests::server::{DOMAIN, Options, TestServer, address};
 use sterna_cluster_tests::{binary, needs, require};
 
@@ -283,22 +283,21 @@ fn administrators_see_forwardings_of_users() {
     assert_eq!(json(server, &["resolve", &ann])["filter_forwards"], targets);
 
     set(&customers, "ann", &["--disable"]);
-    // This gives the record of an account that an earlier release has suspended.
     token.ok("POST", "/accounts/import", &json!([{ "address": old, "enabled": false }]));
     activate(&customers, "old", "main", &format!("{FORWARDS} keep;"));
-    set(&customers, "old", &["--name", "Old", "--disable"]);
-    assert_leaving(&customers, "old", 2);
-    wait_for("the forward in the trace's row", || {
-        server
-            .cli(&["trace", "--recipient", &old])
-            .stdout
-            .contains(&format!("also sent to {PRIVATE}"))
-            .then_some(())
-    });
+    let line = format!("{old} {old}, home@away.test\n");
+    run_with(&mut server.command(&["alias", "import", "-"]), line.as_bytes()).succeeded();
+    assert_eq!(leaving(&customers, "old"), 0, "an account that is created suspended");
     let listed = json(server, &["account", "forwardings"]);
-    assert_eq!([&listed[0]["stopped"], &listed[1]["stopped"]], [&targets, &json!([])]);
-    let findings = token.get(&format!("/domains/{DOMAIN}/checks")).to_string();
-    assert!(findings.contains(&format!("forward mail to other domains (1): {old}")), "{findings}");
+    let all = json!(["pager@away.test", PRIVATE, "home@away.test"]);
+    assert_eq!([&listed[0]["stopped"], &listed[1]["stopped"]], [&targets, &all]);
+
+    set(&customers, "old", &["--enable"]);
+    assert_leaving(&customers, "old", 3);
+    wait_for("the forward in the trace's row", || {
+        let trace = server.cli(&["trace", "--recipient", &old]).stdout;
+        (trace.contains("also sent to") && trace.contains(PRIVATE)).then_some(())
+    });
 }
 
 #[test]

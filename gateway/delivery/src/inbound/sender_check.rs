@@ -1,5 +1,5 @@
 //! Checks the sender addresses in the envelope and in the header. An account may send from its own addresses
-//! and aliases. It may send from the addresses of a shared mailbox if it has the `p` right on that mailbox's
+//! and the aliases that allow it. It may send from the addresses of a shared mailbox if it has the `p` right on that mailbox's
 //! INBOX (RFC 4314 §2.1). It may also send from a group's address if the group permits this, and on behalf of a
 //! person that has granted it `p` for that purpose (RFC 5322 §3.6.2).
 
@@ -156,7 +156,7 @@ impl Sender<'_> {
                 named.push(account.id);
             } else if let Resolution::Deliver { accounts, .. } = self.directory.resolve(&address).await?
                 && let [account] = &accounts[..]
-                && self.directory.may_send_as(account.id, &address).await?
+                && self.directory.is_address_of(account.id, &address).await?
             {
                 named.push(account.id);
             }
@@ -254,7 +254,7 @@ pub async fn sending_addresses(
             .map(|address| SendingAddress { address, name: owner.name.clone(), renamed_owner })
             .collect()
     };
-    let mut found = named(directory.addresses_of(account, limit).await?, account);
+    let mut found = named(directory.sender_addresses_of(account, limit).await?, account);
     let mut has_persons = false;
     for owner in mail.accounts_shared_with(account.id).await? {
         let owner = directory.account(owner).await?;
@@ -263,7 +263,7 @@ pub async fn sending_addresses(
         let Some(team) = team.filter(|_| found.len() < limit) else { continue };
         match mail.rights(account.id, team.id, &MailboxName::inbox()).await {
             Ok(rights) if rights.contains(Rights::POST) => {
-                found.extend(named(directory.addresses_of(&team, limit - found.len()).await?, &team));
+                found.extend(named(directory.sender_addresses_of(&team, limit - found.len()).await?, &team));
             }
             Ok(_) | Err(Error::NotFound(_)) => {}
             Err(error) => return Err(error),

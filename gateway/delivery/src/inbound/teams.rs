@@ -135,7 +135,7 @@ pub(super) async fn colleagues(directory: &Directory, sender: &Account, author: 
     groups.retain(|group| own == Some((group.domain, group.id)));
     let mut found = members(directory, groups, SHARING_MEMBERS).await;
     for account in accounts.into_iter().take(SHARING_MEMBERS) {
-        if matches!(directory.may_send_as(account.id, author).await, Ok(true)) {
+        if matches!(directory.is_address_of(account.id, author).await, Ok(true)) {
             found.push(account);
         }
     }

@@ -177,7 +177,7 @@ impl Worker {
                 }
                 SenderKind::Account | SenderKind::SharedAlias => {
                     directory.is_reassigned(&address, id).await?
-                        && !directory.may_send_as(id, &address).await?
+                        && !directory.is_address_of(id, &address).await?
                 }
             };
             if has_other_user {

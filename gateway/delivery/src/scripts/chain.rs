@@ -273,7 +273,7 @@ impl Lookups<'_> {
         let addresses = query.values.iter().flat_map(|value| address::parse(value.as_bytes()));
         for address in addresses.filter_map(|one| one.to_address()).take(SIEVE_LIST_VALUES) {
             let is_listed = match query.list {
-                AddressList::Own => self.directory.may_send_as(self.account.id, &address).await?,
+                AddressList::Own => self.directory.is_address_of(self.account.id, &address).await?,
                 AddressList::Colleagues => {
                     let domain = self.directory.domain(address.domain()).await?;
                     domain.is_some_and(|domain| domain.id == self.account.domain)

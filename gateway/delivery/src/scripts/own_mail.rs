@@ -96,7 +96,7 @@ impl MailFilter {
             return Ok(());
         }
         if let Some(address) = sender.address()
-            && self.directory.may_send_as(account.id, &address).await?
+            && self.directory.is_address_of(account.id, &address).await?
         {
             return Ok(());
         }
@@ -145,7 +145,7 @@ impl MailFilter {
             return Ok(true);
         }
         for address in &original.addressed_to {
-            if self.directory.may_send_as(received.account.id, address).await? {
+            if self.directory.is_address_of(received.account.id, address).await? {
                 return Ok(true);
             }
         }

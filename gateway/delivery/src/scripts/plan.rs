@@ -440,7 +440,7 @@ impl Plan<'_> {
                 .directory_address()
                 .is_some_and(|own| received::was_delivered_to(section, &own));
         match target.address() {
-            Some(address) if !is_loop => self.directory.may_send_as(self.account.id, &address).await,
+            Some(address) if !is_loop => self.directory.is_address_of(self.account.id, &address).await,
             _ => Ok(is_loop),
         }
     }

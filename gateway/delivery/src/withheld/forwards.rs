@@ -99,7 +99,7 @@ impl<'a> Forwards<'a> {
         let mut outside = Vec::new();
         let Some(address) = own.directory_address() else { return Ok(outside) };
         let Some(alias) = self.directory.alias(&address).await? else { return Ok(outside) };
-        if self.directory.may_send_as(account, &address).await? {
+        if self.directory.is_address_of(account, &address).await? {
             for target in alias.targets {
                 if self.directory.receiving_domain(target.domain()).await?.is_none() {
                     outside.push(target);

@@ -107,6 +107,7 @@ pub(crate) async fn apply_stage(state: &ImportState, id: AccountId, stage: Stage
 pub(crate) async fn set_default(state: &ImportState, domain: &Domain, on_old_server: bool) -> Result<()> {
     let apply = |domain: &mut Domain| {
         domain.new_accounts_on_old_server = on_old_server;
+        domain.new_accounts_here = !on_old_server;
         Ok(())
     };
     state.directory.update_domain(&domain.name, apply).await.map(drop)

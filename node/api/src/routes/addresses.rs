@@ -48,6 +48,12 @@ macro_rules! address_routes {
                     = PUT "/aliases/{address}"
                     => people::alias::update, Address, Always;
 
+                /// Names the targets that may send as an alias.
+                /// Errors: 400 for an address that is not among its targets.
+                set_alias_senders(address: &Address) body(Vec<TypedAddress> as [TypedAddress]) -> Changed<AliasView>
+                    = PUT "/aliases/{address}/send-as"
+                    => people::alias::set_senders, Address, Always;
+
                 /// Deletes an alias.
                 /// Errors: 400 for an account.
                 delete_alias(address: &Address) -> Changed<Empty> = DELETE "/aliases/{address}"

@@ -37,7 +37,7 @@ export function oldServerFields(address, { isAccount, mayChoose } = {}) {
   let isChosen = false;
   const show = () => {
     offer.hidden = !isAccount || !relay;
-    if (!isChosen) stays.checked = Boolean(relay?.domain.new_accounts_on_old_server);
+    if (!isChosen) stays.checked = Boolean(relay?.domain.new_accounts_on_old_server || (relay?.isRelayed && !relay.domain.new_accounts_here));
     const text = isAccount
       ? t('The old server gets the mail of this address today. It will arrive here instead, where the user may not see it.')
       : t('The old server gets the mail of this address today. This server will distribute it instead, so name all recipients, also those that have not moved.');

@@ -323,11 +323,7 @@ async fn groups_and_aliases_reach_each_account_once() {
     let Fixture { ann, bob, .. } = office.fixture;
     let cat = office.account("cat@a.example").await;
     office.group("team", &["ann", "bob", "cat", "zoe@outside.example"]).await;
-    office
-        .directory
-        .create_alias(&Alias { address: address("boss"), targets: vec![address("bob")] })
-        .await
-        .unwrap();
+    office.directory.create_alias(&Alias::new(address("boss"), vec![address("bob")])).await.unwrap();
     office.store(ann, "m", &meeting("m", "ann", &["boss", "team"], "")).await;
     assert_eq!(office.mail(), "REQUEST boss team");
     assert_eq!(office.items(bob, CollectionKind::Inbox).await.len(), 1);
@@ -378,7 +374,7 @@ async fn cancellation_reaches_those_that_an_address_has_lost() {
     let cat = office.account("cat@a.example").await;
     office.group("team", &["bob", "cat"]).await;
     office.group("crew", &["bob"]).await;
-    let alias = Alias { address: address("boss"), targets: vec![address("bob")] };
+    let alias = Alias::new(address("boss"), vec![address("bob")]);
     office.directory.create_alias(&alias).await.unwrap();
     for name in ["team", "crew", "boss"] {
         office.store(ann, name, &meeting(name, "ann", &[name], "")).await;

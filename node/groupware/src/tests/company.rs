@@ -96,7 +96,7 @@ async fn unlisted_principals_need_their_whole_address() -> Result<()> {
     let it = Fixture::new().await;
     let [address, target] =
         ["robert@a.example", "bob@a.example"].map(|text| text.parse().expect("an address"));
-    let alias = Alias { address, targets: vec![target] };
+    let alias = Alias::new(address, vec![target]);
     it.directory.create_alias(&alias).await?;
     let bob = EntryKind::Person(it.bob);
     assert!(it.groupware.principals(it.ann).await?.entries().any(|entry| entry.kind == bob));

@@ -185,7 +185,7 @@ fn check(alias: &str, targets: &[&str], domain: Option<&DomainName>) -> Result<A
     if targets.is_empty() {
         return Err(format!("{alias} has no targets"));
     }
-    Ok(AliasView { address, targets })
+    Ok(AliasView { address, targets, send_as: Vec::new() })
 }
 
 #[cfg(test)]

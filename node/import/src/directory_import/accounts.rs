@@ -107,7 +107,7 @@ impl AccountImport {
         for (number, account, addresses) in std::mem::take(&mut self.further) {
             let made = self.aliases_made.get_or_insert(0);
             for address in addresses {
-                let alias = AliasView { address, targets: vec![account.clone()] };
+                let alias = AliasView { address, targets: vec![account.clone()], send_as: Vec::new() };
                 let key = alias.address.lookup_key();
                 match import_further_address(target, &alias, self.taken.contains(&key)).await {
                     Ok(true) => {

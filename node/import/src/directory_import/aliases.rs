@@ -68,7 +68,9 @@ async fn import(target: &mut dyn Target, line: u64, mut alias: AliasView) -> any
         return Ok(false);
     }
     let forward = Some(alias.targets.clone());
-    let change = AccountChange { forward, keep_copy: Some(keep_copy), ..AccountChange::default() };
+    // Otherwise the list would count as an administrator's choice for a suspended account, and apply.
+    let enabled = (!account.enabled).then_some(false);
+    let change = AccountChange { forward, enabled, keep_copy: Some(keep_copy), ..AccountChange::default() };
     target.change_account(address, change).await?;
     Ok(true)
 }

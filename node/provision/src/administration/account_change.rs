@@ -64,7 +64,13 @@ impl Administration {
                 account.password_origin = PasswordOrigin::Unknown;
             }
             account.room &= change.shared != Some(false);
-            Ok(change.apply(account)?)
+            let forward = account.forward.clone();
+            change.apply(account)?;
+            // A list that comes with the suspension, as from a file or an import, is the former user's.
+            if account.forward != forward {
+                account.is_forward_chosen = !account.enabled && change.enabled.is_none();
+            }
+            Ok(())
         };
         let directory = self.directory.only_if(precondition);
         if change.dry_run == Some(true) {

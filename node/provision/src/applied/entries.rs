@@ -83,6 +83,7 @@ impl Run<'_> {
             domain_aliases: records.table(Kind::DomainAlias, &files.domain_aliases, &found.domain_aliases)?,
             accounts,
             aliases: records.table(Kind::Alias, &files.aliases, &found.aliases)?,
+            alias_senders: records.table(Kind::AliasSenders, &files.alias_senders, &found.alias_senders)?,
             groups: records.table(Kind::Group, &files.groups, &found.groups)?,
             ..DirectoryState::default()
         };
@@ -141,7 +142,7 @@ impl Records<'_> {
             Kind::Domain => json!(DomainState::default()),
             Kind::Account => json!(AccountState::default()),
             Kind::Group => json!(GroupState::default()),
-            Kind::Config | Kind::DomainAlias | Kind::Alias => Value::Null,
+            Kind::Config | Kind::DomainAlias | Kind::Alias | Kind::AliasSenders => Value::Null,
         };
         let path = if default.is_null() { "targets" } else { "" };
         let mut target = BTreeMap::new();
@@ -186,6 +187,8 @@ impl Records<'_> {
             Kind::Domain => Mode::Fill(|name| is_harmless(Domain::SETTINGS, name)),
             // Only a shared mailbox can be a room.
             Kind::Account => Mode::Fill(|name| name != "room" && is_harmless(Account::SETTINGS, name)),
+            // No earlier release has applied such an entry.
+            Kind::AliasSenders => Mode::All,
             Kind::Config | Kind::DomainAlias | Kind::Alias | Kind::Group => Mode::None,
         };
         let file_suffix = statement.file_suffix.as_str();

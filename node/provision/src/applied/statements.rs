@@ -19,6 +19,7 @@ pub struct StatedFile {
     domain_aliases: BTreeMap<DomainName, Value>,
     accounts: BTreeMap<TypedAddress, Value>,
     aliases: BTreeMap<TypedAddress, Value>,
+    alias_senders: BTreeMap<TypedAddress, Value>,
     groups: BTreeMap<TypedAddress, Value>,
 }
 
@@ -45,9 +46,12 @@ impl Statements {
         for (kind, table) in [(Kind::Domain, file.domains), (Kind::DomainAlias, file.domain_aliases)] {
             table.into_iter().for_each(|(name, fields)| add(kind, name.to_string(), fields));
         }
-        for (kind, table) in
-            [(Kind::Account, file.accounts), (Kind::Alias, file.aliases), (Kind::Group, file.groups)]
-        {
+        for (kind, table) in [
+            (Kind::Account, file.accounts),
+            (Kind::Alias, file.aliases),
+            (Kind::AliasSenders, file.alias_senders),
+            (Kind::Group, file.groups),
+        ] {
             table.into_iter().for_each(|(address, fields)| add(kind, address.to_string(), fields));
         }
     }

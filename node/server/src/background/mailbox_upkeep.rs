@@ -511,7 +511,7 @@ mod tests {
         directory.create_domain(NewDomain::named(third.clone())).await.expect("made");
         let link = |number: u32| format!("link{number}@c.example").parse().expect("an address");
         for number in 0..20 {
-            let alias = Alias { address: link(number), targets: vec![link(number + 1)] };
+            let alias = Alias::new(link(number), vec![link(number + 1)]);
             directory.create_alias(&alias).await.expect("made");
         }
         let deep = |domain: &mut Domain| {

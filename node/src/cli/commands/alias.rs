@@ -27,13 +27,19 @@ pub enum AliasCommand {
         /// Address of the alias
         address: Address,
     },
-    /// Replace the targets of an alias
+    /// Replace the targets of an alias, or name those that may send as it
     Set {
         /// Address of the alias
         address: Address,
         /// Addresses that receive its mail
-        #[arg(required = true, value_delimiter = ',')]
+        #[arg(required_unless_present_any = ["send_as", "no_send_as"], value_delimiter = ',')]
         targets: Vec<TypedAddress>,
+        /// Those of several targets that may send as the alias. A sole target always may
+        #[arg(long, value_name = "ADDRESS", value_delimiter = ',')]
+        send_as: Vec<TypedAddress>,
+        /// Let none of several targets send as the alias
+        #[arg(long, conflicts_with = "send_as")]
+        no_send_as: bool,
     },
     /// Delete an alias
     Delete {
@@ -62,12 +68,15 @@ impl ApiCommands {
             AliasCommand::Import(given) => must_finish(self.import_aliases(&given).await),
             AliasCommand::List { domain } => self.list(domain, requests::aliases, ALIAS_COLUMNS).await,
             AliasCommand::Show { address } => self.show(&requests::alias(&address)).await,
-            AliasCommand::Set { address, targets } => {
-                self.change(
-                    &requests::set_alias(&address, &targets),
-                    &format!("Alias {address} is changed."),
-                )
-                .await?;
+            AliasCommand::Set { address, targets, send_as, no_send_as } => {
+                let mut request = requests::set_alias(&address, &targets);
+                if no_send_as || !send_as.is_empty() {
+                    if !targets.is_empty() {
+                        self.client.send(&request).await?;
+                    }
+                    request = requests::set_alias_senders(&address, &send_as);
+                }
+                self.change(&request, &format!("Alias {address} is changed.")).await?;
                 self.warn_of_missing(&targets).await
             }
             AliasCommand::Delete { address } => {

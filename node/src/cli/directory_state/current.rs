@@ -37,7 +37,8 @@ pub(super) async fn current(
         }
         for alias in client.list(&requests::aliases(&name)).await? {
             // Personal aliases are left out, because their owners manage them.
-            if let AliasDetails { address, targets, personal: false, .. } = alias {
+            if let AliasDetails { address, targets, send_as, personal: false, .. } = alias {
+                state.alias_senders.insert(address.clone(), send_as.into_iter().collect());
                 state.aliases.insert(address, targets.into_iter().collect());
             }
         }

@@ -56,6 +56,7 @@ pub(super) fn read(files: &[PathBuf]) -> anyhow::Result<(DirectoryState, Stateme
         merge(&mut all.domain_aliases, part.domain_aliases, file)?;
         merge(&mut all.accounts, part.accounts, file)?;
         merge(&mut all.aliases, part.aliases, file)?;
+        merge(&mut all.alias_senders, part.alias_senders, file)?;
         merge(&mut all.groups, part.groups, file)?;
         all.exported_on_old_server.extend(part.exported_on_old_server);
         all.exported_from.extend(part.exported_from);

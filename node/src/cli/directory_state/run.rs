@@ -63,8 +63,10 @@ impl ApiCommands {
             let default = state.domains.get(address.domain()).and_then(|domain| domain.default_quota_octets);
             account.quota_octets = account.quota_octets.or(default.map(|_| FileQuota(0)));
         }
+        state.alias_senders.retain(|_, senders| !senders.is_empty());
         for domain in state.domains.values_mut() {
             domain.new_accounts_on_old_server = domain.new_accounts_on_old_server.filter(|is_set| *is_set);
+            domain.new_accounts_here = domain.new_accounts_here.filter(|is_set| *is_set);
         }
         for domain in state.domains.keys() {
             for script in self.client.send(&requests::domain_scripts(domain)).await? {
@@ -322,6 +324,10 @@ fn step_requests(step: &Step) -> Vec<StepRequest> {
             let alias = json!({ "address": step.name, "targets": new("targets") });
             return vec![(routes::create_alias(), alias)];
         }
+        Kind::AliasSenders => {
+            let senders = new("targets").cloned().unwrap_or_else(|| json!([]));
+            return vec![(routes::set_alias_senders(), senders)];
+        }
         Kind::DomainAlias => {
             let alias = json!({ "name": step.name, "target": new("targets") });
             let delete = deletion(step.kind).filter(|_| !is_new);
@@ -363,7 +369,7 @@ fn step_requests(step: &Step) -> Vec<StepRequest> {
 /// Returns the request that deletes an object. The settings cannot be deleted.
 fn deletion(kind: Kind) -> Option<StepRequest> {
     let route = match kind {
-        Kind::Config | Kind::Settings => return None,
+        Kind::Config | Kind::Settings | Kind::AliasSenders => return None,
         Kind::Domain => routes::delete_domain(),
         Kind::DomainAlias => routes::delete_domain_alias(),
         Kind::Account => routes::delete_account(),

@@ -6,8 +6,9 @@ use sterna_storage_types::{AccountId, DomainId, Error, Result, boxed};
 
 use super::recovery;
 use crate::accounts::account::check_exists;
+use crate::change_log;
 use crate::model::{AdminRole, LimitedGrant, RoleParts};
-use crate::records::{AdminRoleRecord, ApiToken, StoredRole, decode_parts};
+use crate::records::{AdminRoleRecord, ApiToken, CacheKey, StoredRole, decode_parts};
 use crate::revision::Revised as _;
 use crate::store::{Directory, encode_bounded};
 use crate::tables::{ADMIN_ROLES, API_TOKEN_HASHES, CHANGED_ACCOUNTS, PASSWORD_LINKS};
@@ -76,9 +77,16 @@ impl Directory {
                 PASSWORD_LINKS.at(account).clear(tx);
                 recovery::end_link(tx, account).await?;
             }
-            write_parts(tx, account, &parts)
+            write_parts(tx, account, &parts)?;
+            // The mail of role addresses follows the role.
+            if former.combined() != parts.combined() {
+                change_log::append(tx, vec![CacheKey::Account(account)]).await?;
+            }
+            Ok(())
         });
-        write.await
+        write.await?;
+        self.shared.cache.forget(&[CacheKey::Roles]);
+        Ok(())
     }
 }
 

@@ -250,11 +250,6 @@ impl Directory {
         update(&mut account)?;
         let ends_sessions = revocation::ends_sessions(&before, &account);
         let has_new_password = self.follow_password(&before, &mut account);
-        if before.enabled && !account.enabled {
-            account.is_forward_paused = true;
-            account.is_filter_paused = true;
-        }
-        account.is_forward_paused &= account.forward == before.forward;
         if account.enabled {
             account.set_left(false);
         }

@@ -17,10 +17,10 @@ pub enum Placement {
     Here,
     /// The old server. Fails if the domain has none.
     OldServer,
-    /// The old server, if the domain has [`Domain::new_accounts_on_old_server`].
+    /// The old server, if the domain has [`Domain::new_accounts_on_old_server`]. Also if the address is relayed now,
+    /// unless the domain has [`Domain::new_accounts_here`].
     ByDomain,
-    /// As `ByDomain`. An account without a password could not read its mail here, so it also stays on the old
-    /// server if its address is relayed now.
+    /// As `ByDomain`. An account without a password could not read its mail here, so it ignores `new_accounts_here`.
     Imported,
 }
 
@@ -48,12 +48,14 @@ impl Placement {
         account.on_old_server = match self {
             Self::Here => false,
             Self::OldServer => true,
-            Self::Imported if !domain.new_accounts_on_old_server && account.password_hash.is_none() => {
+            Self::ByDomain | Self::Imported if domain.new_accounts_on_old_server => true,
+            Self::ByDomain if domain.new_accounts_here => false,
+            Self::Imported if domain.new_accounts_here && account.password_hash.is_some() => false,
+            Self::ByDomain | Self::Imported => {
                 let record = address_of(domain.id, &account.address).get(tx).await?;
                 matches!(record, Some(AddressRecord::Relayed))
                     || domain.relay.as_ref().is_some_and(|relay| relay.any_recipient)
             }
-            Self::ByDomain | Self::Imported => domain.new_accounts_on_old_server,
         };
         Ok(())
     }

@@ -9,6 +9,7 @@ use super::personal_alias::disown;
 use crate::accounts::account::{check_targets, claim_address};
 use crate::change_log;
 use crate::domains::domain::domain_in;
+use crate::groups::group::contains;
 use crate::model::{Alias, Page};
 use crate::records::{AddressRecord, CacheKey};
 use crate::revision::Precondition;
@@ -31,25 +32,33 @@ impl Directory {
         .await
     }
 
-    /// Replaces the targets of an alias. A personal alias thereby becomes an ordinary alias.
-    pub async fn update_alias(&self, alias: &Alias) -> Result<()> {
-        check(alias)?;
+    /// Changes the targets or the senders of an alias. A personal alias thereby becomes an ordinary alias.
+    pub async fn update_alias(
+        &self,
+        address: &Address,
+        update: &(dyn Fn(&mut Alias) + Send + Sync),
+    ) -> Result<Alias> {
+        self.bypass_former_address(address).await?;
         self.change(async |tx| {
-            let (domain, targets) = existing(tx, &alias.address, &self.precondition).await?;
-            disown(tx, domain, &alias.address).await?;
-            let value = encode_bounded(&AddressRecord::from(alias))?;
-            tx.set(address_of(domain, &alias.address).key(), value);
-            let mut touched = vec![CacheKey::Address(domain, folded(alias.address.local_part()))];
-            touched.extend(retarget(tx, domain, &alias.address, &targets, &alias.targets).await?);
+            let (domain, before) = existing(tx, address, &self.precondition).await?;
+            let mut alias = before.clone();
+            update(&mut alias);
+            check(&alias)?;
+            disown(tx, domain, address).await?;
+            tx.set(address_of(domain, address).key(), encode_bounded(&AddressRecord::from(&alias))?);
+            let mut touched = vec![CacheKey::Address(domain, folded(address.local_part()))];
+            touched.extend(retarget(tx, domain, address, &before.targets, &alias.targets).await?);
             change_log::append(tx, touched).await
         })
-        .await
+        .await?;
+        self.alias(address).await?.ok_or_else(|| Error::NotFound(format!("alias {address}").into()))
     }
 
     /// Deletes an alias.
     pub async fn delete_alias(&self, address: &Address) -> Result<()> {
+        self.bypass_former_address(address).await?;
         self.change(async |tx| {
-            let (domain, targets) = existing(tx, address, &self.precondition).await?;
+            let (domain, Alias { targets, .. }) = existing(tx, address, &self.precondition).await?;
             disown(tx, domain, address).await?;
             address_of(domain, address).clear(tx);
             let mut touched = vec![CacheKey::Address(domain, folded(address.local_part()))];
@@ -67,12 +76,7 @@ impl Directory {
             Some(domain) => lookup.address_record(domain, folded(address.local_part())).await?,
             None => None,
         };
-        lookup.reject_stale_absence(match record.as_deref() {
-            Some(AddressRecord::Alias(address, targets)) => {
-                Some(Alias { address: address.clone(), targets: targets.clone() })
-            }
-            _ => None,
-        })
+        lookup.reject_stale_absence(record.and_then(|record| record.as_ref().clone().into_alias()))
     }
 
     /// Lists the aliases of a domain, sorted by local part, starting after the case-folded local part
@@ -86,28 +90,26 @@ impl Directory {
         let id = domain_in(&mut self.shared.database.begin(), domain).await?;
         let targets = |alias: &Alias| alias.targets.len();
         self.page_with_addresses(ADDRESSES.of(id).after(after), limit, targets, async |_, entry, value| {
-            let AddressRecord::Alias(address, targets) = AddressRecord::decode(value)? else {
-                return Ok(None);
-            };
-            Ok(Some((ADDRESSES.parse(entry)?.1, Alias { address, targets })))
+            let Some(alias) = AddressRecord::decode(value)?.into_alias() else { return Ok(None) };
+            Ok(Some((ADDRESSES.parse(entry)?.1, alias)))
         })
         .await
     }
 }
 
-/// Returns the domain and the targets of an existing alias that meets the precondition.
+/// Returns an existing alias that meets the precondition, with its domain.
 async fn existing(
     tx: &mut Transaction,
     address: &Address,
     precondition: &Precondition,
-) -> Result<(DomainId, Vec<Address>)> {
+) -> Result<(DomainId, Alias)> {
     let domain = domain_in(tx, address.domain()).await?;
     match tx.get(&address_of(domain, address).key()).await? {
         None => Err(Error::NotFound(format!("alias {address}").into())),
         Some(value) => match AddressRecord::decode(&value)? {
-            AddressRecord::Alias(address, targets) => {
-                let alias = Alias { address, targets };
-                precondition.check("the alias", &alias).map(|()| (domain, alias.targets))
+            AddressRecord::Alias(address, targets, send_as) => {
+                let alias = Alias { address, targets, send_as };
+                precondition.check("the alias", &alias).map(|()| (domain, alias))
             }
             AddressRecord::Account(_) => Err(Error::Invalid(format!("{address} is an account").into())),
             AddressRecord::Group(_) => Err(Error::Invalid(format!("{address} is a group").into())),
@@ -119,6 +121,11 @@ async fn existing(
 fn check(alias: &Alias) -> Result<()> {
     if alias.targets.is_empty() {
         return Err(Error::Invalid("an alias needs a target".into()));
+    }
+    if let Some(other) = alias.send_as.iter().flatten().find(|sender| !contains(&alias.targets, sender)) {
+        return Err(Error::Invalid(
+            format!("{other} is no target of the alias, so it cannot send as it").into(),
+        ));
     }
     check_targets(&alias.address, &alias.targets)
 }

@@ -48,13 +48,13 @@ fn index(tx: &mut Transaction, domain: DomainId, alias: &Address, targets: &[Add
 }
 
 fn index_record(tx: &mut Transaction, key: &[u8], value: &[u8]) -> Result<usize> {
-    let AddressRecord::Alias(alias, targets) = AddressRecord::decode(value)? else { return Ok(0) };
+    let AddressRecord::Alias(alias, targets, _) = AddressRecord::decode(value)? else { return Ok(0) };
     index(tx, ADDRESSES.parse(key)?.0, &alias, &targets);
     Ok(targets.len())
 }
 
 fn unindex_record(tx: &mut Transaction, key: &[u8], value: &[u8]) -> Result<usize> {
-    let AddressRecord::Alias(alias, targets) = AddressRecord::decode(value)? else { return Ok(0) };
+    let AddressRecord::Alias(alias, targets, _) = AddressRecord::decode(value)? else { return Ok(0) };
     let domain = ADDRESSES.parse(key)?.0;
     targets.iter().for_each(|target| alias_by_target(target, domain, &alias).clear(tx));
     Ok(targets.len())
@@ -159,10 +159,7 @@ mod tests {
         for alias in ["info@a.example", "sales@b.example"].map(address) {
             let domain =
                 directory.create_domain(NewDomain::named(alias.domain().clone())).await.expect("created");
-            directory
-                .create_alias(&Alias { address: alias.clone(), targets: vec![ann.clone()] })
-                .await
-                .expect("created");
+            directory.create_alias(&Alias::new(alias.clone(), vec![ann.clone()])).await.expect("created");
             aliases.push((alias_by_target(&ann, domain.id, &alias).key(), alias));
         }
         let account = directory

@@ -115,7 +115,7 @@ async fn occupant(tx: &mut Transaction, address: &Address) -> Result<Occupant> {
         None | Some(AddressRecord::Relayed) => Occupant::Free,
         Some(AddressRecord::Account(id)) => Occupant::Object(Linked::Account(AccountId(id))),
         Some(AddressRecord::Group(id)) => Occupant::Object(Linked::Group(domain, id)),
-        Some(AddressRecord::Alias(_, targets)) => {
+        Some(AddressRecord::Alias(_, targets, _)) => {
             let owner = only_recipient(tx, targets.clone()).await?;
             let is_former = match (owner, targets.first()) {
                 (Some(Linked::Account(id)), Some(target)) => {
@@ -150,7 +150,7 @@ pub(crate) async fn only_recipient(
         match address_record(tx, domain, target).await? {
             Some(AddressRecord::Account(id)) => return Ok(Some(Linked::Account(AccountId(id)))),
             Some(AddressRecord::Group(id)) => return Ok(Some(Linked::Group(domain, id))),
-            Some(AddressRecord::Alias(_, next)) => targets = next,
+            Some(AddressRecord::Alias(_, next, _)) => targets = next,
             None | Some(AddressRecord::Relayed) => break,
         }
     }

@@ -59,7 +59,7 @@ impl PersonalAliasRecord {
     /// changed or deleted the alias without updating this record.
     async fn is_current(&self, tx: &mut Transaction) -> Result<bool> {
         let stored = address_of(self.domain, &self.address).get(tx).await?;
-        Ok(matches!(stored, Some(AddressRecord::Alias(_, targets)) if targets == [self.target.clone()]))
+        Ok(matches!(stored, Some(AddressRecord::Alias(_, targets, _)) if targets == [self.target.clone()]))
     }
 }
 
@@ -86,7 +86,7 @@ impl Directory {
                     format!("the limit of personal aliases is {most}: delete one first").into(),
                 ));
             }
-            let plain = AddressRecord::Alias(alias.address.clone(), vec![target.clone()]);
+            let plain = AddressRecord::from(&Alias::new(alias.address.clone(), vec![target.clone()]));
             let mut touched = vec![claim_address(tx, domain, &alias.address, &plain).await?];
             touched.extend(retarget(tx, domain, &alias.address, &[], std::slice::from_ref(&target)).await?);
             disown(tx, domain, &alias.address).await?;

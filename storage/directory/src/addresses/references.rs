@@ -1,5 +1,5 @@
 //! Finds what refers to an address: groups, aliases, forwards and settings. Deleting an account ends its
-//! places in groups. Whatever only sends mail to its address stays, and is reported.
+//! places in groups. Whatever only sends mail to it gets a placeholder.
 
 use sterna_storage_kv::KeyRange;
 use sterna_storage_kv::record::Record;
@@ -70,15 +70,17 @@ impl Directory {
         self.with_other_references(in_groups, domain, address).await
     }
 
-    /// Removes an account that has just been deleted from all groups, and deletes its personal aliases.
-    /// Returns its former places in groups, and what still sends mail to its address.
+    /// Removes an account that has just been deleted from all groups, deletes its personal aliases, and
+    /// puts its placeholder in the other places. Returns what has referred to it.
     pub async fn end_references(&self, deleted: &Account) -> Result<Vec<Reference>> {
         let in_groups =
             self.places_in_groups(&Spellings::new(self, deleted.domain, &deleted.address)).await?;
         self.remember_places(deleted.id, &in_groups).await?;
         self.replace_places(&in_groups, None).await?;
         self.delete_all_indexed(PERSONAL_ALIASES_BY_OWNER.of(deleted.id).range()).await?;
-        self.with_other_references(in_groups, deleted.domain, &deleted.address).await
+        let references = self.with_other_references(in_groups, deleted.domain, &deleted.address).await;
+        self.vacate_targets(deleted).await?;
+        references
     }
 
     async fn with_other_references(
@@ -145,7 +147,7 @@ impl Search<'_> {
     async fn examine(&mut self, value: &[u8], stored: Stored) -> Result<()> {
         match stored {
             Stored::Address => {
-                if let AddressRecord::Alias(address, targets) = AddressRecord::decode(value)?
+                if let AddressRecord::Alias(address, targets, _) = AddressRecord::decode(value)?
                     && !self.spellings.among(&targets).await?.is_empty()
                 {
                     let domain = self.directory.lookup().domain_id(address.domain()).await?;

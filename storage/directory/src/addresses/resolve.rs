@@ -7,7 +7,7 @@ use std::sync::Arc;
 use sterna_storage_types::{AccountId, Address, DomainId, Error, Result, boxed};
 
 use crate::lookup::{Lookup, cut_off};
-use crate::model::{Account, AddressGroup, Addressee, Domain};
+use crate::model::{Account, AddressGroup, Addressee, Alias, Domain};
 use crate::records::AddressRecord;
 use crate::store::Directory;
 use crate::tables::folded;
@@ -74,6 +74,9 @@ pub struct Crossing {
 /// `ann+lists@` resolves to `ann@`, unless an address `ann+lists@` exists.
 pub(super) const DETAIL_SEPARATOR: char = '+';
 
+/// Begins the local part that stands for a deleted account among targets. Such an address leads nowhere.
+pub(crate) const PLACEHOLDER_PREFIX: &str = "deleted-account~";
+
 /// An address in an expansion: a case-folded local part in a domain of the directory, or an external address.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(super) enum ExpansionNode {
@@ -93,6 +96,8 @@ pub(super) enum ExpansionStep {
     /// `postmaster` or `abuse` without an account or alias of its own. Holds the address that receives mail
     /// to this role address.
     Role(Address),
+    /// Such a role address, if nobody is named for it. Holds the addresses of the domain's administrators.
+    Administrators(Vec<Address>),
     CatchAll(Address),
     /// A recipient with a mailbox on the server to which the domain relays.
     Relayed(Arc<Domain>),
@@ -246,14 +251,17 @@ impl Directory {
         lookup.judge(found)
     }
 
-    /// Returns whether the account may use the address as sender. An account may use its own address (also
-    /// with a `+detail` or in an alias domain) and any alias that delivers to the account. It may not use an
-    /// address that reaches it only through a catch-all, a subdomain or another account's forward.
+    /// Returns whether the address is one of the account's: its own (also with a `+detail` or in an alias domain),
+    /// or an alias that delivers to it. One that reaches it only through a catch-all, a subdomain or another
+    /// account's forward is not.
+    pub async fn is_address_of(&self, account: AccountId, address: &Address) -> Result<bool> {
+        self.lookup().has_address(account, address, targets).await
+    }
+
+    /// Returns whether the account may use the address as sender: like [`Self::is_address_of`], but only the
+    /// [senders](crate::Alias::senders) of an alias count.
     pub async fn may_send_as(&self, account: AccountId, address: &Address) -> Result<bool> {
-        let lookup = self.lookup();
-        let is_local = lookup.domain_id(address.domain()).await?.is_some();
-        let found = (is_local && lookup.delivers_to(account, address).await?).then_some(());
-        Ok(lookup.reject_stale_absence(found)?.is_some())
+        self.lookup().has_address(account, address, senders).await
     }
 }
 
@@ -324,8 +332,14 @@ impl Lookup<'_> {
         self.resolve(&address).await
     }
 
+    async fn has_address(&self, account: AccountId, address: &Address, next: Followed) -> Result<bool> {
+        let is_local = self.domain_id(address.domain()).await?.is_some();
+        let found = (is_local && self.delivers_to(account, address, next).await?).then_some(());
+        Ok(self.reject_stale_absence(found)?.is_some())
+    }
+
     /// Whether mail to the address reaches the account, directly or through aliases.
-    async fn delivers_to(&self, account: AccountId, address: &Address) -> Result<bool> {
+    async fn delivers_to(&self, account: AccountId, address: &Address, next: Followed) -> Result<bool> {
         let mut seen = HashSet::new();
         let mut work = vec![self.place(address).await?];
         while let Some(place) = work.pop() {
@@ -334,9 +348,8 @@ impl Lookup<'_> {
             }
             match self.step(&place).await? {
                 ExpansionStep::Account(found) if found.id == account => return Ok(true),
-                ExpansionStep::Alias(record) => {
-                    work.extend(self.places(targets(&record)).await?);
-                }
+                ExpansionStep::Alias(record) => work.extend(self.places(next(&record)).await?),
+                ExpansionStep::Administrators(all) => work.extend(self.places(&all).await?),
                 ExpansionStep::Role(target) => work.push(self.place(&target).await?),
                 ExpansionStep::Nothing
                 | ExpansionStep::Elsewhere
@@ -368,6 +381,7 @@ impl Lookup<'_> {
     pub(super) async fn step(&self, place: &ExpansionNode) -> Result<ExpansionStep> {
         let ExpansionNode::Here(id, local_part) = place else { return Ok(ExpansionStep::Elsewhere) };
         let domain = self.domain_by_id(*id).await?.filter(|domain| domain.enabled);
+        let domain = domain.filter(|_| !local_part.starts_with(PLACEHOLDER_PREFIX));
         let Some(domain) = domain else { return Ok(ExpansionStep::Nothing) };
         if let Some(step) = self.find_local(&domain, local_part).await? {
             return Ok(step);
@@ -429,13 +443,18 @@ impl Lookup<'_> {
     }
 
     /// Returns the recipient of a domain's role addresses. Tries, in this order: the domain's contact, the
-    /// system's postmaster, the domain's oldest account, and the oldest account of the default domain.
+    /// system's postmaster, and the domain's administrators. An installation without any must accept that mail too, so
+    /// the oldest account of the domain, or of the default domain, comes last.
     async fn role(&self, domain: &Domain) -> Result<ExpansionStep> {
         let settings = self.settings().await?;
         for named in [&domain.contact, &settings.postmaster].into_iter().flatten() {
             if self.leads_somewhere(named).await? {
                 return Ok(ExpansionStep::Role(named.clone()));
             }
+        }
+        let administrators = self.administrators_of(domain.id).await?;
+        if !administrators.is_empty() {
+            return Ok(ExpansionStep::Administrators(administrators));
         }
         for id in [Some(domain.id), settings.default_domain].into_iter().flatten() {
             if let Some(account) = self.oldest_account(id).await? {
@@ -456,7 +475,9 @@ impl Lookup<'_> {
             }
             let ExpansionNode::Here(id, local_part) = &place else { return Ok(true) };
             let domain = self.domain_by_id(*id).await?.filter(|domain| domain.enabled);
-            let Some(domain) = domain else { continue };
+            let Some(domain) = domain.filter(|_| !local_part.starts_with(PLACEHOLDER_PREFIX)) else {
+                continue;
+            };
             match self.find_local(&domain, local_part).await? {
                 Some(ExpansionStep::Alias(record)) => {
                     work.extend(self.places(targets(&record)).await?);
@@ -470,9 +491,19 @@ impl Lookup<'_> {
     }
 }
 
+/// Selects the targets of an alias that a search follows.
+type Followed = fn(&AddressRecord) -> &[Address];
+
+fn senders(record: &AddressRecord) -> &[Address] {
+    match record {
+        AddressRecord::Alias(_, targets, named) => Alias::senders_among(targets, named.as_deref()),
+        AddressRecord::Account(_) | AddressRecord::Relayed | AddressRecord::Group(_) => &[],
+    }
+}
+
 fn targets(record: &AddressRecord) -> &[Address] {
     match record {
-        AddressRecord::Alias(_, targets) => targets,
+        AddressRecord::Alias(_, targets, _) => targets,
         AddressRecord::Account(_) | AddressRecord::Relayed | AddressRecord::Group(_) => &[],
     }
 }
@@ -569,6 +600,7 @@ impl Expansion<'_> {
                 self.found.groups.push(group);
                 Vec::new()
             }
+            ExpansionStep::Administrators(all) => self.lookup.places(&all).await?,
             ExpansionStep::Owners(group) => self.lookup.places(&group.owners).await?,
             ExpansionStep::Role(target) | ExpansionStep::CatchAll(target) => {
                 self.lookup.places(&[target]).await?
@@ -586,6 +618,11 @@ impl Expansion<'_> {
         Ok(match step {
             _ if !within.contains(id) => true,
             ExpansionStep::Account(account) => !within.contains(&account.domain),
+            ExpansionStep::Administrators(all) => {
+                let is_within =
+                    |place: &_| matches!(place, ExpansionNode::Here(id, _) if within.contains(id));
+                !self.lookup.places(all).await?.iter().any(is_within)
+            }
             ExpansionStep::Role(target) => self
                 .lookup
                 .domain_by_id(*id)

@@ -7,7 +7,7 @@ use sterna_storage_kv::record::Record;
 use sterna_storage_types::{Address, DomainId, Result, boxed};
 
 use crate::groups::group_references::Spellings;
-use crate::model::{Account, AddressGroup, SendAs};
+use crate::model::{Account, AddressGroup, Alias, SendAs};
 use crate::records::{AddressRecord, GroupRecord};
 use crate::store::{DIRECTORY_PAGE, Directory};
 use crate::tables::{ADDRESSES, GROUPS, address_of, folded};
@@ -17,11 +17,28 @@ const ALIAS_LEVELS: usize = 4;
 /// Number of aliases that are read at once. Each may have a thousand targets.
 const ALIASES_BATCH: usize = 32;
 
+/// Selects the targets of an alias that count.
+type Followed = fn(&Alias) -> &[Address];
+
 #[boxed]
 impl Directory {
     /// Returns at most `limit` addresses that deliver to the account: its own, also in the alias domains of its
     /// domain, and then its aliases in any domain.
     pub async fn addresses_of(&self, account: &Account, limit: usize) -> Result<Vec<Address>> {
+        self.addresses_through(account, limit, |alias| &alias.targets).await
+    }
+
+    /// Like [`Self::addresses_of`], without the aliases that the account may not send as.
+    pub async fn sender_addresses_of(&self, account: &Account, limit: usize) -> Result<Vec<Address>> {
+        self.addresses_through(account, limit, Alias::senders).await
+    }
+
+    async fn addresses_through(
+        &self,
+        account: &Account,
+        limit: usize,
+        next: Followed,
+    ) -> Result<Vec<Address>> {
         let mut found = self.in_all_names(account.domain, &account.address).await?;
         let mut spellings = found.clone();
         let mut level = vec![(account.domain, account.address.clone())];
@@ -31,7 +48,7 @@ impl Directory {
             let mut candidates = self.alias_candidates(&spellings, account.domain, left).await?;
             candidates.retain(|key| seen.insert(key.clone()));
             candidates.truncate(left);
-            level = self.aliases_among(&candidates, &level).await?;
+            level = self.aliases_among(&candidates, &level, next).await?;
             if level.is_empty() {
                 break;
             }
@@ -65,6 +82,7 @@ impl Directory {
         &self,
         candidates: &[Bytes],
         wanted: &[(DomainId, Address)],
+        next: Followed,
     ) -> Result<Vec<(DomainId, Address)>> {
         let base = |address: &Address| folded(address.local_part().split('+').next().unwrap_or_default());
         let wanted: Vec<(String, Spellings<'_>)> = wanted
@@ -75,15 +93,13 @@ impl Directory {
         for batch in candidates.chunks(ALIASES_BATCH) {
             let values = self.shared.database.begin().get_many(batch, true).await?;
             for (key, value) in batch.iter().zip(values) {
-                let Some(AddressRecord::Alias(alias, targets)) =
-                    value.map(|value| AddressRecord::decode(&value)).transpose()?
-                else {
-                    continue;
-                };
+                let record = value.map(|value| AddressRecord::decode(&value)).transpose()?;
+                let Some(alias) = record.and_then(AddressRecord::into_alias) else { continue };
+                let targets = next(&alias);
                 let bases: HashSet<String> = targets.iter().map(base).collect();
                 for (base, spellings) in &wanted {
-                    if bases.contains(base) && !spellings.among(&targets).await?.is_empty() {
-                        found.push((ADDRESSES.parse(key)?.0, alias));
+                    if bases.contains(base) && !spellings.among(targets).await?.is_empty() {
+                        found.push((ADDRESSES.parse(key)?.0, alias.address.clone()));
                         break;
                     }
                 }

@@ -11,7 +11,7 @@ use sterna_storage_kv::cache_requests::CacheRequests;
 use sterna_storage_types::{AccountId, Cache as Table, DomainId, Result};
 use tokio::time::Instant;
 
-use crate::model::{Account, ConfigRevision, Domain, DomainScripts, FilterScript, Settings};
+use crate::model::{Account, AdminRole, ConfigRevision, Domain, DomainScripts, FilterScript, Settings};
 use crate::records::{AddressRecord, CacheKey, LeftAddress};
 
 /// Memory of a node's directory cache, in octets: about 75,000 accounts with their addresses.
@@ -39,6 +39,7 @@ pub(crate) enum CachedValue {
     Settings(Arc<Settings>),
     /// The oldest account of a domain.
     OldestAccount(AccountId),
+    Roles(Arc<[(AccountId, AdminRole)]>),
     /// The active mail filter script of an account.
     Script(Arc<FilterScript>),
     DomainScripts(Arc<DomainScripts>),
@@ -55,9 +56,12 @@ impl CachedValue {
             Self::Account(account) => 512 + account.name.len() + addresses(account.forward.len()),
             Self::Address(record) => match record.as_ref() {
                 AddressRecord::Account(_) | AddressRecord::Relayed | AddressRecord::Group(_) => 16,
-                AddressRecord::Alias(_, targets) => 128 + addresses(targets.len()),
+                AddressRecord::Alias(_, targets, named) => {
+                    128 + addresses(targets.len() + named.as_ref().map_or(0, Vec::len))
+                }
             },
             Self::LeftAddress(left) => 96 + 16 * left.holders.len(),
+            Self::Roles(roles) => roles.iter().map(|(_, role)| 64 + 16 * role.domains.len()).sum(),
             Self::Settings(_) => 256,
             Self::Configuration(revision) => {
                 256 + revision.text.as_ref().map_or(0, |text| text.expose().len())
@@ -168,7 +172,10 @@ impl Cache {
         for key in touched {
             // Some changes are logged under another key. Their entries go first, because lookups read them last.
             match key {
-                CacheKey::Account(account) => self.table.invalidate(&CacheKey::Script(*account)),
+                CacheKey::Account(account) => {
+                    self.table.invalidate(&CacheKey::Script(*account));
+                    self.table.invalidate(&CacheKey::Roles);
+                }
                 CacheKey::Domain(domain) => self.table.invalidate(&CacheKey::DomainScripts(*domain)),
                 CacheKey::Settings => {
                     self.table.invalidate(&CacheKey::Configuration);

@@ -171,7 +171,7 @@ async fn inspect_account_indexes(config: &mut Inspection<'_>) -> Result<()> {
 
 async fn inspect_aliases(config: &mut Inspection<'_>) -> Result<()> {
     let targets: Entries<'_> = &|key, value| {
-        let AddressRecord::Alias(alias, targets) = AddressRecord::decode(value)? else {
+        let AddressRecord::Alias(alias, targets, _) = AddressRecord::decode(value)? else {
             return Ok(Vec::new());
         };
         let domain = ADDRESSES.parse(key)?.0;

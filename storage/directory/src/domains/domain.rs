@@ -147,7 +147,10 @@ impl Directory {
         self.precondition.check("the domain", &before)?;
         let mut domain = before.clone();
         update(&mut domain)?;
-        domain.new_accounts_on_old_server &= domain.relay.is_some();
+        // Of these two, the later choice holds.
+        domain.new_accounts_on_old_server &=
+            domain.relay.is_some() && (before.new_accounts_here || !domain.new_accounts_here);
+        domain.new_accounts_here &= domain.relay.is_some() && !domain.new_accounts_on_old_server;
         if dkim_tasks::is_affected(&before, &domain) {
             dkim_tasks::schedule(tx, id, Duration::ZERO).await?;
         }

@@ -58,7 +58,7 @@ impl Directory {
 
     /// Returns whether a suspension keeps mail from a forwarding address in this domain; `None` for another system.
     pub fn pauses_forward_to(&self, account: &Account, domain: Option<DomainId>) -> bool {
-        account.is_forward_paused && domain.is_none_or(|domain| self.separates(account.domain, domain))
+        account.pauses_forward() && domain.is_none_or(|domain| self.separates(account.domain, domain))
     }
 
     /// Returns whether an account's mail filters may forward mail to a target. They are limited to the account's

@@ -1,6 +1,8 @@
 //! Deletes an alias of an account or group so that the address can get another owner. Aliases that reach the old
 //! owner through it, such as `info@` after a rename, keep reaching the old owner.
 
+use std::collections::{HashMap, HashSet};
+
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{RangeOptions, Transaction};
 use sterna_storage_types::{Address, DomainId, DomainName, Error, Result};
@@ -23,7 +25,7 @@ pub(crate) async fn remove_alias(
     owner: Linked,
 ) -> Result<Vec<CacheKey>> {
     let domain = domain_in(tx, alias.domain()).await?;
-    let Some(AddressRecord::Alias(_, targets)) = address_record(tx, domain, alias).await? else {
+    let Some(AddressRecord::Alias(_, targets, _)) = address_record(tx, domain, alias).await? else {
         return Ok(Vec::new());
     };
     if only_recipient(tx, targets.clone()).await? != Some(owner) {
@@ -79,21 +81,31 @@ async fn redirect_alias(
     redirection: &Redirection<'_>,
 ) -> Result<Vec<CacheKey>> {
     let record = tx.get(&key).await?.map(|value| AddressRecord::decode(&value)).transpose()?;
-    let Some(AddressRecord::Alias(alias, old)) = record else { return Ok(Vec::new()) };
-    let mut new = Vec::with_capacity(old.len());
-    for target in &old {
-        let replaced =
-            if target.domain() == name { redirected(tx, target, redirection).await? } else { None };
-        let target = replaced.unwrap_or_else(|| target.clone());
-        if !new.contains(&target) {
-            new.push(target);
+    let Some(alias) = record.and_then(AddressRecord::into_alias) else { return Ok(Vec::new()) };
+    let mut replacement = Replacement::default();
+    for target in alias.targets.iter().filter(|target| target.domain() == name) {
+        if is_spelling(tx, target, redirection).await? {
+            replacement.add(target, redirection.from, redirection.to);
         }
     }
+    replace_in_alias(tx, key, &replacement, redirection.owner).await
+}
+
+/// Replaces targets in the alias that is stored under `key`. The old and the new ones belong to `owner`.
+pub(super) async fn replace_in_alias(
+    tx: &mut Transaction,
+    key: bytes::Bytes,
+    replacement: &Replacement,
+    owner: Linked,
+) -> Result<Vec<CacheKey>> {
+    let record = tx.get(&key).await?.map(|value| AddressRecord::decode(&value)).transpose()?;
+    let Some(AddressRecord::Alias(alias, old, send_as)) = record else { return Ok(Vec::new()) };
+    let new = replacement.in_list(&old);
     if new == old {
         return Ok(Vec::new());
     }
     // The key that marks a former address depends on the domain of the alias's target.
-    if let (Linked::Account(id), [old], [new]) = (redirection.owner, &old[..], &new[..])
+    if let (Linked::Account(id), [old], [new]) = (owner, &old[..], &new[..])
         && let Some(mark) = tx.get(&former_address(id, &alias, old).key()).await?
     {
         former_address(id, &alias, old).clear(tx);
@@ -103,26 +115,45 @@ async fn redirect_alias(
     follow_target(tx, domain, &alias, &old, &new).await?;
     let mut touched = retarget(tx, domain, &alias, &old, &new).await?;
     touched.push(CacheKey::Address(domain, folded(alias.local_part())));
-    tx.set(key, encode_bounded(&AddressRecord::Alias(alias, new))?);
+    let send_as = send_as.map(|named| replacement.in_list(&named));
+    tx.set(key, encode_bounded(&AddressRecord::Alias(alias, new, send_as))?);
     Ok(touched)
 }
 
-/// Returns the new target, with the `+detail` of `target`, if `target` is a spelling of the old one. An address with
-/// a detail is no such spelling if it has a record of its own.
-async fn redirected(
-    tx: &mut Transaction,
-    target: &Address,
-    redirection: &Redirection<'_>,
-) -> Result<Option<Address>> {
-    let Redirection { domain, from, to, .. } = *redirection;
-    let old = folded(from.local_part());
-    if folded(target.local_part()) == old {
-        return Ok(Some(to.clone()));
+/// Returns whether `target` is a spelling of the old address. One with a detail is not if it has a record of its own.
+async fn is_spelling(tx: &mut Transaction, target: &Address, redirection: &Redirection<'_>) -> Result<bool> {
+    let old = folded(redirection.from.local_part());
+    let local_part = folded(target.local_part());
+    Ok(local_part == old
+        || (local_part.split_once('+').is_some_and(|(base, _)| base == old)
+            && address_record(tx, redirection.domain, target).await?.is_none()))
+}
+
+/// The new address for each spelling of an old one, by its lookup key.
+#[derive(Default)]
+pub(super) struct Replacement(HashMap<String, Address>);
+
+impl Replacement {
+    /// Adds a spelling of `from`. Its `+detail` stays, if it fits.
+    pub(super) fn add(&mut self, spelling: &Address, from: &Address, to: &Address) {
+        let detail = spelling.local_part().split_once('+');
+        let detail = detail.filter(|_| folded(spelling.local_part()) != folded(from.local_part()));
+        let new = detail.and_then(|(_, detail)| {
+            Address::new(&format!("{}+{detail}", to.local_part()), to.domain().clone()).ok()
+        });
+        self.0.insert(spelling.lookup_key(), new.unwrap_or_else(|| to.clone()));
     }
-    let Some((base, detail)) = target.local_part().split_once('+') else { return Ok(None) };
-    if folded(base) != old || address_record(tx, domain, target).await?.is_some() {
-        return Ok(None);
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.0.is_empty()
     }
-    let detailed = Address::new(&format!("{}+{detail}", to.local_part()), to.domain().clone());
-    Ok(Some(detailed.unwrap_or_else(|_| to.clone())))
+
+    pub(super) fn of(&self, address: &Address) -> Address {
+        self.0.get(&address.lookup_key()).unwrap_or(address).clone()
+    }
+
+    pub(super) fn in_list(&self, old: &[Address]) -> Vec<Address> {
+        let mut seen = HashSet::new();
+        old.iter().map(|address| self.of(address)).filter(|address| seen.insert(address.clone())).collect()
+    }
 }

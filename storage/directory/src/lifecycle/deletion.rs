@@ -98,6 +98,15 @@ impl Directory {
     /// Like [`Directory::delete_account`], but keeps the account's mail, settings, password, second factor and
     /// scripts for [`ACCOUNT_RETENTION`].
     pub async fn close_account(&self, id: AccountId) -> Result<()> {
+        // The deletion forgets the account's former addresses.
+        if let Some(account) = self.account(id).await? {
+            for former in self.former_addresses(&account).await? {
+                let domain = self.domain(former.domain()).await?;
+                if domain.is_some_and(|domain| !self.separates(domain.id, account.domain)) {
+                    self.bypass_former_address(&former).await?;
+                }
+            }
+        }
         self.change(async |tx| {
             let (mut account, touched) = self.remove_account(tx, id).await?;
             // No session may become valid again when the account is restored.
@@ -224,7 +233,9 @@ impl Directory {
             change_log::append(tx, vec![address, record, CacheKey::Members(account.domain)]).await
         })
         .await?;
-        self.account(closed.id).await?.ok_or_else(missing)
+        let account = self.account(closed.id).await?.ok_or_else(missing)?;
+        self.regain_targets(&account).await?;
+        Ok(account)
     }
 
     /// Deletes a closed account for good. Fails with `NotFound` if it was restored or purged meanwhile.

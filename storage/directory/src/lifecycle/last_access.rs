@@ -43,7 +43,7 @@ impl LastAccess {
             fate,
             enabled: account.enabled && !has_left,
             has_left: account.has_left || has_left,
-            is_forward_paused: account.is_forward_paused || (has_left && !account.has_left),
+            is_forward_paused: account.pauses_forward() || (has_left && !account.has_left),
             shared: account.shared,
             recipients_per_day: account.recipients_per_day,
             login_networks: account.login_networks.clone(),
@@ -121,7 +121,7 @@ impl LastAccess {
             account.suspend();
         }
         account.has_left |= self.has_left;
-        account.is_forward_paused |= self.is_forward_paused;
+        account.is_forward_chosen &= !self.is_forward_paused;
         account.shared |= self.shared;
         account.hidden |= self.hidden;
         account.recipients_per_day = self.recipients_per_day;
@@ -221,7 +221,7 @@ async fn alias_digests(tx: &mut Transaction, account: &Account) -> Result<Vec<Di
     let aliases: Vec<Bytes> =
         tx.range(index, options).collect().await?.into_iter().map(|(_, key)| key).collect();
     for value in tx.get_many(&aliases, true).await?.into_iter().flatten() {
-        if let AddressRecord::Alias(alias, targets) = AddressRecord::decode(&value)? {
+        if let AddressRecord::Alias(alias, targets, _) = AddressRecord::decode(&value)? {
             digests.push(address_digest([&alias].into_iter().chain(&targets)));
         }
     }

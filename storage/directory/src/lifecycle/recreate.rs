@@ -67,8 +67,7 @@ impl Directory {
         // The first account of its line may not have had this address.
         account.address_since = old.address_since.map(|_| account.created);
         account.has_left = old.has_left;
-        account.is_forward_paused = old.is_forward_paused;
-        account.is_filter_paused = old.is_filter_paused;
+        account.is_forward_chosen = old.is_forward_chosen;
         account.second_factor = old.second_factor;
         account.identity.clone_from(&old.identity);
         let deleted_id = predecessor.last.as_ref().map_or_else(Bytes::new, |last| last.account.0.to_value());

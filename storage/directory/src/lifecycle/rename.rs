@@ -156,7 +156,7 @@ async fn move_address(
     let domain = account.domain;
     let new = &account.address;
     let known = address_of(domain, new).get(tx).await?;
-    if let Some(AddressRecord::Alias(_, targets)) = known
+    if let Some(AddressRecord::Alias(_, targets, _)) = known
         && targets.iter().all(|target| target.lookup_key() == old.lookup_key())
     {
         address_of(domain, new).clear(tx);
@@ -164,7 +164,7 @@ async fn move_address(
         retarget(tx, domain, new, &targets, &[]).await?;
     }
     let claimed = claim_address(tx, domain, new, &AddressRecord::Account(account.id.0)).await?;
-    let alias = Alias { address: old.clone(), targets: vec![new.clone()] };
+    let alias = Alias::new(old.clone(), vec![new.clone()]);
     tx.set(address_of(old_domain, old).key(), encode_bounded(&AddressRecord::from(&alias))?);
     retarget(tx, old_domain, old, &[], &alias.targets).await?;
     tx.set(former_address(account.id, old, new).key(), UNFINISHED);

@@ -7,10 +7,10 @@ use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{Database, Transaction};
 use sterna_storage_types::{AccountId, Error, OperationId, Result, Timestamp};
 
-use super::closed;
 use super::credentials::confirmed;
 use crate::accounts::rehash::form_of;
 use crate::accounts::{given_password, tenure};
+use crate::lifecycle::closed;
 use crate::lifecycle::last_access;
 use crate::model::{Account, Domain, QuarantineDigest};
 use crate::records::{AccountRecord, CacheKey, DomainRecord, Fate, Link};
@@ -30,6 +30,7 @@ fn is_narrower(former: &[String], here: &[String]) -> bool {
 
 /// `revoked` is the digest of a password hash here, if only the former region has changed that password.
 fn restrict_account(account: &mut Account, former: &Account, change: &Change, revoked: Option<u64>) {
+    account.is_forward_chosen &= !change.adds(FORWARD_PAUSED, true);
     if revoked == Some(form_of(account)) {
         account.password_hash.clone_from(&former.password_hash);
         account.password_forms.clone_from(&former.password_forms);
@@ -150,9 +151,7 @@ async fn restrict(directory: &Directory, id: AccountId, former: &Account, change
         Ok(())
     };
     directory.update_account(id, update).await?;
-    // Removing one target must not resume the forwarding to the others.
-    let is_paused = here.is_forward_paused || change.adds(FORWARD_PAUSED, true);
-    directory.change(async |tx| end_sessions(tx, id, former, change, is_paused).await).await?;
+    directory.change(async |tx| end_sessions(tx, id, former, change).await).await?;
     Ok(true)
 }
 
@@ -179,7 +178,6 @@ async fn restrict_closed(
             given_password::end_all_access(tx, &mut account).await?;
         }
         account.drop_old_scram_keys();
-        account.is_forward_paused |= change.adds(FORWARD_PAUSED, true) && !account.enabled;
         // Above the former region's values, to which a session or a link may be bound.
         account.revocations = account.revocations.max(former.revocations + 1);
         account.session_epoch = account.session_epoch.max(former.session_epoch + 1);
@@ -196,7 +194,6 @@ async fn end_sessions(
     id: AccountId,
     former: &Account,
     change: &Change,
-    is_forward_paused: bool,
 ) -> Result<Vec<CacheKey>> {
     let Some(record) = ACCOUNTS.at(id).get(tx).await? else { return Ok(Vec::new()) };
     let mut account = Account::from(record);
@@ -220,7 +217,6 @@ async fn end_sessions(
     if is_revoked && has_ended {
         tx.clear_range(BROWSER_SESSIONS.of(id).range());
     }
-    account.is_forward_paused |= is_forward_paused && !account.enabled;
     ACCOUNTS.at(id).set(tx, &AccountRecord::from(&account));
     change_log::append(tx, vec![CacheKey::Account(id)]).await
 }

@@ -54,25 +54,33 @@ impl Addresses<'_> {
 
     pub(super) async fn apply_alias(&self, change: &Change) -> Result<()> {
         let here = change.here.as_deref().map(AddressRecord::decode).transpose()?;
-        let Some(AddressRecord::Alias(address, mut targets)) = here else { return Ok(()) };
+        let Some(mut alias) = here.and_then(AddressRecord::into_alias) else { return Ok(()) };
         let former = match change.former.as_deref().map(AddressRecord::decode).transpose()? {
-            Some(AddressRecord::Alias(_, targets)) => targets,
-            None => Vec::new(),
-            // The address has become an account or a group, which is not merged. Its mail must not be refused.
-            Some(_) => return Ok(()),
+            None => Alias::new(alias.address.clone(), Vec::new()),
+            Some(record) => match record.into_alias() {
+                Some(former) => former,
+                // The address has become an account or a group, which is not merged. Its mail must not be refused.
+                None => return Ok(()),
+            },
         };
-        let removed = self.removed(change, TARGETS, &targets, &former).await?;
-        if removed.is_empty() {
-            return Ok(());
+        let before = alias.clone();
+        let removed = self.removed(change, TARGETS, &alias.targets, &former.targets).await?;
+        let mut senders = alias.senders().to_vec();
+        let ended = self.removed(change, SEND_AS, &senders, former.senders()).await?;
+        let is_first_list = alias.send_as.is_none() && change.adds(SEND_AS, true);
+        senders.retain(|one| !ended.contains(one) && (!is_first_list || contains(former.senders(), one)));
+        if senders != alias.senders() {
+            alias.send_as = Some(senders);
         }
+        let mut targets = alias.targets.clone();
         targets.retain(|target| !removed.contains(target));
-        if targets.is_empty() {
-            targets = former;
+        alias.set_targets(if targets.is_empty() { former.targets } else { targets });
+        if alias.targets.is_empty() {
+            self.directory.delete_alias(&alias.address).await?;
+        } else if alias != before {
+            self.directory.update_alias(&alias.address, &|stored| stored.clone_from(&alias)).await?;
         }
-        match targets.is_empty() {
-            true => self.directory.delete_alias(&address).await,
-            false => self.directory.update_alias(&Alias { address, targets }).await,
-        }
+        Ok(())
     }
 
     pub(super) async fn apply_group(&self, change: &Change) -> Result<()> {

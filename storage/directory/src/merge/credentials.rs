@@ -4,8 +4,8 @@ use sterna_storage_kv::merge::compare::Change;
 use sterna_storage_kv::record::Record;
 use sterna_storage_types::{AccountId, Result};
 
-use super::closed;
 use crate::accounts::revocation::change_and_end_sessions;
+use crate::lifecycle::closed;
 use crate::model::{Account, AdminRole};
 use crate::records::{ApiToken, RecoveryRecord, SecondFactorRecord, StoredRole, decode_parts};
 use crate::store::Directory;

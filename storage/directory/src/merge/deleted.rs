@@ -12,7 +12,7 @@ use sterna_storage_types::{Address, DomainId, Result};
 
 use super::accounts::restrict_with_heirs;
 use super::addresses::address_in;
-use super::closed;
+use crate::lifecycle::closed;
 use crate::lifecycle::last_access;
 use crate::model::{Account, AddressGroup};
 use crate::records::{Fate, FormerGroup, FormerPlace, GroupRecord, LastAccess, LastPlace};

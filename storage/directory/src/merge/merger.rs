@@ -12,12 +12,12 @@ use sterna_storage_types::{AccountId, DomainId, Result, boxed};
 
 use super::accounts::{apply_account, apply_domain, apply_link};
 use super::addresses::{Addresses, address_in};
-use super::closed;
 use super::credentials::{
     apply_recovery_address, apply_role, apply_second_factor, apply_session, apply_token_limit,
 };
 use super::deleted::Deleted;
 use crate::accounts::rehash::form_of;
+use crate::lifecycle::closed;
 use crate::model::{Account, Domain, RoleParts};
 use crate::records::{
     AccountRecord, AddressRecord, AdminRoleRecord, ApiToken, AppPasswordRecord, DomainRecord,

@@ -6,7 +6,6 @@
 
 mod accounts;
 mod addresses;
-mod closed;
 mod credentials;
 mod deleted;
 mod merger;

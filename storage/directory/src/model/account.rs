@@ -238,12 +238,8 @@ macro_rules! declare_account {
                 /// Whether a source has suspended the account because its user has left. Its own mail filter then
                 /// sends no mail out of its domain. This ends when the account is enabled again.
                 has_left: bool = false,
-                /// Whether `forward` dates from before the suspension. Its addresses at other systems then get no
-                /// mail.
-                is_forward_paused: bool = false,
-                /// Whether a suspension keeps its own mail filter within its domain. Not set for an account that was
-                /// created suspended, or that Sterna 1.0 or earlier has suspended.
-                is_filter_paused: bool = false,
+                /// Whether an administrator has set `forward` during the present suspension, so that it applies.
+                is_forward_chosen: bool = false,
                 /// When the account last lost all that it held, by the wall clock; see [`Tenure`](crate::Tenure). It
                 /// only grows.
                 withdrawn: Option<Timestamp> = None,
@@ -275,21 +271,22 @@ impl Account {
     /// Records that the account's user has left its source, or has returned.
     pub(crate) fn set_left(&mut self, has_left: bool) {
         self.has_left = has_left;
-        self.is_forward_paused = has_left;
-        self.is_filter_paused = has_left;
+        self.is_forward_chosen = false;
     }
 
     /// Returns whether a suspension keeps the account's mail filters from sending mail out of its domain.
     pub fn pauses_filter(&self) -> bool {
-        self.has_left || (self.is_filter_paused && !self.enabled)
+        self.has_left || !self.enabled
     }
 
-    /// Disables the account and pauses its forwarding, unless it is suspended already.
+    /// Returns whether it does the same to its forwarding addresses.
+    pub(crate) fn pauses_forward(&self) -> bool {
+        self.pauses_filter() && !self.is_forward_chosen
+    }
+
+    /// Disables the account.
     pub(crate) fn suspend(&mut self) {
-        if std::mem::take(&mut self.enabled) {
-            self.is_forward_paused = true;
-            self.is_filter_paused = true;
-        }
+        self.enabled = false;
     }
 }
 

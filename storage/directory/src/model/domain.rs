@@ -376,13 +376,23 @@ macro_rules! domain_settings {
             flags: { help: "Put mail with an executable attachment into quarantine, unless a rule decides" },
         }
 
-        /// Whether new accounts start with `on_old_server`. It needs `relay_to`, and ends with it.
+        /// Whether all new accounts start with `on_old_server`. It needs `relay_to`, and ends with it. A change to
+        /// false sets `new_accounts_here`, unless it names that too.
         new_accounts_on_old_server: bool as Kept {
             default: false, changed_by: Domain, needs_mail_access: Always,
             flags: {
-                help: "Keep relaying the mail of new accounts to the old server, until each is switched",
-                conflicts: &["no-relay"], off: "new-accounts-here",
-                off_help: "Deliver the mail of new accounts here at once, which is the default",
+                help: "Relay the mail of all new accounts to the old server, also if their address is not relayed yet",
+                conflicts: &["no-relay"],
+            },
+        }
+
+        /// Whether a new account takes over the mail of a relayed address at once. It ends with `relay_to`.
+        #[view(default)]
+        new_accounts_here: bool as Kept {
+            default: false, changed_by: Domain, needs_mail_access: Always,
+            flags: {
+                help: "Deliver the mail of new accounts here at once, also if their address is relayed",
+                off_help: "Leave the mail of a relayed address on the old server until its new account is switched",
             },
         }
 

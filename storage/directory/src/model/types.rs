@@ -241,6 +241,36 @@ pub struct Alias {
     pub address: Address,
     /// Accounts, other aliases, or external addresses.
     pub targets: Vec<Address>,
+    /// The targets that are named as its senders. `None` in an alias of Sterna 1.1 or earlier, which all its targets
+    /// may send as.
+    pub send_as: Option<Vec<Address>>,
+}
+
+impl Alias {
+    /// Returns an alias without named senders.
+    pub fn new(address: Address, targets: Vec<Address>) -> Self {
+        Self { address, targets, send_as: Some(Vec::new()) }
+    }
+
+    /// Returns the targets that may send as the alias.
+    pub fn senders(&self) -> &[Address] {
+        Self::senders_among(&self.targets, self.send_as.as_deref())
+    }
+
+    /// Returns the named senders, or else a sole target.
+    pub(crate) fn senders_among<'a>(targets: &'a [Address], named: Option<&'a [Address]>) -> &'a [Address] {
+        named.filter(|_| targets.len() > 1).unwrap_or(targets)
+    }
+
+    /// Replaces the targets. Those that stay keep their right to send, and new ones get none.
+    pub fn set_targets(&mut self, targets: Vec<Address>) {
+        let has = |list: &[Address], one: &Address| list.iter().any(|it| it.lookup_key() == one.lookup_key());
+        if self.send_as.is_none() && !targets.iter().all(|target| has(&self.targets, target)) {
+            self.send_as = Some(self.targets.clone());
+        }
+        self.send_as.iter_mut().for_each(|named| named.retain(|sender| has(&targets, sender)));
+        self.targets = targets;
+    }
 }
 
 /// An additional name of a domain. An address in the alias domain is equivalent to the address with the same

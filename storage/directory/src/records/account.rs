@@ -63,7 +63,7 @@ pub(crate) struct AccountRecord {
     room: bool,
     #[serde(default)]
     password_forms: Vec<u8>,
-    /// In a record without this field, `is_forward_paused` stands in for it.
+    /// Sterna 1.1 sets neither this nor `is_forward_paused` in an account that is created suspended.
     #[serde(default)]
     is_filter_paused: bool,
     #[serde(default)]
@@ -128,8 +128,8 @@ impl From<&Account> for AccountRecord {
             scram: account.scram.clone(),
             login_networks: account.login_networks.clone(),
             has_left: account.has_left,
-            is_forward_paused: account.is_forward_paused,
-            is_filter_paused: account.is_filter_paused,
+            is_forward_paused: account.pauses_forward(),
+            is_filter_paused: account.pauses_filter(),
             withdrawn: account.withdrawn,
             phone: account.phone.clone(),
             mobile: account.mobile.clone(),
@@ -179,8 +179,7 @@ impl From<AccountRecord> for Account {
             scram: record.scram,
             login_networks: record.login_networks,
             has_left: record.has_left,
-            is_forward_paused: record.is_forward_paused,
-            is_filter_paused: record.is_filter_paused || record.is_forward_paused,
+            is_forward_chosen: record.is_filter_paused && !record.is_forward_paused,
             withdrawn: record.withdrawn,
             phone: record.phone,
             mobile: record.mobile,

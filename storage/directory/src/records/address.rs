@@ -21,8 +21,8 @@ impl Record for NameRecord {
 #[derive(Clone, Serialize, Deserialize)]
 pub(crate) enum AddressRecord {
     Account(u64),
-    /// The address as it was entered, and the targets.
-    Alias(Address, Vec<Address>),
+    /// The address as it was entered, the targets, and [`Alias::send_as`].
+    Alias(Address, Vec<Address>, #[serde(deserialize_with = "read_appended")] Option<Vec<Address>>),
     /// A recipient with a mailbox on the server to which the domain relays.
     Relayed,
     /// The id of a group.
@@ -33,9 +33,24 @@ impl Record for AddressRecord {
     const VERSION: u8 = 1;
 }
 
+impl AddressRecord {
+    pub(crate) fn into_alias(self) -> Option<Alias> {
+        match self {
+            Self::Alias(address, targets, send_as) => Some(Alias { address, targets, send_as }),
+            Self::Account(_) | Self::Relayed | Self::Group(_) => None,
+        }
+    }
+}
+
+/// Reads a last field that earlier releases do not write. `#[serde(default)]` has no effect in a variant.
+#[allow(clippy::unnecessary_wraps, reason = "serde needs this signature")]
+fn read_appended<'de, D: serde::Deserializer<'de>>(from: D) -> Result<Option<Vec<Address>>, D::Error> {
+    Ok(Option::deserialize(from).unwrap_or(None))
+}
+
 impl From<&Alias> for AddressRecord {
     fn from(alias: &Alias) -> Self {
-        Self::Alias(alias.address.clone(), alias.targets.clone())
+        Self::Alias(alias.address.clone(), alias.targets.clone(), alias.send_as.clone())
     }
 }
 

@@ -12,7 +12,7 @@ use crate::model::{
 };
 
 /// Octets that the fields after `dkim_origins` take in a [`DomainRecord`].
-const LATER_FIELDS_OCTETS: usize = 11;
+const LATER_FIELDS_OCTETS: usize = 12;
 
 #[derive(Serialize, Deserialize)]
 pub(crate) struct DomainRecord {
@@ -99,6 +99,8 @@ pub(crate) struct DomainRecord {
     are_checks_chosen: bool,
     #[serde(default)]
     default_quota_octets: Option<u64>,
+    #[serde(default)]
+    new_accounts_here: bool,
 }
 
 impl Record for DomainRecord {
@@ -227,6 +229,7 @@ impl From<&Domain> for DomainRecord {
             language: domain.language.as_ref().map(|tag| tag.as_str().to_owned()),
             are_checks_chosen: true,
             default_quota_octets: domain.default_quota_octets,
+            new_accounts_here: domain.new_accounts_here,
         }
     }
 }
@@ -288,6 +291,7 @@ impl From<DomainRecord> for Domain {
             new_accounts_on_old_server: record.new_accounts_on_old_server,
             language: record.language.map(LanguageTag::stored),
             default_quota_octets: record.default_quota_octets,
+            new_accounts_here: record.new_accounts_here,
         }
     }
 }
@@ -367,7 +371,7 @@ mod tests {
             };
             let value = DomainRecord::from(&domain).encode();
             assert_eq!(checks(&value), (false, quarantine_digest, hold_executables));
-            assert_eq!(checks(&value[..value.len() - 2]), expected, "as 1.1 stores it");
+            assert_eq!(checks(&value[..value.len() - 3]), expected, "as 1.1 stores it");
             let before_digests = &value[..value.len() - LATER_FIELDS_OCTETS];
             assert_eq!(checks(before_digests), (true, Request, false));
         }

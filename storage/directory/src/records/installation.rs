@@ -79,6 +79,8 @@ pub(crate) enum CacheKey {
     LeftAddress(DomainId, String),
     /// Whether LDAP or SQL has ever served a domain. The log contains [`CacheKey::Settings`] instead.
     AnyExternalDomain,
+    /// The roles of all accounts. The log contains [`CacheKey::Account`] instead.
+    Roles,
 }
 
 impl CacheKey {
@@ -94,7 +96,8 @@ impl CacheKey {
             | Self::Script(_)
             | Self::DomainScripts(_)
             | Self::Configuration
-            | Self::AnyExternalDomain => 0,
+            | Self::AnyExternalDomain
+            | Self::Roles => 0,
         }
     }
 }

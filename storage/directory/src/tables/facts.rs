@@ -58,7 +58,16 @@ pub(super) fn name(_: &[u8], value: &[u8]) -> Result<Option<Facts>> {
 
 pub(super) fn address(_: &[u8], value: &[u8]) -> Result<Option<Facts>> {
     Ok(match AddressRecord::decode(value)? {
-        AddressRecord::Alias(_, targets) => Some(Facts::existing().with_each(TARGETS, &targets)),
+        AddressRecord::Alias(_, targets, send_as) => {
+            let facts = Facts::existing().with_each(TARGETS, &targets);
+            // An alias of an earlier release keeps the facts that a baseline may have.
+            let named = send_as.filter(|_| targets.len() > 1);
+            Some(
+                facts
+                    .with_each(SEND_AS, named.as_ref().map(|_| true))
+                    .with_each(SEND_AS, named.iter().flatten()),
+            )
+        }
         AddressRecord::Relayed => Some(Facts::existing().with("relayed", ())),
         AddressRecord::Account(_) | AddressRecord::Group(_) => None,
     })
@@ -109,7 +118,7 @@ pub(crate) fn of_account(account: &Account) -> Facts {
         .with(NETWORKS, &account.login_networks)
         .with_each(FORWARD, &account.forward)
         .with(HAS_LEFT, account.has_left)
-        .with(FORWARD_PAUSED, account.is_forward_paused)
+        .with(FORWARD_PAUSED, account.pauses_forward())
         .with(ADDRESS, &account.address)
         .with("name", &account.name)
         .with("quota", account.quota_octets)
@@ -148,6 +157,7 @@ pub(super) fn domain(_: &[u8], value: &[u8]) -> Result<Option<Facts>> {
         digest_language: DigestLanguage::English,
         language: None,
         default_quota_octets: None,
+        new_accounts_here: false,
         external_forwarding: true,
         login_networks: Vec::new(),
         catch_all: None,
@@ -174,6 +184,7 @@ pub(super) fn domain(_: &[u8], value: &[u8]) -> Result<Option<Facts>> {
         .with_each(COMPANY, &domain.company)
         .with_each("executables held", domain.hold_executables.then_some(true))
         .with_each("new_accounts_on_old_server", domain.new_accounts_on_old_server.then_some(true))
+        .with_each("new_accounts_here", domain.new_accounts_here.then_some(true))
         .with(FORWARD, domain.external_forwarding)
         .with(NETWORKS, &domain.login_networks)
         .with("catch-all", &domain.catch_all)

@@ -51,7 +51,7 @@ pub(super) async fn forwarding(
 }
 
 pub(super) async fn alias(directory: &Directory, at: &str, targets: &[&str]) {
-    let alias = Alias { address: address(at), targets: addresses(targets) };
+    let alias = Alias::new(address(at), addresses(targets));
     directory.create_alias(&alias).await.expect("created");
 }
 

@@ -31,7 +31,7 @@ async fn duplicate_names_and_addresses_are_rejected() {
     assert!(is_taken(directory.create_alias_domain(&name("b.example"), &name("a.example")).await));
     for at in ["ANN@a.example", "Sales@a.example"] {
         assert!(is_taken(directory.create_account(NewAccount::at(address(at)), async |_, _| Ok(())).await));
-        let alias = Alias { address: address(at), targets: addresses(&["x@else.example"]) };
+        let alias = Alias::new(address(at), addresses(&["x@else.example"]));
         assert!(is_taken(directory.create_alias(&alias).await));
     }
     let elsewhere =
@@ -200,7 +200,7 @@ async fn account_update_keeps_id_and_validates_fields() {
         Ok(())
     };
     assert!(matches!(directory.update_account(ann.id, control).await, Err(Error::Invalid(_))));
-    let none = directory.create_alias(&Alias { address: address("x@a.example"), targets: Vec::new() }).await;
+    let none = directory.create_alias(&Alias::new(address("x@a.example"), Vec::new())).await;
     assert!(matches!(none, Err(Error::Invalid(_))));
 }
 

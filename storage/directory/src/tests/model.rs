@@ -136,7 +136,7 @@ async fn apply(directory: &Directory, command: &Command) -> bool {
             None => false,
         },
         Command::CreateAlias(at, to) => {
-            directory.create_alias(&Alias { address: local(*at), targets: targets(to) }).await.is_ok()
+            directory.create_alias(&Alias::new(local(*at), targets(to))).await.is_ok()
         }
         Command::DeleteAlias(at) => directory.delete_alias(&local(*at)).await.is_ok(),
     }

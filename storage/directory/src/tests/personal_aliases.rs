@@ -90,13 +90,13 @@ async fn personal_alias_ends_with_expiry_or_owner() {
 #[tokio::test]
 async fn alias_with_other_targets_does_not_expire() {
     let (directory, database, ann) = with_ann().await;
-    let changed = |at: &str| Alias { address: address(at), targets: addresses(&["x@else.example"]) };
+    let changed = |at: &str| Alias::new(address(at), addresses(&["x@else.example"]));
     let here = changed("one@a.example");
     let elsewhere = changed("two@a.example");
     for at in ["one@a.example", "two@a.example"] {
         create(&directory, &ann, at, Some(1)).await.expect("created");
     }
-    directory.update_alias(&here).await.expect("changed");
+    directory.update_alias(&here.address, &|alias| alias.clone_from(&here)).await.expect("changed");
     // Change the second alias as an earlier release would: without updating the separate record that names
     // the alias's owner.
     let mut tx = database.begin();

@@ -207,6 +207,9 @@ async fn account_sends_only_as_its_addresses() {
     forwarding(&directory, "bob@a.example", &["ann@a.example"], true).await;
     alias(&directory, "sales@a.example", &["team@b.example"]).await;
     alias(&directory, "team@b.example", &["ann@a.example", "sales@a.example"]).await;
+    assert!(!directory.may_send_as(ann.id, &address("team@b.example")).await.expect("reads"));
+    let name_ann = |alias: &mut crate::Alias| alias.send_as = Some(vec![address("ann@a.example")]);
+    directory.update_alias(&address("team@b.example"), &name_ann).await.expect("updated");
     let catch = |domain: &mut Domain| {
         domain.catch_all = Some(address("ann@a.example"));
         Ok(())

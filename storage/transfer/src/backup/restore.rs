@@ -321,6 +321,7 @@ impl AccountRestore<'_> {
         let last = directory.last_access(old).await?;
         totals.is_script_inactive = self.restore_scripts(old, account, last.as_ref()).await?;
         self.restore_identities(old, account, left_out).await?;
+        directory.regain_targets(account).await?;
         self.restore_aliases(old, account, last.as_ref(), left_out).await?;
         let mut settings =
             SettingsRestore { backup, directory, mail, groupware, old, account, left_out: &mut *left_out };

@@ -284,7 +284,7 @@ async fn single_message_and_deleted_account_return() {
     let script = FilterScript { name: "main".into(), text: "keep;".into() };
     home.directory.put_script(ann.0, &script).await.expect("stored");
     home.directory.activate_script(ann.0, Some("main")).await.expect("active");
-    let alias = Alias { address: address("info@a.example"), targets: vec![address("ann@a.example")] };
+    let alias = Alias::new(address("info@a.example"), vec![address("ann@a.example")]);
     home.directory.create_alias(&alias).await.expect("made");
     let expires = Some(Timestamp::now().plus(Duration::from_secs(3600)));
     let personal = home.personal_alias(ann.0, expires).await;

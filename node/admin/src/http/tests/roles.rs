@@ -279,6 +279,7 @@ const DOMAIN: &[&str] = &[
     "POST /aliases",
     "GET /aliases/{address}",
     "PUT /aliases/{address}",
+    "PUT /aliases/{address}/send-as",
     "DELETE /aliases/{address}",
     "GET /resolve/{address}",
     "GET /domains/{name}/groups",

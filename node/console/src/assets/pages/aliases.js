@@ -77,9 +77,15 @@ function targetsCell({ targets, unknown_targets: unknown = [] }) {
   ];
 }
 
-/** @param {string[]} targets */
-function targetsField(targets) {
-  return field(t('Mail goes to'), h('textarea', { name: 'targets', 'data-targets': true, required: true, value: targets.join('\n') }), t('One address on each line'));
+/**
+ * @param {string[]} targets
+ * @param {string[]} senders
+ */
+function targetsFields(targets, senders) {
+  return [
+    field(t('Mail goes to'), h('textarea', { name: 'targets', 'data-targets': true, required: true, value: targets.join('\n') }), t('One address on each line')),
+    field(t('Targets that may send as the alias'), h('textarea', { name: 'send_as', rows: 2, value: senders.join('\n') }), t('A sole target always may')),
+  ];
 }
 
 /** @param {string} domain */
@@ -88,11 +94,11 @@ async function create(domain) {
   const oldServer = oldServerFields(address);
   const submit = async (/** @type {FormValues} */ given) => {
     await oldServer.confirm();
-    const made = await call('POST /aliases', { body: { address: addressOf(given), targets: words(given.targets) } });
+    const made = await call('POST /aliases', { body: { address: addressOf(given), targets: words(given.targets), send_as: words(given.send_as) } });
     changed(t('{name} is created.', { name: made.address }), made);
     reloadPage();
   };
-  dialog({ title: t('Create an alias'), content: [address, oldServer.content, targetsField([])], submit, label: t('Create') });
+  dialog({ title: t('Create an alias'), content: [address, oldServer.content, ...targetsFields([], [])], submit, label: t('Create') });
 }
 
 /**
@@ -100,12 +106,19 @@ async function create(domain) {
  * @param {() => void} done
  */
 async function edit(address, done) {
-  const alias = await call('GET /aliases/{address}', { path: { address } });
+  let alias = await call('GET /aliases/{address}', { path: { address } });
   const submit = async (/** @type {FormValues} */ given) => {
-    changed(t('Saved.'), await call('PUT /aliases/{address}', { path: { address }, body: words(given.targets), unchanged: alias }));
+    let saved = await call('PUT /aliases/{address}', { path: { address }, body: words(given.targets), unchanged: alias });
+    const senders = words(given.send_as);
+    if (senders.join() !== (alias.send_as ?? []).join()) {
+      // If the senders are refused, the next attempt starts from the saved targets.
+      alias = await call('GET /aliases/{address}', { path: { address } });
+      saved = await call('PUT /aliases/{address}/send-as', { path: { address }, body: senders });
+    }
+    changed(t('Saved.'), saved);
     done();
   };
-  dialog({ title: readable(address), content: targetsField(alias.targets), submit, label: t('Save') });
+  dialog({ title: readable(address), content: targetsFields(alias.targets, alias.send_as ?? []), submit, label: t('Save') });
 }
 
 /**

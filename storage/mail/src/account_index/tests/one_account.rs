@@ -51,7 +51,7 @@ impl Counted {
         let group = NewGroup { address: named("group"), is_list: false, owners: targets.clone() };
         directory.create_group(group).await.unwrap();
         directory.add_group_members(&named("group"), &targets).await.unwrap();
-        directory.create_alias(&Alias { address: named("alias"), targets }).await.unwrap();
+        directory.create_alias(&Alias::new(named("alias"), targets)).await.unwrap();
     }
 
     /// Does the background work that is due, and returns the keys that were read since the last call.
@@ -83,7 +83,7 @@ impl Counted {
         let rename = self.finish_step().await;
 
         directory.close_account(id).await.unwrap();
-        assert_eq!(directory.end_references(&account).await.unwrap().len(), 3);
+        assert_eq!(directory.end_references(&account).await.unwrap().len(), 5);
         let delete = self.finish_step().await;
 
         let closed = directory.restorable_account(&new, None).await.unwrap();

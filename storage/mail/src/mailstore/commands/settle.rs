@@ -66,6 +66,7 @@ impl MailStore {
             after = Some(*last);
             for account in accounts {
                 if shards.has_account(account) {
+                    directory.settle_targets(account).await?;
                     self.settle_account(directory, account).await?;
                 }
             }

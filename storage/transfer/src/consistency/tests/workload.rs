@@ -159,7 +159,7 @@ impl Installation {
         let own = vec![account.address.clone()];
         match random.random_range(0..10) {
             0..2 => allow(self.create_account(&new.to_string()).await),
-            2..4 => allow(self.directory.create_alias(&Alias { address: new, targets: own }).await),
+            2..4 => allow(self.directory.create_alias(&Alias::new(new, own)).await),
             4 => {
                 allow(
                     self.directory

@@ -55,7 +55,7 @@ impl Target for Job {
     }
 
     async fn check_alias(&mut self, alias: &AliasView) -> anyhow::Result<()> {
-        let Alias { address, targets } = Alias::from(alias.clone());
+        let Alias { address, targets, .. } = Alias::from(alias.clone());
         self.state
             .administration
             .check_entry(self.author.caller.actor(), &address, &targets)

@@ -11,7 +11,7 @@ use sterna_node_cluster::readiness::STORES_ANSWER_TIMEOUT;
 use sterna_node_operations::doctor::{
     Ceiling, Checker, Finding, Installation, ProblemChanges, Protection, SERVER, State, check_backups,
     check_bodies, check_companies, check_configuration, check_damage, check_domain_move, check_journal,
-    check_key_task, check_leavers, check_old_server, check_open_groups, check_protection, check_server,
+    check_key_task, check_old_server, check_open_aliases, check_open_groups, check_protection, check_server,
     check_sync, check_time_zones, check_tokens, check_versions, shows_pending_key, without_phishing_checks,
 };
 use sterna_storage_directory::Domain;
@@ -138,11 +138,11 @@ async fn setting_findings(state: &ApiState, domain: &Domain, name: &DomainName) 
     if domain.name == *name && domain.relay.is_none() {
         let task = state.directory.dkim_work(domain.id).await?.and_then(|work| work.task);
         findings.extend(task.and_then(|task| check_key_task(domain, task)));
-        findings.extend(check_open_groups(&state.directory, name).await?);
     }
     if domain.name == *name {
         findings.extend(check_journal(&state.directory, domain).await?);
-        findings.extend(check_leavers(&state.directory, name).await?);
+        findings.extend(check_open_groups(&state.directory, domain).await?);
+        findings.extend(check_open_aliases(&state.directory, domain).await?);
         let moving = check_domain_move(&state.domain_moves, domain).await?;
         let is_moving = moving.is_some();
         findings.extend(moving);

@@ -108,8 +108,21 @@ pub(crate) async fn update(
     if_match: IfMatch,
     targets: ApiJson<Vec<TypedAddress>>,
 ) -> ApiResult<Tagged<Json<WithPropagation<AliasView>>>> {
-    let alias = Alias { address: address.0, targets: into_addresses(targets.0) };
-    state.administration.change_alias(caller.actor(), &alias, if_match.0).await?;
+    let targets = into_addresses(targets.0);
+    let alias = state.administration.change_alias(caller.actor(), &address, &targets, if_match.0).await?;
+    Ok(Tagged::new(&alias, state.changed(AliasView::from(alias.clone())).await))
+}
+
+pub(crate) async fn set_senders(
+    state: Context,
+    caller: Caller,
+    address: ApiPath<Address>,
+    if_match: IfMatch,
+    senders: ApiJson<Vec<TypedAddress>>,
+) -> ApiResult<Tagged<Json<WithPropagation<AliasView>>>> {
+    let senders = into_addresses(senders.0);
+    let alias =
+        state.administration.set_alias_senders(caller.actor(), &address, &senders, if_match.0).await?;
     Ok(Tagged::new(&alias, state.changed(AliasView::from(alias.clone())).await))
 }
 

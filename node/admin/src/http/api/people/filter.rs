@@ -312,7 +312,7 @@ async fn check_target(state: &ApiState, account: &Account, text: &str) -> ApiRes
     if !may_redirect(directory, account, Some(&target)).await? {
         return Err(ApiError::forbidden(forwarding_refusal(account)));
     }
-    if directory.may_send_as(account.id, &target).await? {
+    if directory.is_address_of(account.id, &target).await? {
         return Err(ApiError::invalid(format!("{target} leads back to this account")));
     }
     let is_colleague =

@@ -24,7 +24,8 @@ export async function relay(domain, session) {
       { name: 'relay_to', label: t('Relay the mail to'), hint: t('HOST or HOST:PORT. Empty: the mailboxes are here') },
       { name: 'any_recipient', label: t('Accept mail for every address, not only for the listed recipients') },
       { name: 'new_accounts_on_old_server', label: t('New accounts start on the old server'),
-        hint: t('Their mail is relayed until you switch them. Otherwise a new account takes over the mail of its address at once') },
+        hint: t('Their mail is relayed until you switch them. Otherwise that holds only for addresses that are relayed') },
+      { name: 'new_accounts_here', label: t('New accounts take over relayed mail at once') },
     ]]]),
     domain.relay_to && recipients(domain.name, session.role.mail_access !== false),
   ];

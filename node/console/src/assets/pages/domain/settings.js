@@ -7,7 +7,8 @@ import { settingsForm } from './settings_form.js';
 
 /** The settings that other tabs show. */
 const ELSEWHERE = [
-  'display_name', 'trash_days', 'age_limits', 'journal', 'relay_to', 'any_recipient', 'new_accounts_on_old_server', 'rules',
+  'display_name', 'trash_days', 'age_limits', 'journal', 'relay_to', 'any_recipient', 'new_accounts_on_old_server',
+  'new_accounts_here', 'rules',
   'junk_score', 'quarantine_score', 'quarantine_days', 'hold_executables', 'quarantine_digest', 'digest_language', 'dmarc_fail',
   'own_domain_unauthenticated', 'listed_clients', 'phishing_checks', 'mark_external',
 ];

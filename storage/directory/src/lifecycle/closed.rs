@@ -13,7 +13,7 @@ use crate::tables::{LAST_ACCESSES, RESTORABLE_ACCOUNTS_BY_TIME};
 
 /// Returns the key of a closed account's record. Searches the index of all closed accounts, unless the account's
 /// last access names its place there.
-pub(super) async fn key_of(database: &Database, id: AccountId) -> Result<Option<Bytes>> {
+pub(crate) async fn key_of(database: &Database, id: AccountId) -> Result<Option<Bytes>> {
     let mut tx = database.begin();
     let accesses = tx.page(&LAST_ACCESSES.of(id).range(), DIRECTORY_PAGE).await?.pairs;
     for last in LAST_ACCESSES.values(&accesses)? {
@@ -34,17 +34,17 @@ pub(super) async fn key_of(database: &Database, id: AccountId) -> Result<Option<
 }
 
 /// Fails with `NotFound` if the account was restored or purged meanwhile.
-pub(super) async fn read(tx: &mut Transaction, key: &Bytes) -> Result<Account> {
+pub(crate) async fn read(tx: &mut Transaction, key: &Bytes) -> Result<Account> {
     let value = tx.get(key).await?.ok_or_else(|| Error::NotFound("deleted account".into()))?;
     Ok(AccountRecord::decode(&value)?.into())
 }
 
-pub(super) fn write(tx: &mut Transaction, key: &Bytes, account: &Account) {
+pub(crate) fn write(tx: &mut Transaction, key: &Bytes, account: &Account) {
     tx.set(key.clone(), AccountRecord::from(account).encode());
 }
 
 /// Returns whether an account that is not open in a database is closed there, and not purged or unknown.
-pub(super) async fn is_in(database: &Database, account: &Account) -> Result<bool> {
+pub(crate) async fn is_in(database: &Database, account: &Account) -> Result<bool> {
     let mut tx = database.begin();
     let key = last_access::key_of(&mut tx, account).await?;
     let last = last_access::read(&mut tx, &key).await?;

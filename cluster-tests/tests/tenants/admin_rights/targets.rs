@@ -1,0 +1,156 @@
+//! The targets of aliases, forwardings and settings stay with their accounts, and receiving gives no right to send.
+
+use serde_json::{Value, json};
+use sterna_cluster_tests::admin_api::ApiCaller;
+use sterna_cluster_tests::programs::{run, run_with};
+use sterna_cluster_tests::server::{DOMAIN, Options, TestServer, address};
+use sterna_cluster_tests::{binary, needs, require};
+
+use super::customers::{self, ANN, BOSS, EVE, NONE};
+use crate::support::mail;
+
+const PAYROLL: &str = "payroll@example.test";
+
+fn recipients(token: &ApiCaller, name: &str) -> Value {
+    token.get(&format!("/resolve/{}", address(name)))["accounts"].take()
+}
+
+fn sends_as(server: &TestServer, account: &str, sender: &str) -> bool {
+    let mut wire = mail::log_in_to_submit(server, account);
+    wire.send_line(&format!("MAIL FROM:<{sender}>"));
+    wire.line().expect("a reply").starts_with("250")
+}
+
+/// Makes an alias, a forwarding, the contact and the catch-all lead to Ann.
+fn refer_to_ann(server: &TestServer) {
+    server.cli(&["alias", "add", PAYROLL, "Ann+pay@example.test"]);
+    server.cli(&["account", "set", &address("bob"), "--forward", ANN, "--no-copy"]);
+    server.cli(&["domain", "set", DOMAIN, "--contact", ANN, "--catch-all", ANN]);
+}
+
+#[track_caller]
+fn assert_all_lead_to(token: &ApiCaller, account: &str) {
+    for name in ["payroll", "bob", "postmaster", "anything"] {
+        assert_eq!(recipients(token, name), json!([account]), "{name}");
+    }
+}
+
+#[track_caller]
+fn assert_newcomer_gets_nothing(server: &TestServer, token: &ApiCaller) {
+    server.add_account("ann");
+    for name in ["payroll", "bob", "postmaster", "anything"] {
+        assert_ne!(recipients(token, name), json!([ANN]), "{name}");
+    }
+    assert!(!sends_as(server, "ann", PAYROLL));
+}
+
+#[test]
+fn targets_follow_deleted_and_restored_account() {
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    let settings =
+        format!("[backup]\nstore = \"folder\"\nfolder = {:?}\ninterval_seconds = 0\n", folder.path());
+    let server = TestServer::start_with(&["bob", "ann"], &Options { settings, ..Options::default() });
+    let token = ApiCaller::token(&server);
+    refer_to_ann(&server);
+    server.cli(&["alias", "add", &address("sales"), ANN]);
+    server.cli(&["backup", "run"]);
+    let delete = || server.cli(&["account", "delete", ANN, "--yes"]);
+    let purge = || server.cli(&["account", "purge", ANN, "--yes"]);
+    delete();
+    assert_newcomer_gets_nothing(&server, &token);
+    let mut wire = mail::greet(&server);
+    wire.ask("MAIL FROM:<>", "250");
+    wire.ask(&format!("RCPT TO:<{PAYROLL}>"), "550");
+    server.cli(&["alias", "set", &address("sales"), &address("bob")]);
+    server.cli(&["account", "rename", ANN, &address("new")]);
+    server.cli(&["alias", "delete", ANN]);
+
+    server.cli(&["account", "undelete", ANN]);
+    assert_all_lead_to(&token, ANN);
+    assert_eq!(token.get(&format!("/aliases/{PAYROLL}"))["targets"], json!(["ann+pay@example.test"]));
+    assert_eq!(token.get(&format!("/aliases/{}", address("sales")))["targets"], json!([address("bob")]));
+
+    delete();
+    purge();
+    server.cli(&["backup", "restore", "--account", ANN]);
+    assert_all_lead_to(&token, ANN);
+    assert!(sends_as(&server, "ann", PAYROLL));
+}
+
+#[test]
+fn targets_follow_renamed_account() {
+    for is_deleted in [false, true] {
+        let server = TestServer::start(&["bob", "ann"]);
+        let token = ApiCaller::token(&server);
+        let anna = address("anna");
+        refer_to_ann(&server);
+        server.cli(&["account", "rename", ANN, &anna]);
+        if is_deleted {
+            server.cli(&["account", "delete", &anna, "--yes"]);
+        }
+        server.cli(&["alias", "delete", ANN]);
+        assert_newcomer_gets_nothing(&server, &token);
+        if is_deleted {
+            server.cli(&["account", "undelete", &anna]);
+        }
+        assert_all_lead_to(&token, &anna);
+        assert!(sends_as(&server, "anna", PAYROLL));
+    }
+}
+
+#[test]
+fn only_sole_or_named_targets_send() {
+    let server = TestServer::start(&["ann", "boss"]);
+    let senders = || ["ann", "boss"].map(|name| sends_as(&server, name, PAYROLL));
+    server.cli(&["alias", "add", PAYROLL, ANN, BOSS]);
+    assert_eq!(senders(), [false, false]);
+    run(&mut server.command(&["alias", "set", PAYROLL, "--send-as", EVE])).failed();
+    server.cli(&["alias", "set", PAYROLL, "--send-as", BOSS]);
+    assert_eq!(senders(), [false, true]);
+
+    let exported = server.cli(&["export", "--directory"]).stdout;
+    server.cli(&["alias", "delete", PAYROLL]);
+    run_with(&mut server.command(&["apply", "-f", "-"]), exported.as_bytes()).succeeded();
+    assert_eq!(senders(), [false, true]);
+
+    // The deletion of one target does not make the other a sole one.
+    server.cli(&["account", "delete", BOSS, "--yes"]);
+    server.add_account("boss");
+    assert_eq!(senders(), [false, false]);
+    server.cli(&["alias", "set", PAYROLL, ANN]);
+    assert_eq!(senders(), [true, false]);
+}
+
+#[test]
+fn stored_alias_keeps_its_senders() {
+    require!(needs::last_release());
+    let options = Options { binary: binary::last_release(), ..Options::default() };
+    let mut server = TestServer::start_with(&["ann", "bob", "boss"], &options);
+    server.cli(&["alias", "add", PAYROLL, ANN, BOSS]);
+    server.stop();
+    server.install(binary::sterna());
+    server.run();
+    let senders = || ["ann", "bob", "boss"].map(|name| sends_as(&server, name, PAYROLL));
+    let is_listed = || {
+        let findings = ApiCaller::token(&server).get(&format!("/domains/{DOMAIN}/checks")).to_string();
+        findings.contains(&format!("all targets may send as (1): {PAYROLL}"))
+    };
+    assert_eq!((senders(), is_listed()), ([true, false, true], true));
+    server.cli(&["alias", "set", PAYROLL, ANN, BOSS, &address("bob")]);
+    assert_eq!((senders(), is_listed()), ([true, false, true], false));
+}
+
+#[test]
+fn postmaster_mail_goes_to_administrators() {
+    let (server, token) = customers::start();
+    assert_eq!(recipients(&token, "postmaster"), json!([BOSS]));
+    mail::deliver(&server, "abuse", "report");
+    mail::wait_for_messages(&server, "boss", 1);
+    assert!(!sends_as(&server, "ann", &address("postmaster")));
+    token.ok("PUT", &format!("/accounts/{EVE}/role"), &json!({ "server": true }));
+    assert_eq!(recipients(&token, "postmaster"), json!([BOSS]));
+    server.cli(&["account", "set", BOSS, "--disable"]);
+    assert_eq!(recipients(&token, "postmaster"), json!([EVE]));
+    token.ok("DELETE", &format!("/accounts/{EVE}"), NONE);
+    assert_eq!(recipients(&token, "postmaster"), json!([ANN]), "the address must exist");
+}
