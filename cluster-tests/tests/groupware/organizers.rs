@@ -234,3 +234,61 @@ fn sharee_acts_for_owner_only_openly() {
     let invitation = mail_with(&server, "cat", "method=REQUEST");
     assert!(invitation.lines().any(|line| line.starts_with("Sender:") && line.contains(&bob.address)));
 }
+
+#[test]
+fn newcomer_gets_no_meeting_of_former_guest() {
+    let (server, [ann, bob, cat]) = office();
+    let bob_line = format!("ATTENDEE:mailto:{}", bob.address);
+    let put = |guest: &str, place: &str| {
+        let lines = format!(
+            "CLASS:PRIVATE\nLOCATION:{place}\nORGANIZER:mailto:{}\nATTENDEE:mailto:{}{guest}",
+            ann.address, cat.address
+        );
+        assert!(ann.put(&path(&ann, "plan"), &meeting("plan", &lines)).status < 300);
+        sees(&cat, "plan", place);
+    };
+    let with_bob = format!("\n{bob_line}");
+    put(&with_bob, "First");
+    flush(&ann, &bob, "one");
+    server.cli(&["account", "delete", &bob.address, "--yes"]);
+    server.add_account("bob");
+    let newcomer = DavClient::new(&server, "bob");
+    put(&with_bob, "Second");
+    put("", "Third");
+    flush(&ann, &newcomer, "two");
+    mail::wait_for_empty_queue(&server);
+    assert!(find(&newcomer, "plan").is_none());
+    assert_eq!(mail::count(&server, "bob"), 1, "only the mail about the other meeting");
+    put(&with_bob, "Fourth");
+    sees(&newcomer, "plan", "Fourth");
+}
+
+#[test]
+fn answer_reaches_no_successor_of_organizer() {
+    let (server, [ann, bob, _]) = office();
+    ann.put(&path(&ann, "plan"), &meeting("plan", &people("ann", "bob"))).expect(201);
+    sees(&bob, "plan", "UID");
+    server.cli(&["account", "delete", &ann.address, "--yes"]);
+    server.add_account("ann");
+    bob.delete(&path(&bob, "plan")).expect(204);
+    flush(&bob, &DavClient::new(&server, "ann"), "other");
+    mail::wait_for_empty_queue(&server);
+    assert_eq!(mail::count(&server, "ann"), 1, "only the mail about the other meeting");
+}
+
+#[test]
+fn silent_meetings_do_not_fill_quota() {
+    let (server, [ann, bob, _]) = office();
+    server.cli(&["account", "set", &bob.address, "--quota", "3MB"]);
+    let text = "long ".repeat(6_000);
+    for uid in (0..8).map(|number| format!("past{number}")) {
+        let lines = format!(
+            "DTSTART:20010106T090000Z\nDURATION:PT1H\nDESCRIPTION:{uid}{text}\n{}",
+            people("ann", "bob")
+        );
+        ann.put(&path(&ann, &uid), &event(&uid, &lines)).expect(201);
+    }
+    flush(&ann, &bob, "future");
+    // One organizer has a fortieth of the quota.
+    assert_eq!(bob.list(&bob.calendars("calendar/")).len(), 2 + 1);
+}

@@ -134,7 +134,7 @@ struct Plan {
     quota: Quota,
     /// The record of the meeting's owner, if it changes.
     ownership: Option<Bytes>,
-    /// The organizer, if the copy counts as an unanswered invitation of a stranger.
+    /// The organizer, if the copy counts as an unanswered invitation of a stranger, or as one without a mail.
     stranger: Option<String>,
 }
 
@@ -274,7 +274,7 @@ impl Groupware {
             return Ok(None);
         };
         let [account] = &accounts[..] else { return Ok(None) };
-        Ok(self.directory.may_send_as(account.id, address).await?.then(|| account.clone()))
+        Ok(self.directory.is_address_of(account.id, address).await?.then(|| account.clone()))
     }
 
     /// Fails with `Changed` if the calendar has changed meanwhile.
@@ -334,10 +334,13 @@ impl Groupware {
         }
         let is_stranger = *trust == Trust::Stranger && origin == Origin::Mail;
         let is_unanswered = stored.as_ref().is_none_or(|stored| itip::is_unanswered(stored, addresses));
-        let stranger = claimant.as_ref().filter(|_| is_stranger && is_unanswered && !recipient.room);
+        let is_silent = origin == Origin::Colleague && incoming.source.messages.is_empty();
+        let is_counted = (is_silent || (is_stranger && is_unanswered)) && !recipient.room;
+        let stranger = claimant.as_ref().filter(|_| is_counted);
         let stranger = stranger.map(|claimant| claimant.organizer.clone());
         let is_shown = |item: &InboxItem| {
-            *trust != Trust::OwnAnswer && (!is_stranger || item.fits_into(allowance_octets(quota)))
+            let is_limited = is_stranger || stranger.is_some();
+            *trust != Trust::OwnAnswer && (!is_limited || item.fits_into(allowance_octets(quota)))
         };
         let item = plan.item.filter(is_shown);
         let plan = Plan { task: task.map(|task| task.encode()), item, ownership, stranger, ..plan };
@@ -645,7 +648,7 @@ async fn commit(
     let mut unanswered = None;
     if let Some(organizer) = &plan.stranger {
         let old = found.object.as_ref();
-        let mut list = Unanswered::read(&mut home, old.map(|old| old.id)).await?;
+        let mut list = Unanswered::read(&mut home, incoming.origin, old.map(|old| old.id)).await?;
         let is_free = old.is_some_and(|old| {
             let is_cancellation = attributes.is_cancelled && incoming.message.has_value("METHOD", "CANCEL");
             is_cancellation || plan.text.len() <= old.size_octets

@@ -31,9 +31,10 @@ use tracing::warn;
 
 use super::apply::{Incoming, Verdict, copy_of};
 use super::guards::{self, Admission, Mailed};
+use super::guests::Guests;
 use super::inbox::InboxItem;
 use super::mail::{find_languages, languages_of, queue_ids};
-use super::roster::{MEETING_MEMBERS, Roster};
+use super::roster::{MEETING_MEMBERS, Reach, Roster};
 use super::task::{Backlog, Progress, Task};
 use crate::error::{Error, Result, optional};
 use crate::mailer::{Languages, Letter};
@@ -108,6 +109,7 @@ pub(super) struct Courier<'a> {
     pub(super) progress: Progress,
     /// The accounts to which the deliveries have added tasks.
     pub(super) woken: Vec<AccountId>,
+    pub(super) guests: Guests,
 }
 
 /// Returns the recipients of a task with their places.
@@ -129,6 +131,13 @@ impl<'a> Courier<'a> {
         let sender = Addresses::new(self.service.calendar_addresses(self.owner).await?);
         let sender = self.service.with_spelling(sender, self.owner, &dispatch.sender).await?;
         let places = recipients(self.task);
+        let store = &self.service.store;
+        self.guests = Guests::read(
+            &mut store.open(&mut store.begin(), self.owner.id).await?,
+            &dispatch.uid,
+            &dispatch.notices,
+        )
+        .await?;
         let mut attempt = Attempt::Done;
         let (mut targets, mailed) = self.find_targets(&messages, &places, &mut attempt).await;
         // A recipient that could not be looked up would miss its mail for good.
@@ -355,9 +364,12 @@ impl<'a> Courier<'a> {
         let mut unsure = None;
         for address in addresses {
             let notice = notices.get(address.as_str()).copied();
-            let reach = match notice.is_some_and(|notice| notice.method == Method::Reply) {
-                true => roster.organizer(&address).await,
-                false => roster.attendee(&address).await,
+            let is_reply = notice.is_some_and(|notice| notice.method == Method::Reply);
+            let reach = match self.guests.admits(self.service, &dispatch.uid, &address, notice).await {
+                Ok(true) if is_reply => roster.organizer(&address).await,
+                Ok(true) => roster.attendee(&address).await,
+                Ok(false) => Ok(Reach::nobody()),
+                Err(error) => Err(error),
             };
             let reach = match reach {
                 Ok(reach) => reach,
@@ -681,6 +693,7 @@ impl<'a> Courier<'a> {
                 }
                 home.put(old.collection, &old.attributes, text.as_bytes(), Quota::default()).await?;
             }
+            self.guests.save(&mut home, uid).await?;
             home.finish_task(claim).await
         };
         optional(committing(edit.run(commit)).await.map_err(Error::from)).map(drop)

@@ -1,7 +1,7 @@
 //! Meetings (RFC 6638): delivers what writes have put into an account's outbox.
 //!
 //! Reading order:
-//! - `task`: what the outbox stores; `roster`: the accounts that addresses lead to
+//! - `task`: what the outbox stores; `roster`: the accounts that addresses lead to; `guests`: those that were invited
 //! - `ownership`, `decide`: the right to change a copy; `unanswered`: the allowance of strangers
 //! - `collisions`, `rooms`, `inbox`, `excerpts`, `apply`: what one message does to one account
 //! - `guards`: what the fate of a mail means for a calendar
@@ -27,6 +27,7 @@ mod free_busy;
 mod guards;
 #[cfg(test)]
 mod guards_tests;
+mod guests;
 mod inbox;
 mod mail;
 mod members;

@@ -17,6 +17,7 @@ use tokio::time::{Instant, timeout_at};
 use tracing::warn;
 
 use super::courier::{Attempt, Courier};
+use super::guests::Guests;
 use super::task::{Permit, Progress, Task};
 use crate::error::{Error, Result};
 use crate::service::Groupware;
@@ -134,8 +135,15 @@ impl Groupware {
             _ => return self.drop_task(claim).await,
         };
         let progress = Progress::decode(&claim.progress).unwrap_or_default();
-        let mut courier =
-            Courier { service: self, claim, task: &task, owner: &owner, progress, woken: Vec::new() };
+        let mut courier = Courier {
+            service: self,
+            claim,
+            task: &task,
+            owner: &owner,
+            progress,
+            woken: Vec::new(),
+            guests: Guests::default(),
+        };
         let otherwise = match task.permit(&self.directory, &owner).await? {
             Permit::Paused if !is_expired => return Ok(Some(SUSPENDED_PAUSE)),
             Permit::Paused | Permit::Ended => Delivery::NotAllowed,

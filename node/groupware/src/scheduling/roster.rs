@@ -35,6 +35,11 @@ pub(super) struct Reach {
 }
 
 impl Reach {
+    /// Returns the reach of an unknown user.
+    pub(super) fn nobody() -> Self {
+        Self { refusal: Some(Delivery::UnknownUser), ..Self::default() }
+    }
+
     /// Returns whether mail to the address would be read by a person.
     pub(super) fn needs_mail(&self) -> bool {
         let has_person = self.accounts.values().any(|account| !account.room);
@@ -69,7 +74,7 @@ impl<'a> Roster<'a> {
     pub(super) async fn attendee(&mut self, address: &str) -> Result<Reach> {
         let mut reach = Reach::default();
         let Ok(address) = address.parse::<Address>() else {
-            return Ok(Reach { refusal: Some(Delivery::UnknownUser), ..reach });
+            return Ok(Reach::nobody());
         };
         let mut work = VecDeque::from([address]);
         let mut refusal = Delivery::UnknownUser;

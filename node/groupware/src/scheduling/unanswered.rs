@@ -1,7 +1,9 @@
 //! The allowance for invitations that strangers have put into a calendar, and that its user has not touched. The user
-//! may never see them, so they must not fill the quota.
+//! may never see them, so they must not fill the quota. The meetings of colleagues that send no mail, because they
+//! are over, have such an allowance of their own.
 
 use serde::{Deserialize, Serialize};
+use sterna_gateway_calendar::itip::Origin;
 use sterna_storage_groupware::{ETag, HomeEdit, Memory, Object, ObjectId};
 use sterna_storage_kv::record::Record;
 use sterna_storage_mail::mailstore::Quota;
@@ -21,7 +23,8 @@ const UNANSWERED_INVITATIONS: usize = 500;
 ///
 /// Past the limit: it stays in the calendar, and leaves its share of the allowance to others.
 const UNANSWERED_DAYS: u32 = 90;
-/// The name of the note. No UID begins with NUL.
+/// The names of the notes. No UID begins with NUL.
+const SILENT_NOTE: &str = "\0silent";
 const NOTE: &str = "\0unanswered";
 
 /// Returns the allowance in octets.
@@ -53,6 +56,8 @@ struct Entry {
 #[derive(Default, Serialize, Deserialize)]
 pub(super) struct Unanswered {
     entries: Vec<Entry>,
+    #[serde(skip)]
+    note: &'static str,
 }
 
 impl Record for Unanswered {
@@ -62,9 +67,14 @@ impl Record for Unanswered {
 #[boxed]
 impl Unanswered {
     /// Reads the list, without the copy that is about to be replaced.
-    pub(super) async fn read(home: &mut HomeEdit<'_>, replaced: Option<ObjectId>) -> Result<Self> {
-        let note = home.memory(NOTE).await?.unwrap_or_default();
-        let mut list = Self::decode(&note.details).unwrap_or_default();
+    pub(super) async fn read(
+        home: &mut HomeEdit<'_>,
+        origin: Origin,
+        replaced: Option<ObjectId>,
+    ) -> Result<Self> {
+        let note = if origin == Origin::Mail { NOTE } else { SILENT_NOTE };
+        let stored = home.memory(note).await?.unwrap_or_default();
+        let mut list = Self { note, ..Self::decode(&stored.details).unwrap_or_default() };
         let today = Timestamp::now().day();
         list.entries
             .retain(|entry| Some(entry.object) != replaced && entry.day.abs_diff(today) < UNANSWERED_DAYS);
@@ -111,6 +121,6 @@ impl Unanswered {
             octets: copy.size_octets,
             day: Timestamp::now().day(),
         });
-        home.remember(NOTE, &Memory { details: self.encode().to_vec(), ..Memory::default() }).await
+        home.remember(self.note, &Memory { details: self.encode().to_vec(), ..Memory::default() }).await
     }
 }
