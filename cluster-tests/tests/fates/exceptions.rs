@@ -204,6 +204,7 @@ pub(super) const FOLLOWING_TASKS: &[&str] = &["UNSETTLED_ACCOUNTS", "DELETED_ACC
 pub(super) const PROMPT_TASKS: &[&str] = &[
     "UNSETTLED_ACCOUNTS",
     "CHANGED_ACCOUNTS",
+    "UNTOLD_ACCOUNTS",
     "CLAIMS",
     "SPAM_TASKS",
     "DUE_EMAIL_INDEXES",

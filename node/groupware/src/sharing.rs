@@ -146,7 +146,7 @@ impl Groupware {
     }
 
     /// Returns the address of a grantee in the lists of `owner`, or `anyone`. Returns `None` if it is deleted.
-    pub(crate) async fn name_of_grantee(&self, owner: &Account, grantee: Grantee) -> Result<Option<String>> {
+    pub async fn name_of_grantee(&self, owner: &Account, grantee: Grantee) -> Result<Option<String>> {
         Ok(match grantee {
             Grantee::Account(id) => self.directory.account(id).await?.map(|one| one.address.to_string()),
             Grantee::Group(id) => {

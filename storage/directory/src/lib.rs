@@ -105,8 +105,9 @@ pub use model::setting::{ChangedBy, Flags, Items, NeedsMailAccess, Setting, Sett
 pub use model::{
     Account, Alias, AliasDomain, DEFAULT_QUARANTINE_DAYS, DeletedAccount, DkimAlgorithm, DkimKey, DkimOrigin,
     Domain, DomainPolicy, DomainRelay, DomainScripts, ExternalIdentity, FailureAction, FilterScript,
-    FilterScriptEntry, ListedAction, MailGroup, MaybeStale, Page, PasswordOrigin, ScramKeys, ScramVerifier,
-    ScriptOwner, ScriptStage, Settings, StsMode, TemporaryPassword, may_drop_mail, may_send_mail_on,
+    FilterScriptEntry, ListedAction, MailGroup, Maker, MaybeStale, Page, PasswordOrigin, PauseScope, Review,
+    ScramKeys, ScramVerifier, ScriptOwner, ScriptStage, Settings, StsMode, TemporaryPassword, may_drop_mail,
+    may_send_mail_on,
 };
 pub use model::{
     AddressGroup, AdminRole, GroupSenders, LimitedGrant, LimitedRole, RoleParts, SendAs, SendersOrigin,

@@ -7,7 +7,9 @@ use std::sync::Arc;
 use sterna_storage_kv::record::Record;
 use sterna_storage_types::{Error, Result, Secret};
 
-use super::model::{Account, Alias, Domain, FilterScript, PasswordOrigin, Settings, TemporaryPassword};
+use super::model::{
+    Account, Alias, Domain, FilterScript, PasswordOrigin, Review, Settings, TemporaryPassword,
+};
 use super::records::{AccountRecord, AddressRecord, DomainRecord, SettingsRecord};
 
 /// An object that has a revision.
@@ -25,6 +27,9 @@ pub fn of_octets(content: &[u8]) -> String {
     blake3::hash(content).to_hex()[..32].to_owned()
 }
 
+/// Length of the defaults of `unlocked` and the later fields of an account: five octets for `review`, and one for each other.
+const FIELDS_AFTER_1_1_OCTETS: usize = 10;
+
 impl Revised for Account {
     /// The revision leaves out the session epoch and the second factor. It also leaves out password hashes,
     /// SCRAM keys and the external identity, because a login may change them.
@@ -36,7 +41,7 @@ impl Revised for Account {
             temporary_password: temporary.map(|old| TemporaryPassword { hash: hidden(), ..old.clone() }),
             password_forms: Vec::new(),
             password_origin: PasswordOrigin::Unknown,
-            has_shares_to_end: false,
+            has_shares_to_pause: false,
             given_password_ended: None,
             scram: Vec::new(),
             session_epoch: 0,
@@ -45,6 +50,7 @@ impl Revised for Account {
             identity_reset: None,
             user_confirmed: None,
             was_found_in_ldap: false,
+            review: Review::default(),
             withdrawn: None,
             address_since: None,
             second_factor: false,
@@ -53,7 +59,7 @@ impl Revised for Account {
         });
         // Without the octets of `unlocked` and the later fields, nodes of 1.1 compute the same revision.
         let encoded = record.encode();
-        of_octets(&encoded[..encoded.len() - if self.pop3_junk { 0 } else { 5 }])
+        of_octets(&encoded[..encoded.len() - if self.pop3_junk { 0 } else { FIELDS_AFTER_1_1_OCTETS }])
     }
 }
 

@@ -59,6 +59,8 @@ pub struct Directory {
     pub(super) precondition: Precondition,
     /// See [`Directory::in_session`].
     pub(super) session: Option<[u8; 16]>,
+    /// See [`Directory::approving`].
+    pub(super) is_approving: bool,
 }
 
 /// Settings of the directory on a node.
@@ -167,6 +169,7 @@ impl Directory {
             }),
             precondition: Precondition::default(),
             session: None,
+            is_approving: false,
         }
     }
 
@@ -175,7 +178,12 @@ impl Directory {
     /// meets the precondition. Every method except [`Directory::delete_group`] checks the precondition in the
     /// same transaction that makes the change.
     pub fn only_if(&self, precondition: Precondition) -> Self {
-        Self { shared: self.shared.clone(), precondition, session: self.session }
+        Self { precondition, ..self.clone() }
+    }
+
+    /// Returns a handle that records whether an administrator saves an account's scripts in its own name.
+    pub fn approving(&self, is_approving: bool) -> Self {
+        Self { is_approving, ..self.clone() }
     }
 
     /// Returns a handle that stores the credentials which an account makes in its browser session. That fails with

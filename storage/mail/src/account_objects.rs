@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
+use sterna_storage_directory::Maker;
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::table::{Counter, presets};
 use sterna_storage_kv::{Transaction, key_part, tables};
@@ -71,6 +72,34 @@ pub struct StoredIdentity {
     pub text_signature: String,
     /// The signature for HTML.
     pub html_signature: String,
+    /// Who has set `reply_to` and `bcc`.
+    #[serde(default)]
+    pub maker: Maker,
+    /// The former `reply_to` and `bcc`, while they wait for the owner's confirmation.
+    #[serde(default)]
+    pub unconfirmed: [Option<Vec<NamedAddress>>; 2],
+}
+
+impl StoredIdentity {
+    /// Returns the identity with its Reply-To and Bcc out of force.
+    #[must_use]
+    pub fn paused(self) -> Self {
+        let [reply_to, bcc] = self.unconfirmed;
+        let unconfirmed = [self.reply_to.or(reply_to), self.bcc.or(bcc)];
+        Self { reply_to: None, bcc: None, unconfirmed, ..self }
+    }
+
+    /// Reverses [`Self::paused`].
+    #[must_use]
+    pub fn confirmed(self) -> Self {
+        let [reply_to, bcc] = self.unconfirmed;
+        Self {
+            reply_to: self.reply_to.or(reply_to),
+            bcc: self.bcc.or(bcc),
+            unconfirmed: [None, None],
+            ..self
+        }
+    }
 }
 
 impl Record for StoredIdentity {

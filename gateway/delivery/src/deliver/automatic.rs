@@ -1,9 +1,12 @@
 //! Queues messages that this server writes itself.
 
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
 use bytes::Bytes;
 use sterna_gateway_smtp::codec::parameter::Notify;
 use sterna_gateway_smtp::codec::{ReversePath, SmtpAddress};
-use sterna_storage_directory::{Directory, Resolution};
+use sterna_storage_directory::{Account, Directory, Resolution};
 use sterna_storage_types::{DomainId, QueueId, Result, Timestamp, boxed};
 
 use super::accept::{Deliverer, PreparedMessage};
@@ -34,6 +37,16 @@ impl AutomaticMail {
     /// Queues the message. Sieve scripts do not run on it. Returns `None` if the recipient is an unknown
     /// address in a domain of this system, or if the route's daily limit is reached.
     pub async fn queue(self, deliverer: &Deliverer, directory: &Directory) -> Result<Option<QueueId>> {
+        self.queue_for(deliverer, directory, None).await
+    }
+
+    /// Like [`Self::queue`]. With `mailbox`, only that account gets the message, whatever it forwards.
+    pub(crate) async fn queue_for(
+        self,
+        deliverer: &Deliverer,
+        directory: &Directory,
+        mailbox: Option<Arc<Account>>,
+    ) -> Result<Option<QueueId>> {
         let Self { route, sender, to, message, signatures, body_domain, written } = self;
         let resolved = match to.address() {
             Some(address) => directory.resolve(&address).await?,
@@ -42,6 +55,9 @@ impl AutomaticMail {
         let smtp_utf8 = !to.is_ascii();
         let (wanted, outside) = match resolved {
             Resolution::Unknown => return Ok(None),
+            _ if mailbox.is_some() => {
+                (expand::ResolvedRecipient::local(to, Vec::from_iter(mailbox), &[], BTreeMap::new()), 0)
+            }
             Resolution::NotLocal { .. } => (expand::ResolvedRecipient::remote(to), 1),
             Resolution::Deliver { accounts, forwards, external, addressees, .. } => (
                 expand::ResolvedRecipient::local(to, accounts, &forwards, addressees),

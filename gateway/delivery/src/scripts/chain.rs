@@ -242,10 +242,7 @@ impl Lookups<'_> {
             Question::Script { is_global, name } => {
                 let text = match is_global {
                     true => self.directory.script(self.account.domain, &name).await?,
-                    false if matches!(costs.owner, Payer::Domain(_)) => {
-                        self.directory.script_for_domain(self.account.id, &name).await?
-                    }
-                    false => self.directory.script(self.account.id, &name).await?,
+                    false => self.directory.included_script(self.account.id, &name).await?,
                 };
                 let compiled = match text {
                     Some(text) => Some(on_behalf_of(costs.owner, self.cache.compiled(&text)).await?),

@@ -41,7 +41,7 @@ pub async fn filter_targets(directory: &Directory, account: &Account) -> Result<
         for (is_global, name) in found.includes {
             let script = match is_global {
                 true => directory.script(account.domain, &name).await?,
-                false => directory.script(account.id, &name).await?,
+                false => directory.included_script(account.id, &name).await?,
             };
             scripts.extend(script);
         }

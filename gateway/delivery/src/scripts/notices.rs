@@ -1,5 +1,7 @@
 //! Signs, queues and traces the messages that the server writes for an account.
 
+use std::sync::Arc;
+
 use bytes::Bytes;
 use sterna_gateway_language::Language;
 use sterna_gateway_message::{footer, header};
@@ -21,13 +23,21 @@ pub struct Notices {
     pub(super) directory: Directory,
     pub(super) deliverer: Deliverer,
     host: DomainName,
+    /// See [`Self::send_to_inbox`].
+    mailbox: Option<Arc<Account>>,
 }
 
 #[boxed]
 impl Notices {
     /// Creates a sender of notices. `host` is this server's name.
     pub fn new(directory: Directory, deliverer: Deliverer, host: DomainName) -> Self {
-        Self { directory, deliverer, host }
+        Self { directory, deliverer, host, mailbox: None }
+    }
+
+    /// Like [`Self::send`], into the account's own inbox, also if it forwards its mail and keeps no copy.
+    pub async fn send_to_inbox(&self, account: &Account, subject: &str, text: &str) -> Result<()> {
+        let direct = Self { mailbox: (!account.on_old_server).then(|| Arc::new(account.clone())), ..self.clone() };
+        direct.send(account, &account.address, subject, text).await
     }
 
     /// Queues a text from the postmaster of the account's domain. It counts against no daily limit, so the caller
@@ -127,7 +137,7 @@ impl Notices {
             body_domain,
             written: message.now,
         };
-        let queued = mail.queue(&self.deliverer, &self.directory).await?;
+        let queued = mail.queue_for(&self.deliverer, &self.directory, self.mailbox.clone()).await?;
         if let Some(id) = queued {
             self.deliverer.trace().record(accepted(id, message.now, author, to, &octets));
         }

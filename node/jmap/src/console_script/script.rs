@@ -131,7 +131,7 @@ impl ConsoleScript {
 
     /// Returns the settings as they apply now. When they are saved, the active filter goes on working. If the script
     /// is not active, the note, the forwarding and the rules that forward, discard or reject stay off. All
-    /// rules do if the script has ended with a helpdesk's password.
+    /// rules do if the script is paused.
     pub fn current(set: &ScriptSet) -> Self {
         Self::stored(set).within(set)
     }
@@ -139,14 +139,14 @@ impl ConsoleScript {
     /// Turns [`Self::stored`] into [`Self::current`].
     pub(crate) fn within(mut self, set: &ScriptSet) -> Self {
         if set.active.as_deref() != Some(CONSOLE_SCRIPT) {
-            let has_ended = set.ended.contains(CONSOLE_SCRIPT);
+            let is_paused = set.paused.contains_key(CONSOLE_SCRIPT);
             self.note.active = false;
             self.forwarding = Forwarding::default();
             for rule in &mut self.rules {
                 let kinds = [ActionKind::Forward, ActionKind::Discard, ActionKind::Reject];
-                rule.enabled &= !has_ended && kinds.into_iter().all(|kind| rule.action(kind).is_none());
+                rule.enabled &= !is_paused && kinds.into_iter().all(|kind| rule.action(kind).is_none());
             }
-            self.edits.switch_off(has_ended);
+            self.edits.switch_off(is_paused);
             self.include.clone_from(&set.active);
         }
         self.include = self.include.filter(|name| name != CONSOLE_SCRIPT && set.scripts.contains_key(name));

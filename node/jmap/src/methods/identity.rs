@@ -47,7 +47,7 @@ struct Identity {
 
 impl Identity {
     fn object(&self) -> Map<String, Value> {
-        let StoredIdentity { email, name, reply_to, bcc, text_signature, html_signature } = &self.stored;
+        let StoredIdentity { email, name, reply_to, bcc, text_signature, html_signature, .. } = &self.stored;
         let values = [
             json!(LIST.id(self.id)),
             json!(name.as_ref().unwrap_or(&self.default_name)),

@@ -129,6 +129,7 @@ impl Scripts {
         }
         self.forget_missing_console();
         let is_console = name == CONSOLE_SCRIPT;
+        self.set.confirm(&name);
         self.set.scripts.insert(name, StoredScript { id, text });
         if is_console {
             self.stored = ConsoleScript::stored(&self.set);
@@ -155,6 +156,7 @@ impl Scripts {
     /// console's rules go on working.
     pub(super) fn activate(&mut self, id: Option<ScriptId>) {
         let name = id.and_then(|id| self.stored_name(id));
+        self.set.paused.retain(|paused, _| Some(paused) != name.as_ref());
         let has_filter = self.active().is_some_and(|active| active != CONSOLE_SCRIPT);
         let working = self.active_console().filter(|console| !console.is_idle());
         match (name, working, self.console()) {

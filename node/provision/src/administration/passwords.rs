@@ -44,10 +44,10 @@ impl Administration {
         Ok(self.authenticator.store(address, password.expose()).await?)
     }
 
-    /// Ends the shares that depend on a replaced password now, so that the user can share again at once. `before` is
+    /// Pauses the shares that depend on a replaced password now, so that the user can share again at once. `before` is
     /// the account with that password.
     pub async fn finish_password_change(&self, before: &Account) {
-        if self.directory.has_shares_to_end(before.id).await.unwrap_or(true) {
+        if !matches!(self.directory.pending_pause(before.id).await, Ok(None)) {
             settle(&self.directory, &self.mail, before.id, &before.address).await;
         }
     }

@@ -10,16 +10,16 @@ use sterna_storage_types::{
 };
 
 use super::old_server::{self, Placement};
-use super::{given_password, revocation};
+use super::{given_password, pause, revocation};
 use crate::change_log;
 use crate::domains::domain::domain_in;
-use crate::model::{Account, DetailsChange, Domain, Page, PasswordOrigin, ScramKeys};
+use crate::model::{Account, DetailsChange, Domain, Page, PasswordOrigin, PauseScope, ScramKeys};
 use crate::records::{AccountRecord, AddressRecord, CacheKey};
 use crate::referrers;
 use crate::store::{DIRECTORY_IDS_TAKEN, DIRECTORY_PAGE_ITEMS, Directory, encode_bounded};
 use crate::tables::{
     ACCOUNTS, ADDRESSES, BROWSER_SESSIONS, DOMAIN_ACCOUNTS, DOMAINS, HELD_ACCOUNTS, UNFINISHED_RESTORES,
-    address_of, folded,
+    UNTOLD_ACCOUNTS, address_of, folded,
 };
 
 /// Maximum targets of one alias, and maximum forward addresses of one account. Longer lists need mailing list
@@ -203,7 +203,7 @@ impl Directory {
     }
 
     /// Like [`Self::update_account`], for the change of a password that, as its user says, somebody else knows. Ends
-    /// all credentials, and all that ends with a helpdesk's password.
+    /// all credentials, and pauses all that no administrator has set.
     pub async fn replace_given_password(
         &self,
         id: AccountId,
@@ -250,6 +250,10 @@ impl Directory {
         update(&mut account)?;
         let ends_sessions = revocation::ends_sessions(&before, &account);
         let has_new_password = self.follow_password(&before, &mut account);
+        if account.forward != before.forward {
+            account.review.forward.retain(|target| !account.forward.contains(target));
+            UNTOLD_ACCOUNTS.at(id).mark(tx);
+        }
         if account.enabled {
             account.set_left(false);
         }
@@ -263,7 +267,7 @@ impl Directory {
         account.revocations = before.revocations + u32::from(ends_sessions || has_new_password);
         if was_given {
             account.password_origin = PasswordOrigin::AfterHelpdesk;
-            given_password::end_all_access(tx, &mut account).await?;
+            pause::revoke_and_pause(tx, &mut account, PauseScope::Unapproved).await?;
         } else if has_new_password {
             given_password::end_with_password(tx, before.password_origin, &mut account).await?;
         }

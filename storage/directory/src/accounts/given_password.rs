@@ -1,28 +1,25 @@
 //! What ends with a password that its user has not chosen (invariant I13). Whoever chose it could log in as the user.
 //!
-//! | [`PasswordOrigin`] | what ends with the password |
-//! | --- | --- |
-//! | `User` | sessions, push subscriptions and links, which are bound to its hash |
-//! | `Unknown`, `AfterHelpdesk` | also the recovery address |
-//! | `Administrator` | also the app passwords and API tokens that were made with it |
-//! | `Helpdesk` | also the account's shares, webhooks, scheduled messages, Reply-To and Bcc, and all its filter scripts |
+//! | [`PasswordOrigin`] | what ends with the password | what [pauses](super::pause) |
+//! | --- | --- | --- |
+//! | `User` | sessions, push subscriptions and links, which are bound to its hash | nothing |
+//! | `Unknown`, `AfterHelpdesk` | also the recovery address | nothing |
+//! | `Administrator` | also the app passwords and API tokens that were made with it | [`PauseScope::Given`] |
+//! | `Helpdesk` | also the account's webhooks and scheduled messages | [`PauseScope::Unapproved`] |
 //!
-//! An administrator with mail access may forward mail in its own name, so the last row would take nothing from it. A
-//! second factor stays, because it opens nothing without the password.
+//! A second factor stays, because it opens nothing without the password.
 
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{RangeOptions, Transaction};
 use sterna_storage_types::{AccountId, Error, Result, boxed};
 
+use super::pause::pause;
 use super::rehash::password_mark;
-use super::{revocation, tenure};
-use crate::model::{Account, PasswordOrigin};
-use crate::records::{ApiToken, AppPasswordRecord, ScriptRecord};
+use super::tenure;
+use crate::model::{Account, PasswordOrigin, PauseScope};
+use crate::records::{ApiToken, AppPasswordRecord};
 use crate::store::Directory;
-use crate::tables::{
-    ACCOUNTS, ACTIVE_ACCOUNT_SCRIPTS, API_TOKEN_HASHES, APP_PASSWORD_HASHES, BROWSER_SESSIONS,
-    RECOVERY_ADDRESSES, UNSETTLED_ACCOUNTS, scripts_of,
-};
+use crate::tables::{ACCOUNTS, API_TOKEN_HASHES, APP_PASSWORD_HASHES, BROWSER_SESSIONS, RECOVERY_ADDRESSES};
 
 #[boxed]
 impl Directory {
@@ -39,24 +36,6 @@ impl Directory {
         let is_given =
             matches!(account.password_origin, PasswordOrigin::Administrator | PasswordOrigin::Helpdesk);
         Ok(is_given && account.password_hash.is_some() && session.single_sign_on.is_none())
-    }
-
-    /// Reads [`Account::has_shares_to_end`] without the cache.
-    pub async fn has_shares_to_end(&self, id: AccountId) -> Result<bool> {
-        let record = ACCOUNTS.at(id).get_snapshot(&mut self.shared.database.begin()).await?;
-        Ok(record.is_some_and(|record| Account::from(record).has_shares_to_end))
-    }
-
-    /// Records that the mail store has ended those shares. Does nothing if the account is deleted.
-    pub async fn mark_shares_ended(&self, id: AccountId) -> Result<()> {
-        let finish = |account: &mut Account| -> Result<()> {
-            account.has_shares_to_end = false;
-            Ok(())
-        };
-        match self.update_account(id, finish).await {
-            Ok(_) | Err(Error::NotFound(_)) => Ok(()),
-            Err(error) => Err(error),
-        }
     }
 }
 
@@ -85,13 +64,18 @@ pub(crate) async fn end_with_password(
             tx.clear(key);
         }
     }
-    if origin != PasswordOrigin::Helpdesk {
-        return Ok(());
+    match origin {
+        PasswordOrigin::Administrator => pause(tx, account, PauseScope::Given).await,
+        PasswordOrigin::Helpdesk => {
+            tenure::end(account);
+            pause(tx, account, PauseScope::Unapproved).await
+        }
+        _ => Ok(()),
     }
-    end_delegated_access(tx, account).await
 }
 
-/// Returns whether `old`, an account in a backup, may hold something that has ended with a helpdesk's password.
+/// Returns whether `old`, an account in a backup, may hold something that has paused since, with a helpdesk's password or
+/// after a theft.
 /// `restored` is the account that takes its place.
 pub fn has_helpdesk_password_ended(old: &Account, restored: &Account) -> bool {
     let is_removed = old.password_hash.is_some() && restored.password_hash.is_none();
@@ -100,38 +84,8 @@ pub fn has_helpdesk_password_ended(old: &Account, restored: &Account) -> bool {
     // A purge forgets the password's origin, so this errs towards true.
     let may_be_given = [old, restored].iter().any(|one| one.password_origin == PasswordOrigin::AfterHelpdesk)
         && password_mark(old) != password_mark(restored);
-    old.has_shares_to_end
+    old.has_shares_to_pause
         || restored.given_password_ended > old.given_password_ended
         || may_be_given
         || has_ended
-}
-
-/// Ends what a password may have made that its user has called a given one. The caller writes the account's record.
-pub(crate) async fn end_all_access(tx: &mut Transaction, account: &mut Account) -> Result<()> {
-    revocation::clear_credentials(tx, account.id);
-    account.temporary_password = None;
-    account.drop_old_scram_keys();
-    end_delegated_access(tx, account).await?;
-    account.given_password_ended = account.withdrawn;
-    Ok(())
-}
-
-/// Ends what the last row of the table adds. The caller writes the account's record.
-async fn end_delegated_access(tx: &mut Transaction, account: &mut Account) -> Result<()> {
-    let id = account.id;
-    tenure::end(account);
-    end_scripts(tx, id).await?;
-    account.has_shares_to_end = true;
-    UNSETTLED_ACCOUNTS.at(id).mark(tx);
-    Ok(())
-}
-
-/// Switches off all filter scripts of an account, and keeps their texts.
-async fn end_scripts(tx: &mut Transaction, account: AccountId) -> Result<()> {
-    ACTIVE_ACCOUNT_SCRIPTS.at(account).clear(tx);
-    let scripts = tx.range(scripts_of(account.into()).range(), RangeOptions::default()).collect().await?;
-    for (key, value) in scripts {
-        tx.set(key, ScriptRecord { is_ended: true, ..ScriptRecord::decode(&value)? }.encode());
-    }
-    Ok(())
 }

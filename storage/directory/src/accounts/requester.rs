@@ -7,7 +7,7 @@ use sterna_storage_kv::record::Record;
 use sterna_storage_types::{AccountId, Error, Result, boxed};
 
 use super::tenure::Tenure;
-use crate::model::Account;
+use crate::model::{Account, Maker, PasswordOrigin};
 use crate::records::AccountRecord;
 use crate::store::Directory;
 use crate::tables::ACCOUNTS;
@@ -21,12 +21,21 @@ tokio::task_local! {
 pub struct Requester {
     account: AccountId,
     tenure: Tenure,
+    maker: Maker,
 }
 
 impl Requester {
     /// Takes the account against which the login was checked.
     pub fn of(account: &Account) -> Self {
-        Self { account: account.id, tenure: Tenure::of(account) }
+        let is_given =
+            account.password_origin == PasswordOrigin::Administrator && account.password_hash.is_some();
+        let maker = if is_given { Maker::GivenPassword } else { Maker::User };
+        Self { account: account.id, tenure: Tenure::of(account), maker }
+    }
+
+    /// Returns the maker of what the running task saves, unless an administrator approves that.
+    pub fn maker() -> Maker {
+        Self::current().map_or(Maker::User, |requester| requester.maker)
     }
 
     /// Runs `work` for this user. Tasks that it spawns have no requester.
@@ -34,7 +43,7 @@ impl Requester {
         REQUESTER.scope(self, work)
     }
 
-    fn current() -> Option<Self> {
+    pub(crate) fn current() -> Option<Self> {
         REQUESTER.try_with(|requester| *requester).ok()
     }
 

@@ -26,7 +26,8 @@
 //! It also pauses those between accounts that a move to another domain has separated.
 //! A password link stores the tenure of its creator too, and the term of that account's role.
 //! The move of a domain and a join token act for their owners as a webhook does.
-//! More ends with a password that its user has not chosen: see `given_password`.
+//! More ends with a password that its user has not chosen: see `given_password`. What the account has granted or set
+//! up itself does not end, but waits for its owner: see `pause`.
 
 use serde::{Deserialize, Serialize};
 use sterna_storage_types::Timestamp;

@@ -1,6 +1,6 @@
 //! Reads all mail filter scripts of an account at once, and replaces them in one transaction.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{RangeOptions, Read, Transaction};
@@ -8,11 +8,12 @@ use sterna_storage_types::{AccountId, Error, Result, boxed};
 
 use super::scripts::{ACCOUNT_SCRIPTS, check_script_name};
 use crate::accounts::account::check_exists;
-use crate::accounts::requester;
+use crate::accounts::requester::{self, Requester};
+use crate::model::Maker;
 use crate::records::{ActiveScriptRecord, CacheKey, ScriptRecord};
 use crate::revision::Revised;
 use crate::store::{Directory, encode_bounded};
-use crate::tables::{ACTIVE_ACCOUNT_SCRIPTS, script_name, scripts_of};
+use crate::tables::{ACTIVE_ACCOUNT_SCRIPTS, UNTOLD_ACCOUNTS, script_name, scripts_of};
 use crate::{change_log, revision};
 
 /// Identifies a script within its account, also after a rename.
@@ -34,9 +35,18 @@ pub struct ScriptSet {
     pub scripts: BTreeMap<String, StoredScript>,
     /// Name of the script that filters the account's mail.
     pub active: Option<String>,
-    /// Names of the scripts that have ended with a helpdesk's password, and were not written since. Such a script
-    /// takes effect only if its user activates or includes it.
-    pub ended: BTreeSet<String>,
+    /// Names of the scripts that are paused, each with whether it was the active one. Such a script has no effect
+    /// until it is written, activated, or removed from this map.
+    pub paused: BTreeMap<String, bool>,
+}
+
+impl ScriptSet {
+    /// Ends the pause of a script. If it was the active one, it is so again, unless another one is.
+    pub fn confirm(&mut self, name: &str) {
+        if self.paused.remove(name) == Some(true) && self.active.is_none() {
+            self.active = Some(name.to_owned());
+        }
+    }
 }
 
 impl Revised for ScriptSet {
@@ -81,12 +91,34 @@ impl Directory {
                 scripts_of(account.into()).and(name).row().clear(tx);
             }
             for (name, script) in &after.scripts {
-                if before.scripts.get(name) != Some(script) {
-                    check_script_name(name)?;
-                    let is_ended = after.ended.contains(name) && !before.scripts.contains_key(name);
-                    let record = ScriptRecord { text: script.text.clone(), id: Some(script.id), is_ended };
-                    tx.set(scripts_of(account.into()).and(name).key(), encode_bounded(&record)?);
+                let is_written = before.scripts.get(name) != Some(script);
+                let is_activated = after.active.as_ref() == Some(name) && before.active != after.active;
+                let is_confirmed = before.paused.contains_key(name) && !after.paused.contains_key(name);
+                if !(is_written || is_activated || is_confirmed) {
+                    continue;
                 }
+                check_script_name(name)?;
+                let old = scripts_of(account.into()).and(name).row().get(tx).await?;
+                let paused = after.paused.get(name).filter(|_| old.is_none() && !is_activated);
+                let record = match old {
+                    Some(old) if !is_written => self.confirmed(old),
+                    old => ScriptRecord {
+                        text: script.text.clone(),
+                        id: Some(script.id),
+                        is_paused: paused.is_some(),
+                        was_active: paused == Some(&true),
+                        // An administrator's edit keeps the rest of the text, and does not vouch for it.
+                        maker: match self.is_approving {
+                            true => old.map_or(Maker::Administrator, |old| old.maker),
+                            false => Requester::maker(),
+                        },
+                    },
+                };
+                tx.set(scripts_of(account.into()).and(name).key(), encode_bounded(&record)?);
+            }
+            // A restore, a merge or a move only brings what the owner has had.
+            if self.is_approving || Requester::current().is_some() {
+                UNTOLD_ACCOUNTS.at(account).mark(tx);
             }
             match after.active.clone() {
                 Some(name) => ACTIVE_ACCOUNT_SCRIPTS.at(account).set(tx, &ActiveScriptRecord { name }),
@@ -104,15 +136,15 @@ async fn read(tx: &mut Transaction, account: AccountId) -> Result<ScriptSet> {
     let active =
         active.map(|value| ActiveScriptRecord::decode(&value)).transpose()?.map(|record| record.name);
     let mut scripts = BTreeMap::new();
-    let mut ended = BTreeSet::new();
+    let mut paused = BTreeMap::new();
     for (key, value) in
         tx.range(scripts_of(account.into()).range(), RangeOptions::default()).collect().await?
     {
         let name = script_name(account.into(), &key)?;
         let record = ScriptRecord::decode(&value)?;
         let id = record.id(&name);
-        ended.extend(record.is_ended.then(|| name.clone()));
+        paused.extend(record.is_paused.then(|| (name.clone(), record.was_active)));
         scripts.insert(name, StoredScript { id, text: record.text });
     }
-    Ok(ScriptSet { scripts, active, ended })
+    Ok(ScriptSet { scripts, active, paused })
 }

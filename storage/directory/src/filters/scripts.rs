@@ -8,14 +8,18 @@ use sterna_storage_kv::{RangeOptions, Transaction};
 use sterna_storage_types::{AccountId, Address, DomainId, Error, Result, boxed};
 
 use crate::accounts::account::check_exists;
-use crate::accounts::requester;
+use crate::accounts::requester::{self, Requester};
 use crate::caching::cache::CachedValue;
 use crate::caching::source::ReadSource;
 use crate::change_log;
-use crate::model::{Account, DomainScripts, FilterScript, FilterScriptEntry, ScriptOwner, ScriptStage};
+use crate::model::{
+    Account, DomainScripts, FilterScript, FilterScriptEntry, Maker, ScriptOwner, ScriptStage,
+};
 use crate::records::{ActiveScriptRecord, CacheKey, ScriptRecord};
 use crate::store::{Directory, encode_bounded};
-use crate::tables::{ACTIVE_ACCOUNT_SCRIPTS, ACTIVE_DOMAIN_SCRIPTS, DOMAINS, script_name, scripts_of};
+use crate::tables::{
+    ACTIVE_ACCOUNT_SCRIPTS, ACTIVE_DOMAIN_SCRIPTS, DOMAINS, UNTOLD_ACCOUNTS, script_name, scripts_of,
+};
 
 /// Maximum mail filter scripts of one account or domain.
 pub const ACCOUNT_SCRIPTS: usize = 32;
@@ -79,12 +83,12 @@ impl Directory {
         value.map(|value| ScriptRecord::decode(&value).map(|record| record.text)).transpose()
     }
 
-    /// Like [`Self::script`], for an account's script that a script of its domain includes. Its user has not chosen
-    /// that, so one that has [ended](crate::ScriptSet::ended) is empty.
-    pub async fn script_for_domain(&self, account: AccountId, name: &str) -> Result<Option<String>> {
+    /// Like [`Self::script`], for an account's script that another one includes. It is empty while it is
+    /// [paused](crate::ScriptSet::paused).
+    pub async fn included_script(&self, account: AccountId, name: &str) -> Result<Option<String>> {
         let row = scripts_of(account.into()).and(name).row();
         let record = row.get_snapshot(&mut self.shared.database.begin()).await?;
-        Ok(record.map(|record| if record.is_ended { String::new() } else { record.text }))
+        Ok(record.map(|record| if record.is_paused { String::new() } else { record.text }))
     }
 
     /// Lists the scripts of an account or domain, sorted by name.
@@ -103,7 +107,8 @@ impl Directory {
     }
 
     /// Stores a script, replacing any script with the same name. Fails with `Invalid` if the name is not
-    /// allowed, and with `TooLarge` if the text is too long or there are too many scripts.
+    /// allowed, and with `TooLarge` if the text is too long or there are too many scripts. If a pause has made the
+    /// script inactive, it becomes active again, unless another one is.
     pub async fn put_script(&self, owner: impl Into<ScriptOwner>, script: &FilterScript) -> Result<()> {
         check_script_name(&script.name)?;
         let owner = owner.into();
@@ -114,22 +119,44 @@ impl Directory {
                 ScriptOwner::Domain(domain) => check_domain(tx, domain).await?,
             }
             let key = scripts_of(owner).and(&script.name).key();
-            let id = match tx.get(&key).await? {
+            let old = match tx.get(&key).await? {
                 Some(value) => self.checked_script(&script.name, &value)?,
                 None if self.precondition.is_set() => return Err(Error::Changed("the script".into())),
-                None => check_count(tx, owner).await.map(|()| Some(rand::random()))?,
+                None => {
+                    check_count(tx, owner).await?;
+                    ScriptRecord { id: Some(rand::random()), ..ScriptRecord::default() }
+                }
             };
-            tx.set(key, encode_bounded(&ScriptRecord { text: script.text.clone(), id, is_ended: false })?);
+            let maker = if self.is_approving { Maker::Administrator } else { Requester::maker() };
+            let new =
+                ScriptRecord { text: script.text.clone(), id: old.id, maker, ..ScriptRecord::default() };
+            tx.set(key, encode_bounded(&new)?);
+            if let ScriptOwner::Account(account) = owner {
+                if old.was_active && !ACTIVE_ACCOUNT_SCRIPTS.at(account).exists(tx).await? {
+                    ACTIVE_ACCOUNT_SCRIPTS
+                        .at(account)
+                        .set(tx, &ActiveScriptRecord { name: script.name.clone() });
+                }
+                UNTOLD_ACCOUNTS.at(account).mark(tx);
+            }
             change_log::append(tx, vec![touched(owner)]).await
         })
         .await
     }
 
-    /// Checks a stored script against the precondition, and returns its stored id.
-    fn checked_script(&self, name: &str, value: &[u8]) -> Result<Option<[u8; 8]>> {
-        let ScriptRecord { text, id, .. } = ScriptRecord::decode(value)?;
-        self.precondition.check("the script", &FilterScript { name: name.to_owned(), text })?;
-        Ok(id)
+    /// Checks a stored script against the precondition, and returns it.
+    fn checked_script(&self, name: &str, value: &[u8]) -> Result<ScriptRecord> {
+        let record = ScriptRecord::decode(value)?;
+        self.precondition
+            .check("the script", &FilterScript { name: name.to_owned(), text: record.text.clone() })?;
+        Ok(record)
+    }
+
+    /// Returns a script as it is once the caller has put it in force without changing its text.
+    pub(super) fn confirmed(&self, record: ScriptRecord) -> ScriptRecord {
+        let is_given = !self.is_approving && Requester::maker() == Maker::GivenPassword;
+        let maker = if is_given && record.maker == Maker::User { Maker::GivenPassword } else { record.maker };
+        ScriptRecord { is_paused: false, was_active: false, maker, ..record }
     }
 
     /// Makes a script the active one; with `None`, no script is active. Fails with `NotFound` if there is no
@@ -155,11 +182,14 @@ impl Directory {
             match name {
                 None => tx.clear(active.clone()),
                 Some(name) => {
-                    if !scripts_of(owner).and(name).row().exists(tx).await? {
-                        return Err(missing(name));
-                    }
+                    let record =
+                        scripts_of(owner).and(name).row().get(tx).await?.ok_or_else(|| missing(name))?;
+                    scripts_of(owner).and(name).row().set(tx, &self.confirmed(record));
                     tx.set(active.clone(), ActiveScriptRecord { name: name.to_owned() }.encode());
                 }
+            }
+            if let ScriptOwner::Account(account) = owner {
+                UNTOLD_ACCOUNTS.at(account).mark(tx);
             }
             change_log::append(tx, vec![touched(owner)]).await
         })

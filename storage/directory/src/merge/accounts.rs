@@ -9,10 +9,10 @@ use sterna_storage_types::{AccountId, Error, OperationId, Result, Timestamp};
 
 use super::credentials::confirmed;
 use crate::accounts::rehash::form_of;
-use crate::accounts::{given_password, tenure};
+use crate::accounts::{given_password, pause, tenure};
 use crate::lifecycle::closed;
 use crate::lifecycle::last_access;
-use crate::model::{Account, Domain, QuarantineDigest};
+use crate::model::{Account, Domain, PauseScope, QuarantineDigest};
 use crate::records::{AccountRecord, CacheKey, DomainRecord, Fate, Link};
 use crate::store::Directory;
 use crate::tables::facts::{
@@ -72,7 +72,20 @@ async fn revoked_password(directory: &Directory, here: &Account, change: &Change
     Ok(forms.into_iter().any(|form| change.removes_digest(form)).then_some(password))
 }
 
-/// Returns whether the user has called a password a given one in the former region, and not here since.
+/// Revokes and pauses as the former region has. The caller writes the account's record.
+async fn repeat_pause(tx: &mut Transaction, account: &mut Account, former: &Account) -> Result<()> {
+    if former.review.stolen <= account.review.stolen {
+        return pause::revoke_and_pause(tx, account, PauseScope::Unapproved).await;
+    }
+    // `restrict_account` has removed them.
+    let mut paused = former.review.forward.clone();
+    paused.retain(|target| !account.forward.contains(target) && !account.review.forward.contains(target));
+    account.review.forward.append(&mut paused);
+    pause::revoke_and_pause(tx, account, PauseScope::All).await
+}
+
+/// Returns whether the account was secured in the former region, or its user has called a password a given one there,
+/// and not here since.
 fn ends_given_password(here: &Account, former: &Account, change: &Change) -> bool {
     change.adds(WITHDRAWN, former.withdrawn) && former.given_password_ended > here.given_password_ended
 }
@@ -175,7 +188,7 @@ async fn restrict_closed(
         }
         if ends_given_password(&account, former, change) {
             account.withdrawn = account.withdrawn.max(former.withdrawn);
-            given_password::end_all_access(tx, &mut account).await?;
+            repeat_pause(tx, &mut account, former).await?;
         }
         account.drop_old_scram_keys();
         // Above the former region's values, to which a session or a link may be bound.
@@ -212,7 +225,7 @@ async fn end_sessions(
         tenure::end(&mut account);
     }
     if was_given {
-        given_password::end_all_access(tx, &mut account).await?;
+        repeat_pause(tx, &mut account, former).await?;
     }
     if is_revoked && has_ended {
         tx.clear_range(BROWSER_SESSIONS.of(id).range());

@@ -83,7 +83,7 @@ impl DirectoryMerger<'_> {
         let access =
             |one: &Account| (one.domain, form_of(one), one.withdrawn, one.enabled, one.shared, one.has_left);
         let is_same =
-            access(&here) == access(&former) && !here.has_shares_to_end && !former.has_shares_to_end;
+            access(&here) == access(&former) && !here.has_shares_to_pause && !former.has_shares_to_pause;
         Ok(is_same.then_some(here.domain))
     }
 
@@ -225,9 +225,7 @@ impl Merger for DirectoryMerger<'_> {
         if let Ok((account, _)) = SCRIPTS_OF_ACCOUNTS.parse(key) {
             // A deleted script counts as empty, so that the report names an edit in the former region.
             let is_open = database.begin().get_snapshot(&ACCOUNTS.key(account)).await?.is_some();
-            return Ok(
-                is_open.then(|| ScriptRecord { text: String::new(), id: None, is_ended: false }.encode())
-            );
+            return Ok(is_open.then(|| ScriptRecord::default().encode()));
         }
         if let Ok(account) = ADMIN_ROLES.parse(key) {
             // So does a removed role, so that the report names the rights that have replaced it there.

@@ -63,7 +63,7 @@ impl ScriptsMerger<'_> {
         let mut after = before.clone();
         match change.former.as_deref().map(ScriptRecord::decode).transpose()? {
             Some(record) => {
-                if record.is_ended || !self.admits(account, &record.text).await? {
+                if record.is_paused || !self.admits(account, &record.text).await? {
                     return Ok(());
                 }
                 let id = own.map_or_else(|| record.id(&name), |script| script.id);

@@ -5,7 +5,7 @@ use std::net::IpAddr;
 use sterna_storage_types::{AccountId, Address, DomainId, Error, Login, Result, Secret, Timestamp};
 
 use super::setting::{Items, describe_settings, struct_with_settings};
-use super::types::{ExternalIdentity, MailGroup, PasswordOrigin, ScramKeys, TemporaryPassword};
+use super::types::{ExternalIdentity, MailGroup, PasswordOrigin, Review, ScramKeys, TemporaryPassword};
 
 /// Longest display name of an account or group, and longest name of an app password or API token, in octets.
 ///
@@ -201,11 +201,13 @@ macro_rules! declare_account {
                 password_forms: Vec<u8> = Vec::new(),
                 /// Who has chosen the password.
                 password_origin: PasswordOrigin = PasswordOrigin::Unknown,
-                /// Whether the mail store has yet to end the shares that were made with a helpdesk's password.
-                has_shares_to_end: bool = false,
-                /// The value of `withdrawn` when its user last replaced a password and called it a given one.
+                /// Whether the mail store has yet to apply a pause to the shares and identities.
+                has_shares_to_pause: bool = false,
+                /// The value of `withdrawn` when its user last called a password a given one, or it was secured.
                 /// A restore that cannot rule this out raises it just above the value in the backup.
                 given_password_ended: Option<Timestamp> = None,
+                /// What its owner has yet to learn or to confirm.
+                review: Review = Review::default(),
                 /// The Raft group that stores its mail.
                 mail_group: MailGroup = MailGroup::default(),
                 /// A second password, which an administrator has created.

@@ -24,6 +24,6 @@ pub use types::{
     Addressee, Alias, AliasDomain, ConfigOrigin, ConfigRevision, DeletedAccount, DigestLanguage,
     DkimAlgorithm, DkimKey, DkimOrigin, DomainPolicy, DomainRelay, DomainScripts, ExternalIdentity,
     FailureAction, FilterScript, FilterScriptEntry, InactiveKey, InactiveState, ListedAction, MailGroup,
-    MaybeStale, Page, PasswordOrigin, QuarantineDigest, ScramKeys, ScramVerifier, ScriptOwner, ScriptStage,
-    Settings, StsMode, TemporaryPassword, Tenths, may_drop_mail, may_send_mail_on,
+    Maker, MaybeStale, Page, PasswordOrigin, PauseScope, QuarantineDigest, Review, ScramKeys, ScramVerifier,
+    ScriptOwner, ScriptStage, Settings, StsMode, TemporaryPassword, Tenths, may_drop_mail, may_send_mail_on,
 };

@@ -493,6 +493,56 @@ impl PasswordOrigin {
     }
 }
 
+/// Which filters, shares, Reply-To and Bcc a pause reaches. Each includes the earlier ones. This type is stored.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, serde::Serialize, serde::Deserialize)]
+pub enum PauseScope {
+    /// Those that the account has saved while its password was from an administrator with mail access.
+    Given,
+    /// All that no administrator has set.
+    Unapproved,
+    /// All, and the account's forwarding addresses.
+    All,
+}
+
+impl PauseScope {
+    /// Returns whether the pause reaches an object.
+    pub fn reaches(self, maker: Maker) -> bool {
+        match maker {
+            Maker::GivenPassword => true,
+            Maker::User => self >= Self::Unapproved,
+            Maker::Administrator => self == Self::All,
+        }
+    }
+}
+
+/// Who has last saved a filter, a share, or a Reply-To and Bcc. This type is stored.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, serde::Serialize, serde::Deserialize)]
+pub enum Maker {
+    /// The account, or somebody unknown.
+    #[default]
+    User,
+    /// The account, while its password had the origin [`PasswordOrigin::Administrator`].
+    GivenPassword,
+    /// An administrator in its own name.
+    Administrator,
+}
+
+/// The state of an account's pauses, and of the notices to its owner. This struct is stored inside a record, so its
+/// fields must not change.
+#[derive(Debug, Clone, PartialEq, Eq, Default, serde::Serialize, serde::Deserialize)]
+pub struct Review {
+    /// The scope for [`Account::has_shares_to_pause`](super::Account::has_shares_to_pause).
+    pub(crate) scope: Option<PauseScope>,
+    /// The account's `withdrawn` after its last pause of [`PauseScope::All`].
+    pub(crate) stolen: Option<Timestamp>,
+    /// The forwarding addresses that are paused.
+    pub forward: Vec<Address>,
+    /// Number of pauses of which the owner has yet to be told.
+    pub untold_pauses: u32,
+    /// Digests of the outside addresses that get the account's mail, as far as the owner has been told of them.
+    pub told_forwards: Vec<String>,
+}
+
 /// Returns whether a filter script may send mail, or parts of it, to others than its sender, also by a Reply-To that it
 /// adds. It errs towards true.
 pub fn may_send_mail_on(script: &str) -> bool {

@@ -5,7 +5,8 @@ use sterna_storage_kv::record::Record;
 use sterna_storage_types::{AccountId, Address, DomainId, Secret, Timestamp};
 
 use crate::model::{
-    Account, DeletedAccount, ExternalIdentity, MailGroup, PasswordOrigin, ScramKeys, TemporaryPassword,
+    Account, DeletedAccount, ExternalIdentity, MailGroup, PasswordOrigin, Review, ScramKeys,
+    TemporaryPassword,
 };
 
 #[derive(Serialize, Deserialize)]
@@ -69,7 +70,7 @@ pub(crate) struct AccountRecord {
     #[serde(default)]
     password_origin: PasswordOrigin,
     #[serde(default)]
-    has_shares_to_end: bool,
+    has_shares_to_pause: bool,
     #[serde(default)]
     given_password_ended: Option<Timestamp>,
     #[serde(default)]
@@ -84,6 +85,8 @@ pub(crate) struct AccountRecord {
     was_found_in_ldap: bool,
     #[serde(default)]
     pop3_junk: bool,
+    #[serde(default)]
+    review: Review,
 }
 
 impl Record for AccountRecord {
@@ -122,6 +125,7 @@ impl From<&Account> for AccountRecord {
             identity_reset: account.identity_reset,
             user_confirmed: account.user_confirmed,
             was_found_in_ldap: account.was_found_in_ldap,
+            review: account.review.clone(),
             address_since: account.address_since,
             shared: account.shared,
             second_factor: account.second_factor,
@@ -141,7 +145,7 @@ impl From<&Account> for AccountRecord {
             on_old_server: account.on_old_server,
             password_forms: account.password_forms.clone(),
             password_origin: account.password_origin,
-            has_shares_to_end: account.has_shares_to_end,
+            has_shares_to_pause: account.has_shares_to_pause,
             given_password_ended: account.given_password_ended,
             identity: account.identity.clone().map(|identity| (identity.issuer, identity.subject)),
         }
@@ -173,6 +177,7 @@ impl From<AccountRecord> for Account {
             identity_reset: record.identity_reset,
             user_confirmed: record.user_confirmed,
             was_found_in_ldap: record.was_found_in_ldap,
+            review: record.review,
             address_since: record.address_since,
             shared: record.shared,
             second_factor: record.second_factor,
@@ -191,7 +196,7 @@ impl From<AccountRecord> for Account {
             on_old_server: record.on_old_server,
             password_forms: record.password_forms,
             password_origin: record.password_origin,
-            has_shares_to_end: record.has_shares_to_end,
+            has_shares_to_pause: record.has_shares_to_pause,
             given_password_ended: record.given_password_ended,
             login_source: None,
             identity: record.identity.map(|(issuer, subject)| ExternalIdentity { issuer, subject }),

@@ -3,15 +3,22 @@
 use serde::{Deserialize, Serialize};
 use sterna_storage_kv::record::Record;
 
-#[derive(Serialize, Deserialize)]
+use crate::model::Maker;
+
+#[derive(Default, Serialize, Deserialize)]
 pub(crate) struct ScriptRecord {
     pub(crate) text: String,
     /// Identifies the script across renames; `None` if an earlier release has stored it.
     #[serde(default)]
     pub(crate) id: Option<[u8; 8]>,
-    /// See [`ScriptSet::ended`](crate::ScriptSet::ended).
+    /// See [`ScriptSet::paused`](crate::ScriptSet::paused).
     #[serde(default)]
-    pub(crate) is_ended: bool,
+    pub(crate) is_paused: bool,
+    /// Whether the pause has made it inactive.
+    #[serde(default)]
+    pub(crate) was_active: bool,
+    #[serde(default)]
+    pub(crate) maker: Maker,
 }
 
 impl Record for ScriptRecord {

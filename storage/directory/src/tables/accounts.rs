@@ -57,6 +57,12 @@ tables! {
         database: Config, stripe: Subspace, owner: Account,
         ..presets::TASK
     }
+    /// The accounts whose owners may have to be told of a pause or of a new forward.
+    pub(crate) UNTOLD_ACCOUNTS: Token {
+        key: [b"dKn", account: AccountId],
+        database: Config, stripe: Subspace, owner: Account,
+        ..presets::TASK
+    }
     /// The accounts whose latest change the index of accounts may not know yet.
     pub(crate) CHANGED_ACCOUNTS: Token {
         key: [b"dJ", account: AccountId],

@@ -45,6 +45,7 @@ fn keys_are_those_of_released_versions() {
         (former_address(ANN, &info, &ann).key(), b"dRaccount1info@b.example\0"),
         (UNFINISHED_RESTORES.key(ANN), b"dBaccount1"),
         (UNSETTLED_ACCOUNTS.key(ANN), b"dWaccount1"),
+        (UNTOLD_ACCOUNTS.key(ANN), b"dKnaccount1"),
         (CHANGED_ACCOUNTS.key(ANN), b"dJaccount1"),
         (restorable_account(HOME, &info, DUE, ANN).key(), b"dXdomain_1info\0due_timeaccount1"),
         (RESTORABLE_ACCOUNTS_BY_TIME.key(DUE, ANN), b"dZdue_timeaccount1"),

@@ -84,6 +84,7 @@ pub use commands::push::{PushSubscription, PushSubscriptions};
 pub use commands::read_message::MessageReader;
 pub use commands::replace::Replacement;
 pub use commands::restore_shares::{LostShare, ShareRestore, SharedPart};
+pub use commands::share_origins::UnconfirmedShare;
 pub use commands::shared_mailboxes::SharedMailbox;
 pub use commands::snooze::SNOOZED_MESSAGES;
 pub use commands::store_flags::{FlagChange, StoreFlags, StoreFlagsResult};

@@ -379,7 +379,9 @@ impl AccountRestore<'_> {
         let mut is_left_inactive = false;
         for (name, StoredScript { text, .. }) in backup.scripts {
             if !after.scripts.contains_key(&name) && after.scripts.len() < ACCOUNT_SCRIPTS {
-                after.ended.extend((has_ended || backup.ended.contains(&name)).then(|| name.clone()));
+                let was_active = has_ended.then(|| backup.active.as_ref() == Some(&name));
+                let was_active = was_active.max(backup.paused.get(&name).copied());
+                after.paused.extend(was_active.map(|was_active| (name.clone(), was_active)));
                 after.scripts.insert(name.clone(), StoredScript { id: rand::random(), text: text.clone() });
             }
             let is_present = after.scripts.get(&name).is_some_and(|script| script.text == text);
@@ -394,8 +396,8 @@ impl AccountRestore<'_> {
         Ok(is_left_inactive)
     }
 
-    /// Adds the identities that the account lacks, with their signatures. Leaves out a Reply-To and Bcc that
-    /// have ended with a helpdesk's password.
+    /// Adds the identities that the account lacks, with their signatures. A Reply-To and Bcc that may have
+    /// paused since return paused.
     async fn restore_identities(
         &self,
         old: &Account,
@@ -407,8 +409,7 @@ impl AccountRestore<'_> {
             let address = identity.email.clone().unwrap_or_else(|| old.address.to_string());
             if has_ended && (identity.reply_to.is_some() || identity.bcc.is_some()) {
                 left_out.push(format!("Reply-To and Bcc of an identity of {address}"));
-                identity.reply_to = None;
-                identity.bcc = None;
+                identity = identity.paused();
             }
             match self
                 .mail

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeSet, HashSet};
 
-use sterna_storage_directory::{Account, Directory};
+use sterna_storage_directory::{Account, Directory, Requester};
 use sterna_storage_kv::{RangeOptions, Read, Transaction, Watch};
 use sterna_storage_types::{AccountId, DomainId, Error, FlagMask, MailboxId, MailboxKey, Result, boxed};
 
@@ -264,6 +264,9 @@ impl MailStore {
     ) -> Result<()> {
         let before = acl.clone();
         acl.change(change)?;
+        if !before.listed(change.grantee, false).contains(acl.listed(change.grantee, false)) {
+            acl.set_maker(change.grantee, Requester::maker());
+        }
         if matches!(change.grantee, Grantee::Group(_)) && *acl != before && change.is_negative {
             return Err(Error::Invalid(
                 "rights cannot be denied to a group, since members can leave it".into(),

@@ -2,6 +2,7 @@
 //! from which addresses it may send.
 
 use bytes::Bytes;
+use sterna_storage_directory::Requester;
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{RangeOptions, Transaction};
 use sterna_storage_types::{AccountId, Error, Result, boxed};
@@ -51,9 +52,15 @@ impl MailStore {
             read_account(tx, account).await?;
             let key = IDENTITIES.key(account, id);
             let before = tx.get(&key).await?;
-            let after = change(before.as_deref().map(StoredIdentity::decode).transpose()?)?;
-            if after.as_ref().is_some_and(|identity| identity.reply_to.is_some() || identity.bcc.is_some()) {
+            let old = before.as_deref().map(StoredIdentity::decode).transpose()?;
+            let mut after = change(old.clone())?;
+            if let Some(new) = after.as_mut().filter(|new| new.reply_to.is_some() || new.bcc.is_some()) {
                 self.check_requester(tx, account).await?;
+                if old.is_none_or(|old| old.reply_to != new.reply_to || old.bcc != new.bcc) {
+                    new.maker = Requester::maker();
+                    new.unconfirmed[0].take_if(|_| new.reply_to.is_some());
+                    new.unconfirmed[1].take_if(|_| new.bcc.is_some());
+                }
             }
             match after.map(|identity| identity.encode()) {
                 after if after == before => return Ok(()),

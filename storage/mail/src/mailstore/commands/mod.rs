@@ -41,7 +41,7 @@ pub(in crate::mailstore) mod restore_shares;
 pub(crate) mod retain;
 mod settle;
 mod share_notifications;
-mod share_origins;
+pub(in crate::mailstore) mod share_origins;
 pub(in crate::mailstore) mod shared_mailboxes;
 pub(in crate::mailstore) mod snooze;
 mod statuses;

@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use sterna_storage_directory::{Account, Directory, Tenure, has_helpdesk_password_ended};
+use sterna_storage_directory::{Account, Directory, PauseScope, Tenure, has_helpdesk_password_ended};
 use sterna_storage_kv::{RangeOptions, Transaction};
 use sterna_storage_types::{AccountId, DomainId, Error, MailboxId, MailboxKey, Result, boxed};
 
@@ -248,7 +248,7 @@ impl ShareRestore<'_> {
         let saved = applied(&mut self.backup.inner.db.begin(), list).await?.acl;
         let mut acl = self.last_own(list, self.account.domain).await?;
         if has_helpdesk_password_ended(self.old, self.account) {
-            acl.end_unapproved_grants();
+            acl.pause(PauseScope::Unapproved);
         }
         let entries = acl.entries().to_vec();
         for AclEntry { grantee, is_negative, rights } in entries {

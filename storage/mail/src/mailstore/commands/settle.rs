@@ -1,5 +1,5 @@
 //! Applies the directory's state of an account to its mail: closes it after a deletion, reopens it, moves it
-//! to another domain, or ends the shares of its former password.
+//! to another domain, or pauses its shares.
 
 use bytes::Bytes;
 use sterna_storage_directory::{Account, Directory};
@@ -30,7 +30,7 @@ impl MailStore {
     pub async fn settle_account(&self, directory: &Directory, account: AccountId) -> Result<()> {
         let mark = directory.unsettled_mark(account).await?;
         self.end_received_shares(directory, account).await?;
-        self.end_shares_of_password(directory, account).await?;
+        self.apply_pause(directory, account).await?;
         self.prepare_shares_for_move(directory, account).await?;
         loop {
             let step = async |tx: &mut Transaction| settle(tx, directory, account).await;

@@ -6,16 +6,30 @@ use sterna_storage_types::{AccountId, MailboxId, MailboxKey, Result, boxed};
 
 use crate::account_objects::StoredIdentity;
 use crate::mailstore::records::mailbox::{MAIL_ACCOUNTS, find_id, read_account};
-use crate::mailstore::sharing::acl::{Domains, Grantee};
+use crate::mailstore::sharing::acl::{AclChange, Domains, Grantee, RightsChange};
 use crate::mailstore::sharing::acl_edit::{own_acl, write_acl};
 use crate::mailstore::sharing::collection_id::CollectionId;
+use crate::mailstore::sharing::rights::Rights;
 use crate::mailstore::sharing::tables::ACCOUNT_GRANTS;
 use crate::mailstore::{MailStore, MailboxName};
+
+/// A share that a pause has put out of force.
+#[derive(Debug, Clone, Copy)]
+pub struct UnconfirmedShare {
+    /// Its list. That of the whole account has the id 0.
+    pub list: MailboxKey,
+    /// The calendar or address book, if the list is not one of mailboxes.
+    pub collection: Option<CollectionId>,
+    /// The user or users.
+    pub grantee: Grantee,
+    /// The rights that they had.
+    pub rights: Rights,
+}
 
 #[boxed]
 impl MailStore {
     /// Records that an administrator has granted the present rights of these grantees on a mailbox, or with `None` on
-    /// all mailboxes. They then outlast a password that a helpdesk has chosen for the owner.
+    /// all mailboxes. They then outlast a given password of the owner.
     pub async fn approve_shares(
         &self,
         account: AccountId,
@@ -55,23 +69,17 @@ impl MailStore {
     }
 
     /// Checks the request for which `tx` changes a share or an identity of `owner`. If a password is replaced after
-    /// this check, [`Self::end_shares_of_password`] either finds the change, or makes its commit conflict.
+    /// this check, [`Self::apply_pause`] either finds the change, or makes its commit conflict.
     pub(super) async fn check_requester(&self, tx: &mut Transaction, owner: AccountId) -> Result<()> {
         let Some(directory) = self.inner.directory.get() else { return Ok(()) };
         MAIL_ACCOUNTS.at(owner).get(tx).await?;
         directory.check_requester().await
     }
 
-    /// Ends the shares that an account has made with a helpdesk's password, once that is replaced. Also removes the
-    /// addresses by which its identities lead mail to others.
-    pub(super) async fn end_shares_of_password(
-        &self,
-        directory: &Directory,
-        account: AccountId,
-    ) -> Result<()> {
-        if !directory.has_shares_to_end(account).await? {
-            return Ok(());
-        }
+    /// Applies the directory's pause of an account to its shares, and to the addresses by which its identities lead
+    /// mail to others.
+    pub(super) async fn apply_pause(&self, directory: &Directory, account: AccountId) -> Result<()> {
+        let Some(scope) = directory.pending_pause(account).await? else { return Ok(()) };
         // Changes that have passed `check_requester` and are not committed yet must start again.
         let fence = async |tx: &mut Transaction| -> Result<()> {
             let Some(record) = MAIL_ACCOUNTS.at(account).get(tx).await? else { return Ok(()) };
@@ -81,26 +89,64 @@ impl MailStore {
         self.inner.db.run_idempotent(fence).await?;
         for mailbox in self.list_ids(account).await? {
             let list = MailboxKey { account, mailbox };
-            let end = async |tx: &mut Transaction| {
+            let pause = async |tx: &mut Transaction| {
                 let Some(owner) = MAIL_ACCOUNTS.at(account).get(tx).await? else { return Ok(()) };
-                let Some(mut acl) = own_acl(tx, list).await? else { return Ok(()) };
+                let Some(before) = own_acl(tx, list).await? else { return Ok(()) };
+                let mut acl = before.clone();
+                acl.pause(scope);
                 // Another node may have finished, and the user may have shared something since.
-                if !directory.has_shares_to_end(account).await? {
+                if acl == before || directory.pending_pause(account).await?.is_none() {
                     return Ok(());
                 }
-                acl.end_unapproved_grants();
                 write_acl(tx, owner.domain, list, Some(&acl)).await
             };
-            self.inner.db.run_idempotent(end).await?;
+            self.inner.db.run_idempotent(pause).await?;
         }
-        for (id, _) in self.identities(account).await? {
-            if directory.has_shares_to_end(account).await? {
-                self.change_identity(account, id, |stored| Ok(stored.map(without_copies))).await?;
+        for (id, identity) in self.identities(account).await? {
+            if scope.reaches(identity.maker) && directory.pending_pause(account).await?.is_some() {
+                self.change_identity(account, id, |stored| Ok(stored.map(StoredIdentity::paused))).await?;
             }
         }
-        // Meaning: see [passwords that others have chosen](docs/admin/given-passwords.md).
-        tracing::info!(%account, "shares and forwarding ended with the first password");
-        directory.mark_shares_ended(account).await
+        directory.finish_pause(account, scope).await
+    }
+
+    /// Returns the shares of an account that wait for its confirmation, at most `limit`.
+    pub async fn unconfirmed_shares(
+        &self,
+        account: AccountId,
+        limit: usize,
+    ) -> Result<Vec<UnconfirmedShare>> {
+        let mut shares = Vec::new();
+        for mailbox in self.list_ids(account).await? {
+            let list = MailboxKey { account, mailbox };
+            let acl = own_acl(&mut self.inner.db.begin(), list).await?.unwrap_or_default();
+            let collection = CollectionId::of_mailbox(mailbox);
+            for &(grantee, rights) in acl.unconfirmed() {
+                if shares.len() == limit {
+                    return Ok(shares);
+                }
+                shares.push(UnconfirmedShare { list, collection, grantee, rights });
+            }
+        }
+        Ok(shares)
+    }
+
+    /// Puts such a share in force again, or deletes it. May fail like [`Self::change_acl`].
+    pub async fn decide_share(&self, share: UnconfirmedShare, is_confirmed: bool) -> Result<()> {
+        let UnconfirmedShare { list, grantee, rights, .. } = share;
+        let decide = async |tx: &mut Transaction| -> Result<()> {
+            let domain = read_account(tx, list.account).await?.domain;
+            self.check_requester(tx, list.account).await?;
+            let acl = own_acl(tx, list).await?;
+            let Some(mut acl) = acl.filter(|acl| acl.unconfirmed().contains(&(grantee, rights))) else {
+                return Ok(());
+            };
+            let rights = RightsChange::Add(if is_confirmed { rights } else { Rights::NONE });
+            self.change_entry(tx, domain, &mut acl, AclChange { grantee, is_negative: false, rights })
+                .await?;
+            write_acl(tx, domain, list, Some(&acl)).await
+        };
+        self.inner.db.run_idempotent(decide).await
     }
 
     /// If an account is about to move, records the present domains in the shares that it has given and received. They
@@ -147,10 +193,6 @@ impl MailStore {
         }
         if acl == before { Ok(()) } else { write_acl(tx, owner.domain, list, Some(&acl)).await }
     }
-}
-
-fn without_copies(identity: StoredIdentity) -> StoredIdentity {
-    StoredIdentity { reply_to: None, bcc: None, ..identity }
 }
 
 /// Returns the lists that name an account, sorted by their owner.

@@ -4,6 +4,7 @@
 use std::collections::{BTreeSet, HashMap};
 
 use serde::{Deserialize, Serialize};
+use sterna_storage_directory::{Maker, PauseScope};
 use sterna_storage_kv::record::Record;
 use sterna_storage_types::{AccountId, DomainId, Error, MailboxId, Result, Timestamp};
 
@@ -94,12 +95,21 @@ pub struct Acl {
     entries: Vec<AclEntry>,
     /// The origins that differ from the default.
     origins: HashMap<Grantee, Origin>,
+    /// The grantees whose positive entries are by [`Maker::GivenPassword`].
+    given: Vec<Grantee>,
+    /// Former positive entries that wait for the owner's confirmation. They grant nothing.
+    unconfirmed: Vec<(Grantee, Rights)>,
 }
 
 impl Acl {
     /// The entries, oldest first.
     pub fn entries(&self) -> &[AclEntry] {
         &self.entries
+    }
+
+    /// Returns the grants that a pause has taken out of the entries.
+    pub fn unconfirmed(&self) -> &[(Grantee, Rights)] {
+        &self.unconfirmed
     }
 
     /// Whether an entry, which may be negative, names the account.
@@ -173,11 +183,14 @@ impl Acl {
             RightsChange::Replace(rights) => rights.union(known.minus(Rights::ALL)),
         };
         let rights = if rights.contains(Rights::POST) { rights } else { rights.minus(Rights::ON_BEHALF) };
+        if !is_negative && !matches!(change.rights, RightsChange::Remove(_)) {
+            self.unconfirmed.retain(|(other, _)| *other != grantee);
+        }
         match at {
             Some(at) if rights.is_empty() => drop(self.entries.remove(at)),
             Some(at) => self.entries[at].rights = rights,
             None if rights.is_empty() => {}
-            None if self.entries.len() >= ACL_ENTRIES => {
+            None if self.entries.len() + self.unconfirmed.len() >= ACL_ENTRIES => {
                 return Err(Error::TooLarge(format!("more than {ACL_ENTRIES} entries").into()));
             }
             None => self.entries.push(AclEntry { grantee, is_negative, rights }),
@@ -186,6 +199,12 @@ impl Acl {
             self.change_origin(grantee, |origin| origin.is_approved &= known.contains(rights));
         }
         Ok(())
+    }
+
+    /// Records who has widened the grantee's positive entry.
+    pub(in crate::mailstore) fn set_maker(&mut self, grantee: Grantee, maker: Maker) {
+        self.given.retain(|other| *other != grantee);
+        self.given.extend((maker == Maker::GivenPassword).then_some(grantee));
     }
 
     /// Removes the entries for everyone in the domain, and for its groups.
@@ -200,21 +219,33 @@ impl Acl {
         self.origins.remove(&Grantee::Account(account));
     }
 
-    /// Removes the positive entries that no administrator has granted.
-    pub(in crate::mailstore) fn end_unapproved_grants(&mut self) {
-        self.origins.retain(|_, origin| origin.is_approved);
-        self.entries.retain(|entry| entry.is_negative || self.origins.contains_key(&entry.grantee));
+    /// Moves the positive entries within the scope to [`Self::unconfirmed`].
+    pub(in crate::mailstore) fn pause(&mut self, scope: PauseScope) {
+        for entry in std::mem::take(&mut self.entries) {
+            let maker = match self.is_approved(entry.grantee) {
+                true => Maker::Administrator,
+                false if self.given.contains(&entry.grantee) => Maker::GivenPassword,
+                false => Maker::User,
+            };
+            if entry.is_negative || !scope.reaches(maker) {
+                self.entries.push(entry);
+            } else {
+                self.origins.remove(&entry.grantee);
+                self.unconfirmed.push((entry.grantee, entry.rights));
+            }
+        }
     }
 
     /// Removes all entries that name the account.
     pub(in crate::mailstore) fn forget(&mut self, account: AccountId) {
         self.entries.retain(|entry| entry.grantee != Grantee::Account(account));
         self.origins.remove(&Grantee::Account(account));
+        self.unconfirmed.retain(|(grantee, _)| *grantee != Grantee::Account(account));
     }
 }
 
 /// An access control list.
-#[derive(Debug, Clone, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub(in crate::mailstore) struct AclRecord {
     /// For each entry: the grantee, whether the entry is negative, and the bits of its rights.
     entries: Vec<(Grantee, bool, u16)>,
@@ -222,6 +253,10 @@ pub(in crate::mailstore) struct AclRecord {
     /// that release's nodes.
     #[serde(default)]
     origins: Vec<(Grantee, Origin)>,
+    #[serde(default)]
+    given: Vec<Grantee>,
+    #[serde(default)]
+    unconfirmed: Vec<(Grantee, u16)>,
 }
 
 impl Record for AclRecord {
@@ -247,12 +282,12 @@ impl Record for LastAcl {
 
 impl LastAcl {
     pub(in crate::mailstore) fn new(at: Timestamp, domain: DomainId, source: MailboxId, acl: &Acl) -> Self {
-        let AclRecord { entries, origins } = acl.into();
+        let AclRecord { entries, origins, .. } = acl.into();
         Self { at, domain, source, entries, origins }
     }
 
     pub(in crate::mailstore) fn into_acl(self) -> Acl {
-        AclRecord { entries: self.entries, origins: self.origins }.into()
+        AclRecord { entries: self.entries, origins: self.origins, ..AclRecord::default() }.into()
     }
 }
 
@@ -261,7 +296,17 @@ impl From<&Acl> for AclRecord {
         let entry = |entry: &AclEntry| (entry.grantee, entry.is_negative, entry.rights.bits());
         let positive = acl.entries.iter().filter(|entry| !entry.is_negative);
         let origins = positive.filter_map(|entry| Some((entry.grantee, *acl.origins.get(&entry.grantee)?)));
-        Self { entries: acl.entries.iter().map(entry).collect(), origins: origins.collect() }
+        Self {
+            entries: acl.entries.iter().map(entry).collect(),
+            origins: origins.collect(),
+            given: acl
+                .given
+                .iter()
+                .copied()
+                .filter(|grantee| !acl.listed(*grantee, false).is_empty())
+                .collect(),
+            unconfirmed: acl.unconfirmed.iter().map(|(grantee, rights)| (*grantee, rights.bits())).collect(),
+        }
     }
 }
 
@@ -272,6 +317,12 @@ impl From<AclRecord> for Acl {
         Self {
             entries: record.entries.into_iter().map(entry).collect(),
             origins: record.origins.into_iter().collect(),
+            given: record.given,
+            unconfirmed: record
+                .unconfirmed
+                .into_iter()
+                .map(|(grantee, bits)| (grantee, Rights::from_bits(bits)))
+                .collect(),
         }
     }
 }

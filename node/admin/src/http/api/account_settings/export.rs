@@ -201,7 +201,7 @@ fn annotation_view(MetadataEntry { user, name, value }: MetadataEntry) -> Annota
 }
 
 fn identity_view(id: IdentityId, identity: StoredIdentity) -> IdentitySettingsView {
-    let StoredIdentity { email, name, reply_to, bcc, text_signature, html_signature } = identity;
+    let StoredIdentity { email, name, reply_to, bcc, text_signature, html_signature, .. } = identity;
     let views = |addresses: Vec<NamedAddress>| addresses.into_iter().map(Into::into).collect();
     IdentitySettingsView {
         id: format!("{:016x}", u64::from_be_bytes(id)),

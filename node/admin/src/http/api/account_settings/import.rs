@@ -187,7 +187,15 @@ impl Import<'_> {
         let stored = |addresses: Vec<NamedAddressView>| addresses.into_iter().map(Into::into).collect();
         let reply_to = reply_to.map(stored);
         let bcc = bcc.map(stored);
-        let identity = StoredIdentity { email, name, reply_to, bcc, text_signature, html_signature };
+        let identity = StoredIdentity {
+            email,
+            name,
+            reply_to,
+            bcc,
+            text_signature,
+            html_signature,
+            ..StoredIdentity::default()
+        };
         if !self.is_allowed(&identity).await? {
             self.left_out.push(what);
             return Ok(());
@@ -225,7 +233,7 @@ impl Import<'_> {
         }
         let has_active = state.directory.scripts(account.id).await?.iter().any(|script| script.is_active);
         let script = FilterScript { name, text };
-        let added = state.directory.put_script(account.id, &script).await;
+        let added = state.directory.approving(true).put_script(account.id, &script).await;
         if !self.note(what.clone(), added)? || !active {
             return Ok(());
         }
