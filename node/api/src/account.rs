@@ -159,7 +159,7 @@ pub struct PasswordChange {
     /// The new password.
     pub new: String,
     /// Whether somebody else has chosen or known the current password. All app passwords and API tokens then end, and
-    /// so do the recovery address, shares, mail filters, Reply-To and Bcc, webhooks and scheduled messages.
+    /// so do the recovery address, webhooks and scheduled messages. Shares, mail filters, Reply-To and Bcc pause.
     #[serde(default)]
     pub was_given: bool,
 }

@@ -43,6 +43,7 @@ pub mod moment;
 mod moving;
 mod nullable;
 mod page;
+mod pause;
 pub mod proof;
 mod propagation;
 mod quarantine;
@@ -161,6 +162,7 @@ pub use message::{
 };
 pub use moving::{MoveRequest, MoveView};
 pub use page::{Page, PageQuery, SearchQuery};
+pub use pause::{PauseDecision, PausedKind, PausedView, SecureRequest, SecuredView};
 pub use propagation::{PendingNodeView, PropagationView, WithPropagation};
 pub use quarantine::{
     DeclinedView, OwnCopyRequest, OwnQuarantineQuery, OwnQuarantineView, OwnQuarantinedView,

@@ -229,8 +229,12 @@ pub(crate) fn sending_workers(
     state: Arc<ApiState>,
 ) -> anyhow::Result<Vec<Worker>> {
     let Stores { directory, mail, .. } = context.stores.clone();
-    let mut workers =
-        vec![context.groupware.scheduling_worker(), context.groupware.upkeep_worker(), state.move_worker()];
+    let mut workers = vec![
+        context.groupware.scheduling_worker(),
+        context.groupware.upkeep_worker(),
+        state.clone().move_worker(),
+        state.notice_worker(),
+    ];
     if let Some(client) = context.push.clone() {
         workers.push(push_worker(mail, directory, context.groupware.clone(), client, context.budget.clone()));
     }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use sterna_gateway_login::LoginError;
 use sterna_node_provision::administration::confirmed_until;
-use sterna_storage_directory::{Account, CodeResult, Directory, PasswordOrigin};
+use sterna_storage_directory::{Account, CodeResult, Directory};
 use sterna_storage_types::{Credential, Secret};
 
 use super::caller::Caller;
@@ -120,9 +120,8 @@ impl Caller {
         Ok(!is_open(state, signed_in).await?)
     }
 
-    /// Returns whether a share of this owner must record that the caller has granted it as an administrator.
-    pub(in crate::http) fn approves_shares_of(&self, owner: &Account) -> bool {
-        matches!(owner.password_origin, PasswordOrigin::Helpdesk | PasswordOrigin::AfterHelpdesk)
-            && !self.actor().is_account(owner)
+    /// Returns whether a share or a script of this owner must record that the caller has set it as an administrator.
+    pub(in crate::http) fn approves_for(&self, owner: &Account) -> bool {
+        !self.actor().is_account(owner)
     }
 }

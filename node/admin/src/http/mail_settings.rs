@@ -21,9 +21,10 @@ use super::state::{ApiState, ListenerKind};
 use super::{auth, session};
 
 /// Each path of the webmail, with the path and the methods of the API that it stands for.
-const PATHS: [(&str, &str, &[&str]); 3] = [
+const PATHS: [(&str, &str, &[&str]); 4] = [
     ("/mail/account", "/accounts/{address}", &["GET"]),
     ("/mail/filter", "/accounts/{address}/filter", &["GET", "PATCH"]),
+    ("/mail/paused", "/accounts/{address}/paused", &["GET", "POST"]),
     ("/mail/senders", "/accounts/{address}/senders", &["GET", "PATCH"]),
 ];
 

@@ -31,6 +31,7 @@ mod mail_settings;
 mod metering;
 mod metrics;
 pub mod openapi;
+mod owner_notices;
 mod password_page;
 mod problem;
 mod progress;

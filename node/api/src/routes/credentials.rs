@@ -135,10 +135,29 @@ macro_rules! credential_routes {
                 /// Revokes all app passwords and tokens.
                 /// Also deletes the temporary password and the recovery address, ends the account's webhooks,
                 /// its scheduled messages and all sessions except the caller's, and disconnects all mail
-                /// programs. After a theft, change the password first.
-                revoke_credentials(address: &Address) -> Changed<Empty>
+                /// programs. Pauses its filters and shares. If the caller is not the account itself, also pauses
+                /// what administrators have set, and puts its queued mail on hold.
+                revoke_credentials(address: &Address) -> Changed<SecuredView>
                     = DELETE "/accounts/{address}/credentials"
                     => access::credentials::revoke_all, Account, ForOthers, urgent;
+
+                /// Secures a stolen account.
+                /// Sets the password, removes the second factor, and does all that `DELETE
+                /// /accounts/{address}/credentials` does. Scheduled messages are put on hold, and do not end.
+                secure_account(address: &Address) body(SecureRequest) -> Changed<SecuredView>
+                    = POST "/accounts/{address}/secure"
+                    => access::credentials::secure, Address, Always, urgent;
+
+                /// Lists paused forwards, filters and shares.
+                /// Lists at most 1,000 shares.
+                paused(address: &Address) -> Page<PausedView> = GET "/accounts/{address}/paused"
+                    => access::paused::list, Account, Free;
+
+                /// Confirms or deletes a paused forward, filter or share.
+                /// Errors: 403 if the account itself deletes a forwarding address of its settings.
+                decide_paused(address: &Address) body(PauseDecision) -> Changed<Empty>
+                    = POST "/accounts/{address}/paused"
+                    => access::paused::decide, Account, ForOthers;
 
                 /// Shows the user for single sign-on.
                 identity(address: &Address) -> IdentityView = GET "/accounts/{address}/identity"

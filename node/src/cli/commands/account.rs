@@ -17,7 +17,7 @@ use sterna_storage_types::{Address, DomainName};
 use super::account_list::AccountListArgs;
 use super::app_passwords::AppPasswordArgs;
 use super::deleted::{HoldArgs, UndeleteArgs};
-use super::devices::SessionsArgs;
+use super::devices::{PausedArgs, SessionsArgs};
 use super::import::AccountImportArgs;
 use super::many_accounts::ManyAccounts;
 use super::roles::{RoleArguments, TokenArgs};
@@ -102,7 +102,8 @@ pub enum AccountCommand {
         /// Source of the password.
         #[command(flatten)]
         password: PasswordSource,
-        /// Also delete the account's app passwords, API tokens, recovery address and temporary password
+        /// Secure a stolen account: also delete its other credentials and its second factor, put its queued mail on hold,
+        /// and pause its forwards, filters and shares
         #[arg(long)]
         revoke_all: bool,
     },
@@ -140,6 +141,8 @@ pub enum AccountCommand {
     AppPassword(AppPasswordArgs),
     /// List or end an account's browser sessions, or disconnect all its devices
     Sessions(SessionsArgs),
+    /// List the forwards, filters and shares that wait for the confirmation of an account's owner
+    Paused(PausedArgs),
     /// List the logins of an account's mail programs in the last 30 days
     Logins {
         /// Address of the account
@@ -286,12 +289,8 @@ impl ApiCommands {
                 self.replace_password_link(&address, revoke_all).await
             }
             AccountCommand::Password { address, password, revoke_all } => {
-                self.set_password(&address, &password).await?;
-                if !revoke_all {
-                    self.warn_of_credentials(&address).await?;
-                }
-                // The password changes first, so that the old one cannot create new credentials.
-                if revoke_all { self.revoke_all(&address).await } else { Ok(()) }
+                self.set_password(&address, &password, revoke_all).await?;
+                if revoke_all { Ok(()) } else { self.warn_of_credentials(&address).await }
             }
             AccountCommand::Identity { address, reset } => self.identity(&address, reset).await,
             AccountCommand::LoginLink { address } => self.login_link(&address).await,
@@ -302,6 +301,7 @@ impl ApiCommands {
             AccountCommand::AppPassword(arguments) => self.app_passwords(arguments).await,
             AccountCommand::Token(arguments) => self.api_token(arguments).await,
             AccountCommand::Sessions(arguments) => self.sessions(arguments).await,
+            AccountCommand::Paused(arguments) => self.paused(arguments).await,
             AccountCommand::Logins { address } => self.logins(&address).await,
             AccountCommand::Share(arguments) => self.share(arguments).await,
             AccountCommand::Shares { address, repair } => self.shares(&address, repair).await,
@@ -430,12 +430,27 @@ impl ApiCommands {
         self.warn_of_missing(&given_addresses(flags, &["forward"])?).await
     }
 
-    async fn set_password(&self, address: &Address, source: &PasswordSource) -> anyhow::Result<()> {
+    async fn set_password(
+        &self,
+        address: &Address,
+        source: &PasswordSource,
+        revoke_all: bool,
+    ) -> anyhow::Result<()> {
         let obtained = password::obtain(source, address, "")?;
         let password = obtained.password.as_ref().map(|password| password.expose().clone());
-        let change = AccountChange { password: Some(password), ..AccountChange::default() };
-        let changed = self.client.send(&requests::change_account(address, &change)).await?;
-        self.with_password(&format!("The password of {address} is changed."), json!(changed), &obtained)
+        let text = format!("The password of {address} is changed.");
+        if !revoke_all || password.is_none() {
+            let change = AccountChange { password: Some(password.clone()), ..AccountChange::default() };
+            let changed = self.client.send(&requests::change_account(address, &change)).await?;
+            if !revoke_all {
+                return self.with_password(&text, json!(changed), &obtained);
+            }
+        }
+        let (secured, found) = self.secure(address, password).await?;
+        let mut changed = json!(self.client.send(&requests::account(address)).await?);
+        changed["secured"] = secured;
+        self.with_password(&text, changed, &obtained)?;
+        Ok(self.output.say(found)?)
     }
 
     async fn set_temporary_password(&self, address: &Address, remove: bool) -> anyhow::Result<()> {

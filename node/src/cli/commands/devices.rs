@@ -1,8 +1,9 @@
-//! `sterna account sessions`, `logins` and `identity`, and the revocation of all credentials.
+//! `sterna account sessions`, `logins`, `identity` and `paused`, and the reset of a stolen account.
 
 use clap::Args;
+use serde_json::{Value, json};
 use sterna_node_api::client::requests;
-use sterna_node_api::{BrowserSessionView, RecentLoginView};
+use sterna_node_api::{BrowserSessionView, PauseDecision, PausedView, RecentLoginView, SecureRequest};
 use sterna_storage_types::Address;
 
 use crate::cli::api_commands::ApiCommands;
@@ -20,6 +21,26 @@ pub struct SessionsArgs {
     #[arg(long)]
     pub end_all: bool,
 }
+
+/// `sterna account paused`
+#[derive(Debug, Args)]
+pub struct PausedArgs {
+    /// Address of the account
+    pub address: Address,
+    /// Put the item with this id in force again
+    #[arg(long, value_name = "ID", conflicts_with = "delete")]
+    pub confirm: Option<String>,
+    /// Delete the item with this id
+    #[arg(long, value_name = "ID")]
+    pub delete: Option<String>,
+}
+
+const PAUSED_COLUMNS: &[Column<PausedView>] = columns![
+    "ID": id,
+    "KIND": kind,
+    "NAME": name,
+    "TO": to,
+];
 
 const SESSION_COLUMNS: &[Column<BrowserSessionView>] = columns![
     "ID": id,
@@ -50,11 +71,50 @@ impl ApiCommands {
         }
     }
 
-    pub(super) async fn revoke_all(&self, address: &Address) -> anyhow::Result<()> {
-        self.client.send(&requests::revoke_credentials(address)).await?;
-        Ok(self
-            .output
-            .say("Its app passwords, API tokens, recovery address and temporary password are deleted.")?)
+    /// Secures a stolen account, and returns the response and a text with what it has found. Without `password`, the
+    /// account keeps its second factor.
+    pub(super) async fn secure(
+        &self,
+        address: &Address,
+        password: Option<String>,
+    ) -> anyhow::Result<(Value, String)> {
+        let request = match password {
+            Some(password) => requests::secure_account(address, &SecureRequest { password }),
+            None => requests::revoke_credentials(address),
+        };
+        let response = self.client.send(&request).await?;
+        let found = &response.what;
+        let mut lines = vec![
+            "Its sessions have ended. Its app passwords, API tokens, recovery address and temporary password are deleted."
+                .to_owned(),
+        ];
+        lines.extend(found.app_passwords.iter().map(|name| format!("Deleted: app password {name:?}")));
+        lines.extend(found.tokens.iter().map(|name| format!("Deleted: API token {name:?}")));
+        lines.extend(found.recovery_address.iter().map(|to| format!("Deleted: recovery address {to}")));
+        lines.extend(found.second_factor.then(|| "Deleted: second factor".to_owned()));
+        for PausedView { kind, name, to, .. } in &found.paused {
+            let name = if name.is_empty() { String::new() } else { format!(" {name:?}") };
+            let to =
+                if to.is_empty() { String::new() } else { format!(" to {}", to.join(", ").escape_debug()) };
+            lines.push(format!("Paused until the owner confirms it: {}{name}{to}", shown(kind)));
+        }
+        lines.push(format!("Queued and scheduled messages on hold: {}", found.held_messages));
+        if found.held_messages > 0 {
+            lines.push(format!(
+                "Review them with `sterna queue list --sender {address}`, and release or cancel them."
+            ));
+        }
+        Ok((json!(response), lines.join("\n")))
+    }
+
+    pub(super) async fn paused(&self, arguments: PausedArgs) -> anyhow::Result<()> {
+        let PausedArgs { address, confirm, delete } = arguments;
+        let text = if confirm.is_some() { "It is in force again." } else { "It is deleted." };
+        let Some(id) = confirm.clone().or(delete) else {
+            return self.show_all(&requests::paused(&address), PAUSED_COLUMNS).await;
+        };
+        let decision = PauseDecision { id, confirm: confirm.is_some(), password: None, code: None };
+        self.change(&requests::decide_paused(&address, &decision), text).await
     }
 
     /// Names the credentials that work whatever the account's password is. The caller may lack the right to list them.

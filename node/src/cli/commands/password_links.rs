@@ -4,8 +4,7 @@ use anyhow::bail;
 use serde_json::{Value, json};
 use sterna_node_api::client::{Refusal, requests};
 use sterna_node_api::{
-    AccountChange, AccountLinkView, NewAccountView, PASSWORD_LINKS_BATCH, PasswordLinkView,
-    PasswordLinksRequest,
+    AccountLinkView, NewAccountView, PASSWORD_LINKS_BATCH, PasswordLinkView, PasswordLinksRequest,
 };
 use sterna_storage_types::Address;
 
@@ -46,11 +45,10 @@ impl ApiCommands {
         // This fails, before anything is changed, if the account cannot get a link.
         self.client.send(&requests::create_password_link(address)).await?;
         // The old password must not create new credentials. Without any password, one in LDAP or SQL would apply.
-        let password = Some(Some(password::generate().expose().clone()));
-        let change = AccountChange { password, ..AccountChange::default() };
-        self.client.send(&requests::change_account(address, &change)).await?;
-        self.revoke_all(address).await?;
-        self.with_password_link("The old password no longer works.", json!({}), address).await
+        let (secured, found) = self.secure(address, Some(password::generate().expose().clone())).await?;
+        self.with_password_link("The old password no longer works.", json!({ "secured": secured }), address)
+            .await?;
+        Ok(self.output.say(found)?)
     }
 
     /// Like [`ApiCommands::changed`]; also creates and prints a link that sets the password.

@@ -125,6 +125,8 @@ const OWN: &[&str] = &[
     "GET /accounts/{address}/client-setup",
     "GET /accounts/{address}/brand",
     "DELETE /accounts/{address}/credentials",
+    "GET /accounts/{address}/paused",
+    "POST /accounts/{address}/paused",
     "GET /accounts/{address}/identity",
     "GET /accounts/{address}/second-factor",
     "DELETE /accounts/{address}/second-factor",

@@ -9,6 +9,7 @@ pub(crate) mod login_link;
 pub(crate) mod password;
 pub(crate) mod password_link;
 pub(crate) mod password_reset;
+pub(crate) mod paused;
 pub(crate) mod recovery_address;
 pub(crate) mod role;
 pub(crate) mod second_factor;

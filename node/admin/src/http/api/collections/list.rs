@@ -88,7 +88,7 @@ pub(crate) async fn share(
     state.groupware.set_access(key.owner, key, &shares).await.in_field("with")?;
     let (address, _) = &path.0;
     let owner = load_or_404(&state, address).await?;
-    if caller.approves_shares_of(&owner) {
+    if caller.approves_for(&owner) {
         state.mail.approve_collection_shares(key.owner, key.id, &grantees).await?;
     }
     Ok(Json(view::with_shares(&state, key.owner, &collection).await?))

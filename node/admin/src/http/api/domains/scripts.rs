@@ -66,6 +66,7 @@ pub(crate) async fn show_of_domain(
 
 pub(crate) async fn store(
     state: Context,
+    caller: Caller,
     path: ApiPath<(Address, String)>,
     if_match: IfMatch,
     given: ApiJson<ScriptView>,
@@ -74,9 +75,14 @@ pub(crate) async fn store(
     let text = given.0.text;
     let parsed = parse_within_budget(&text, || Script::parse(&text).map(drop)).await?;
     parsed.map_err(|error| ApiError::invalid(format!("{name}: {error}"))).in_field("text")?;
-    let account = account(&state, &address).await?;
+    let account = state.administration.account(&address).await?;
     let script = FilterScript { name: name.clone(), text };
-    state.directory.only_if(if_match.0).put_script(account, &script).await?;
+    state
+        .directory
+        .approving(caller.approves_for(&account))
+        .only_if(if_match.0)
+        .put_script(account.id, &script)
+        .await?;
     tracing::info!(account = %address, script = name, "mail filter script stored");
     Ok(Tagged::new(&script, state.changed(Empty {}).await))
 }
@@ -128,11 +134,16 @@ pub(crate) async fn delete_of_domain(
 
 pub(crate) async fn activate(
     state: Context,
+    caller: Caller,
     address: ApiPath<Address>,
     change: ApiJson<ActiveScriptChange>,
 ) -> ApiResult<Json<WithPropagation<Empty>>> {
-    let account = account(&state, &address.0).await?;
-    state.directory.activate_script(account, change.0.name.as_deref()).await?;
+    let account = state.administration.account(&address).await?;
+    state
+        .directory
+        .approving(caller.approves_for(&account))
+        .activate_script(account.id, change.0.name.as_deref())
+        .await?;
     tracing::info!(account = %address.0, script = change.0.name, "active mail filter script changed");
     Ok(state.changed(Empty {}).await)
 }

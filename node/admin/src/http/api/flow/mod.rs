@@ -7,6 +7,7 @@ pub(crate) mod quarantine;
 pub(crate) mod quarantine_list;
 pub(crate) mod queue;
 pub(crate) mod queue_filter;
+pub(in crate::http::api) mod queue_of_account;
 pub(in crate::http::api) mod queue_scope;
 pub(crate) mod recall;
 pub(in crate::http::api) mod recall_queue;

@@ -131,6 +131,7 @@ pub(crate) async fn update(
     let known: Vec<String> = targets(&mut script).into_iter().map(|(_, target)| target.clone()).collect();
     let earlier = is_from_webmail.then(|| script.clone());
     let has_rules = change.rules.is_some();
+    let included = change.include.clone().filter(|name| Some(name) != script.include.as_ref());
     apply(&mut script, change, &before)?;
     let too_long =
         || ApiError::from(Error::TooLarge("the reply and the rules do not fit into a script".into()));
@@ -152,7 +153,12 @@ pub(crate) async fn update(
     }
     let mut after = before.clone();
     script.activate(&mut after);
-    state.directory.replace_scripts(account.id, &before, &after).await?;
+    after.paused.retain(|name, _| Some(name) != included.as_ref());
+    state
+        .directory
+        .approving(caller.approves_for(&account))
+        .replace_scripts(account.id, &before, &after)
+        .await?;
     tracing::info!(account = %account.address, "mail filter scripts changed");
     let changed = view(&state, &account, &after).await?;
     Ok(Tagged::new(&after, state.changed(changed).await))
@@ -160,7 +166,7 @@ pub(crate) async fn update(
 
 /// Fails unless the request has the user's password and code. A confirmed session is not enough, since a script in the
 /// webmail's page could wait for one. The error names no field after a login at an identity provider.
-async fn check_user(
+pub(in crate::http::api) async fn check_user(
     state: &ApiState,
     caller: &Caller,
     password: Option<String>,

@@ -90,7 +90,7 @@ pub(crate) async fn update(
             }
         }
     }
-    if !negative && caller.approves_shares_of(&account) {
+    if !negative && caller.approves_for(&account) {
         state.mail.approve_shares(account.id, mailbox.as_ref(), &grantees).await?;
     }
     let mailbox = mailbox.map_or_else(|| "all".to_owned(), |mailbox| mailbox.to_string());
