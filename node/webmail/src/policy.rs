@@ -17,7 +17,7 @@ pub(crate) const PDF_WORKER: &str =
     "default-src 'none'; script-src data: 'wasm-unsafe-eval'; worker-src data:; frame-ancestors 'none'";
 
 /// The paths that the page and its worker may request. Each is whole: some proxies would resolve `/jmap/..%2Fv1`.
-const PATHS: [&str; 13] = [
+const PATHS: [&str; 14] = [
     "/jmap/session",
     "/jmap/api",
     "/jmap/upload",
@@ -26,6 +26,7 @@ const PATHS: [&str; 13] = [
     "/mail/session",
     "/mail/account",
     "/mail/filter",
+    "/mail/paused",
     "/mail/senders",
     "/mail/preferences",
     "/mail/image",

@@ -8,7 +8,8 @@ import { confirm, dialog, form } from '../forms.js';
 import { t } from '../i18n.js';
 import { list } from '../list.js';
 import { reloadPage } from '../location.js';
-import { setHost } from '../shared/host.js';
+import { host, setHost } from '../shared/host.js';
+import { paused } from '../shared/paused.js';
 import { attempt, badge, button, card, cardTitle, changed, checkbox, field } from '../ui.js';
 
 export { absence, forwarding, noteState } from '../shared/absence.js';
@@ -24,10 +25,21 @@ export async function ownFolders(address) {
   return (await all('GET /accounts/{address}/mailboxes', { path: { address } })).map((folder) => folder.name);
 }
 
+/**
+ * Returns the tab with what is paused in an account, if anything is.
+ * @param {string} address
+ * @param {boolean} isOwn
+ */
+export async function pausedTab(address, isOwn) {
+  return (await host.paused(address)).length > 0 && { name: 'paused', title: t('Paused'), show: () => paused(address, isOwn) };
+}
+
 setHost({
   changeFilter: (address, body, unchanged) => call('PATCH /accounts/{address}/filter', { path: { address }, body, unchanged }),
   senders: (address) => call('GET /accounts/{address}/senders', { path: { address } }),
   changeSenders: (address, body) => call('PATCH /accounts/{address}/senders', { path: { address }, body }),
+  paused: (address) => all('GET /accounts/{address}/paused', { path: { address } }),
+  decidePaused: (address, body) => call('POST /accounts/{address}/paused', { path: { address }, body }),
 
   t,
   number,

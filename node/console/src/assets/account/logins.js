@@ -12,20 +12,28 @@ import { reloadPage } from '../location.js';
 import { generatePassword } from '../password.js';
 import { attempt, button, card, changed, checkbox, field, notice } from '../ui.js';
 
+/** @param {Schema<'SecuredView'>} found */
+function showFindings({ app_passwords: passwords = [], tokens = [], recovery_address: recovery, second_factor: hadFactor, held_messages: held = 0, paused = [] }) {
+  const deleted = [...passwords, ...tokens, recovery, hadFactor && t('Second factor')].filter(Boolean).join(', ');
+  const text = t('Messages on hold in the queue: {held}. Paused forwards, filters and shares: {paused}.', { held, paused: paused.length });
+  dialog({ title: t('The account is secured'), content: [h('p', {}, text), !!deleted && h('p', { class: 'break' }, t('Deleted credentials: {names}', { names: deleted }))] });
+}
+
 /** @param {string} address */
 function setPassword(address) {
   const path = { address };
   const input = h('input', { name: 'password', type: 'password', autocomplete: 'new-password' });
   const submit = async (/** @type {FormValues} */ { password, revoke }) => {
     const secret = password || generatePassword();
-    changed(t('The password is changed. Other logins have ended.'), await call('PATCH /accounts/{address}', { path, body: { password: secret } }));
+    const change = { password: secret };
+    if (revoke) showFindings(await call('POST /accounts/{address}/secure', { path, body: change }));
+    else changed(t('The password is changed. Other logins have ended.'), await call('PATCH /accounts/{address}', { path, body: change }));
     if (!password) showSecret(address, t('This is the password. It is not shown again.'), secret);
-    if (revoke) await call('DELETE /accounts/{address}/credentials', { path });
     reloadPage();
   };
   const content = [
     field(t('New password'), input, t('Leave empty for a random password')),
-    checkbox(t('Also revoke all app passwords and tokens'), 'revoke', false),
+    checkbox(t('The account was stolen: revoke all credentials, hold its queued mail, and pause its forwards, filters and shares'), 'revoke', false),
   ];
   dialog({ title: t('Set a password'), content, submit, label: t('Save') });
 }

@@ -21,14 +21,12 @@ export function ownPassword({ address, has_password: hasPassword, temporary_pass
     field(t('Current password'), input('current', 'current-password')),
     field(t('New password'), input('new')),
     field(t('New password again'), input('again')),
-    h('p', { class: 'muted' }, t('Check your recovery address afterwards. If you did not choose your current password yourself, the app passwords, shares, filters and scheduled messages that were set up with it can end.')),
-    checkbox(t('Somebody else gave me the old password: end all app passwords, tokens, shares, mail filters and scheduled messages'), 'was_given', false),
-    checkbox(t('Also revoke all app passwords and tokens, and the recovery address'), 'revoke', false),
+    h('p', { class: 'muted' }, t('Check your recovery address afterwards. If you did not choose your current password yourself, the app passwords that were set up with it can end, and filters and shares can pause until you confirm them.')),
+    checkbox(t('Somebody else gave me the old password, or may know it: end all app passwords, tokens and scheduled messages, and pause my filters and shares'), 'was_given', false),
   ];
   const submit = async (/** @type {FormValues} */ given) => {
     if (given.new !== given.again) throw fieldError('again', t('The new passwords differ.'));
     const reply = await call('PUT /accounts/{address}/password', { path, body: { current: given.current, new: given.new, was_given: Boolean(given.was_given) } });
-    if (given.revoke) await call('DELETE /accounts/{address}/credentials', { path });
     changed(t('The password is changed. Other logins have ended.'), reply);
     reloadPage();
   };

@@ -3,7 +3,7 @@
 
 import { addresses } from '../account/addresses.js';
 import { calendars } from '../account/calendars.js';
-import { absence, forwarding, ownFolders, rulesCard, senders } from '../account/filters.js';
+import { absence, forwarding, ownFolders, pausedTab, rulesCard, senders } from '../account/filters.js';
 import { deletedAccount, findDeleted, handOverButton } from '../account/leaver.js';
 import { identity, loginNetworks, passwords } from '../account/logins.js';
 import { ownPassword } from '../account/own_password.js';
@@ -75,7 +75,7 @@ function heading({ account, role, session, isOwn, isCovered, mayChange }) {
 }
 
 /** @param {Subject} subject */
-function sections(subject) {
+async function sections(subject) {
   const { account, role, session, isOwn, mayChange } = subject;
   const { address, shared } = account;
   const mayOpenMail = isOwn || (mayChange && (shared || !account.enabled));
@@ -85,6 +85,7 @@ function sections(subject) {
   return tabs([
     shared && shares,
     { name: 'settings', title: t('Settings'), show: () => general(subject) },
+    await pausedTab(address, isOwn),
     !shared && { name: 'security', title: t('Security'), show: () => security(subject) },
     !shared && mayChange && { name: 'role', title: t('Role'), show: () => roleCard(address, role, session) },
     !shared && shares,

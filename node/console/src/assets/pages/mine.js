@@ -3,7 +3,7 @@
 
 import { addresses } from '../account/addresses.js';
 import { calendars } from '../account/calendars.js';
-import { absence, forwarding, noteState, ownFolders, rulesCard, senders } from '../account/filters.js';
+import { absence, forwarding, noteState, ownFolders, pausedTab, rulesCard, senders } from '../account/filters.js';
 import { ownPassword } from '../account/own_password.js';
 import { firstPage, ownQuarantine, quarantineHint } from '../account/quarantine.js';
 import { recoveryAddress } from '../account/recovery.js';
@@ -36,7 +36,7 @@ const filterOf = (address) => call('GET /accounts/{address}/filter', { path: { a
 /** @param {Visit} visit */
 export async function show({ session }) {
   const { address } = session;
-  const [account, quarantine] = await Promise.all([call('GET /accounts/{address}', { path: { address } }), firstPage(address)]);
+  const [account, quarantine, paused] = await Promise.all([call('GET /accounts/{address}', { path: { address } }), firstPage(address), pausedTab(address, true)]);
   const rules = async () => {
     const filter = await filterOf(address);
     return [rulesCard(account, filter, () => ownFolders(address)), scripts(address, filter)];
@@ -45,6 +45,7 @@ export async function show({ session }) {
     head(t('My account'), { below: [account.name, readable(address)].filter(Boolean).join(' · ') }),
     await tabs([
       { name: 'overview', title: t('Overview'), show: async () => [quarantineHint(quarantine), await overview(account)] },
+      paused,
       quarantine && { name: 'quarantine', title: t('Quarantine'), show: () => ownQuarantine(address, quarantine) },
       { name: 'security', title: t('Security'), show: () => security(account, session) },
       { name: 'programs', title: t('Mail programs'), show: () => clientSetup(address) },

@@ -23,6 +23,8 @@
  * @typedef {{address: string, enabled: boolean, forward: string[], keep_copy: boolean}} Account
  * @typedef {{allowed: string[], blocked: string[]}} Senders
  * @typedef {{allow?: string[], block?: string[], remove?: string[]}} SendersChange
+ * @typedef {{id: string, kind: 'forward' | 'filter' | 'folder' | 'collection' | 'identity', name: string, to: string[]}} Paused
+ * @typedef {{id: string, confirm: boolean}} Decision
  */
 
 /**
@@ -31,6 +33,8 @@
  * @property {(address: string, change: Partial<Settings>, filter: Filter) => Promise<Filter>} changeFilter fails if `filter` is outdated
  * @property {(address: string) => Promise<Senders>} senders
  * @property {(address: string, change: SendersChange) => Promise<Senders>} changeSenders
+ * @property {(address: string) => Promise<Paused[]>} paused
+ * @property {(address: string, decision: Decision) => Promise<unknown>} decidePaused
  */
 
 /**

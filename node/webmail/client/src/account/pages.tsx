@@ -4,6 +4,7 @@ import { signal } from "@preact/signals";
 import { useLayoutEffect, useState } from "preact/hooks";
 import { absence, forwarding } from "../../../../console/src/assets/shared/absence.js";
 import { type Account, type Filter, type Rule, setHost } from "../../../../console/src/assets/shared/host.js";
+import { paused } from "../../../../console/src/assets/shared/paused.js";
 import { editRule } from "../../../../console/src/assets/shared/rule_editor.js";
 import { rulesCard, saveRules } from "../../../../console/src/assets/shared/rules.js";
 import { senders } from "../../../../console/src/assets/shared/senders.js";
@@ -12,10 +13,10 @@ import { Failure, Skeleton, confirm, toast, toastError } from "../ui";
 import { Mounted, badge, button, card, checkbox, dayField, field, table } from "./elements";
 import { dialog, form } from "./forms";
 import { type Sample, conditionsOf, folderNames } from "./from_message";
-import { changeFilter, changeSenders, loadAccount, loadFilter, loadSenders } from "./requests";
+import { changeFilter, changeSenders, decidePaused, loadAccount, loadFilter, loadPaused, loadSenders } from "./requests";
 import "./account.css";
 
-export type PageName = "absence" | "rules" | "forwarding" | "senders";
+export type PageName = "absence" | "rules" | "forwarding" | "senders" | "paused";
 
 const reloads = signal(0);
 
@@ -31,6 +32,8 @@ setHost({
   changeFilter: (_, change, filter) => changeFilter(change, filter),
   senders: loadSenders,
   changeSenders: (_, change) => changeSenders(change),
+  paused: loadPaused,
+  decidePaused: (_, decision) => decidePaused(decision),
 
   t,
   number: formatNumber,
@@ -59,6 +62,7 @@ const load = (): Promise<[Account, Filter]> => Promise.all([loadAccount(), loadF
 
 async function build(name: PageName, mailboxes: () => readonly Mailbox[]): Promise<HTMLElement> {
   if (name === "senders") return senders(start.address);
+  if (name === "paused") return paused(start.address, true);
   const [account, filter] = await load();
   if (name === "rules") return rulesCard(account, filter, () => Promise.resolve(folderNames(mailboxes())));
   return name === "absence" ? absence(account, filter) : forwarding(account, filter);

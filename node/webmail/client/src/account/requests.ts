@@ -1,6 +1,6 @@
 // The requests for the user's own filter and senders.
 
-import type { Account, Filter, Senders, SendersChange, Settings } from "../../../../console/src/assets/shared/host.js";
+import type { Account, Decision, Filter, Paused, Senders, SendersChange, Settings } from "../../../../console/src/assets/shared/host.js";
 import { http, specified, t } from "../core";
 import { type Credentials, askForPassword } from "./confirmation";
 import { Refusal, refusalOf } from "./refusals";
@@ -31,14 +31,27 @@ export async function changeFilter(change: Partial<Settings>, filter: Filter): P
     tags.set(filter, response.headers.get("ETag") ?? "");
     return specified<Filter>(await response.json());
   };
+  return withPassword(send, change.rules ? "rules" : "forwarding");
+}
+
+/** Sends a request, and again with the password if the server asks for that. `tab` is the same page in My account. */
+async function withPassword<T>(send: (credentials?: Credentials) => Promise<T>, tab: string): Promise<T> {
   try {
     return await send();
   } catch (error) {
     if (!(error instanceof Refusal) || error.kind !== "confirmation_needed") throw error;
-    const reply = await askForPassword(error.field === "password" ? send : undefined, change.rules ? "rules" : "forwarding");
+    const reply = await askForPassword(error.field === "password" ? send : undefined, tab);
     if (!reply) throw new Refusal(t("The change was not saved."));
     return reply;
   }
+}
+
+export async function loadPaused(): Promise<Paused[]> {
+  return specified<{ items: Paused[] }>(await (await http("/mail/paused").catch(refuse)).json()).items;
+}
+
+export function decidePaused(decision: Decision): Promise<Response> {
+  return withPassword((credentials) => http("/mail/paused", { method: "POST", json: { ...decision, ...credentials } }).catch(refuse), "paused");
 }
 
 export async function loadSenders(): Promise<Senders> {

@@ -1,6 +1,6 @@
 // The pages beside the general settings, and the links to them.
 
-import { ArrowLeft, CircleUser, Forward, type IconNode, ListFilter, Lock, Plane, Settings, Share2, ShieldBan, Smartphone } from "lucide";
+import { ArrowLeft, CircleUser, Forward, type IconNode, ListFilter, Lock, Pause, Plane, Settings, Share2, ShieldBan, Smartphone } from "lucide";
 import { type PageName, SharedPage } from "../account/pages";
 import { route, start, t, useTitle } from "../core";
 import { mailboxesOf } from "../mail/mailboxes";
@@ -21,6 +21,7 @@ function mailPages(): Page[] {
     { name: "rules", icon: ListFilter, title: t("Rules"), text: t("Sort new mail into folders") },
     { name: "forwarding", icon: Forward, title: t("Forwarding"), text: t("Send new mail on to another address") },
     { name: "senders", icon: ShieldBan, title: t("Senders"), text: t("Block or allow senders") },
+    { name: "paused", icon: Pause, title: t("Paused"), text: t("Confirm forwards, filters and shares after a new password") },
   ] as const;
   return pages.map((page) => ({ ...page, href: `#/settings/${page.name}` }));
 }
