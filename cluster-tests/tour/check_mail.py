@@ -180,5 +180,6 @@ def sieve(installation: Installation) -> None:
         installation.deliver([user.address], message(subject))
     user.await_mail("invoice", "Archive")
     user.await_mail("other")
-    same(user.subjects(), ["other"])
+    user.await_mail("Your mail is forwarded")
+    same(sorted(user.subjects()), ["Your mail is forwarded", "other"])
     assert b"Subject: invoice" in installation.peers.mail_host.mail_for(f"books@{FAR}")[0]

@@ -419,7 +419,8 @@ fn leavers_forward_no_mail_to_other_systems() {
     ldap.replace_entries(&staff("userAccountControl: 514\n"));
     sync(&server);
     assert_eq!(send(&["ann", "bob", "cy"], 1), [0, 0, 0, 1, 0], "cy forwards since its suspension");
-    assert_eq!(["ann", "bob", "boss"].map(|local| account(&server, local)["messages"].take()), [1, 1, 3]);
+    // Ann and Bob also have the notices of their forwards.
+    assert_eq!(["ann", "bob", "boss"].map(|local| account(&server, local)["messages"].take()), [2, 2, 3]);
     wait_for("the reason in the trace", || {
         server.cli(&["trace", "--since", "1h", "--json"]).stdout.contains("the user has left").then_some(())
     });

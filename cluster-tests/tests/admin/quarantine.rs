@@ -53,6 +53,7 @@ fn quarantined_mail_waits_for_its_release() {
     let server = start(&names);
     let [ann, bob] = ["ann", "bob"].map(address);
     server.cli(&["account", "set", &bob, "--forward", "bob@far.test"]);
+    mail::remove_forward_notice(&server, "bob");
     let id = send_to(&server, "win@spam.test", &[&ann, &bob], SUBJECT);
     assert_eq!([counts(&server, "ann"), counts(&server, "bob")], [[0, 0]; 2]);
     assert_eq!(ApiCaller::log_in(&server, &ann).get(&format!("/accounts/{ann}/deleted"))["items"], json!([]));

@@ -317,7 +317,8 @@ fn mail_that_waits_in_queue_is_recalled() {
     server.cli(&["recall", "--restore", &restored]);
     server.cli(&["queue", "release", "--all"]);
     mail::wait_for_empty_queue(&server);
-    assert_eq!([count(&token, &bob), count(&token, &member)], [1, 0]);
+    // Each also has the notice of its forward.
+    assert_eq!([count(&token, &bob), count(&token, &member)], [2, 1]);
     assert_eq!(count(&token, EVE), 1, "only the restored message is forwarded");
     wait_for("the withheld copy in the trace", || {
         token.get(&format!("/trace?recipient={bob}")).to_string().contains("\"withheld\"").then_some(())

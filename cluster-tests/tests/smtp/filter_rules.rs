@@ -183,7 +183,10 @@ fn domain_decides_where_users_forward() {
         ["ann@example.test", "bob@example.test", "eve@other.test"]
             .map(|account| token.get(&format!("/accounts/{account}"))["messages"].clone())
     };
-    assert_eq!([forward("missing@other.test"), forward("eve@other.test")], [200; 2]);
+    for target in ["missing@other.test", "eve@other.test"] {
+        assert_eq!(forward(target), 200);
+        mail::remove_forward_notice(&server, "ann");
+    }
     assert_eq!(deliver(), [0, 0, 1]);
 
     server.cli(&["domain", "set", DOMAIN, "--no-external-forwarding"]).succeeded();

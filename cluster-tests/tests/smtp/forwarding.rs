@@ -54,6 +54,7 @@ impl Forwarder {
             let path = file.path().to_str().expect("a path");
             server.cli(&["sieve", "put", &address(account), "main", path, "--activate"]);
         }
+        ["ann", "bob", "eve"].iter().for_each(|account| mail::remove_forward_notice(&server, account));
         Self { server, sink: Sink::accepting(remote, port), _names: names }
     }
 
@@ -222,6 +223,7 @@ fn released_mail_is_forwarded_once() {
     server.add_account("cid");
     server.add_account("dan");
     server.cli(&["account", "set", &cid, "--forward", "ann@far.test"]);
+    mail::remove_forward_notice(server, "cid");
     server.cli(&["alias", "add", &address("all"), &ann, &cid, "all@far.test"]);
     let sent_to = |name: &str| {
         assert!(forwarder.held().is_empty());

@@ -172,6 +172,18 @@ pub(crate) fn wait_for_messages(server: &TestServer, account: &str, count: usize
     wait_for("messages in INBOX", || messages_now(server, account).filter(|messages| messages.len() >= count))
 }
 
+/// Waits for the notice of a new outside forward in the INBOX of `account`, and deletes it.
+pub(crate) fn remove_forward_notice(server: &TestServer, account: &str) {
+    let mut wire = log_in(server, account);
+    let number = wait_for("the notice of a forward", || {
+        command(&mut wire, "SELECT INBOX");
+        let found = command(&mut wire, "SEARCH SUBJECT \"Your mail is forwarded\"");
+        found.iter().find_map(|line| line.strip_prefix("* SEARCH ")?.parse::<u32>().ok())
+    });
+    command(&mut wire, &format!("STORE {number} +FLAGS (\\Deleted)"));
+    command(&mut wire, "EXPUNGE");
+}
+
 /// Returns the ids of all queue entries.
 pub(crate) fn queue(server: &TestServer) -> Vec<String> {
     let listed = server.cli(&["queue", "list", "--json"]);

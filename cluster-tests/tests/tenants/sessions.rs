@@ -8,3 +8,4 @@ mod overlapping;
 mod password_hints;
 mod single_sign_on;
 mod steps;
+mod stolen_accounts;

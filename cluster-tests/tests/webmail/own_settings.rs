@@ -111,3 +111,20 @@ fn webmail_forwards_only_with_password() {
     assert_eq!(change(&ann, &inside).status, 200);
     assert_eq!(change(&ann, &json!({ "forwarding": forwarding(&[]), "rules": [] })).status, 200);
 }
+
+#[test]
+fn webmail_confirms_paused_filter_only_with_password() {
+    let server = TestServer::start_with(&["ann", "bob"], &options(""));
+    let admin = ApiCaller::token(&server);
+    admin.ok("PATCH", &at("ann", "/filter"), &json!({ "forwarding": forwarding(&[&address("bob")]) }));
+    admin.ok("POST", &at("ann", "/secure"), &json!({ "password": PASSWORD }));
+    let mut ann = Client::new(&server);
+    ann.log_in("ann", json!({}));
+    ann.token = ann.get("/mail/session").json()["csrfToken"].as_str().expect("a token").to_owned();
+    let id = ann.get("/mail/paused").json()["items"][0]["id"].clone();
+    for (password, is_accepted) in [(None, false), (Some(PASSWORD), true)] {
+        let decision = json!({ "id": id, "confirm": true, "password": password });
+        assert_eq!(ann.send("POST /mail/paused", "", &decision.to_string()).status == 200, is_accepted);
+        assert_eq!(ann.get("/mail/filter").json()["active"], is_accepted);
+    }
+}

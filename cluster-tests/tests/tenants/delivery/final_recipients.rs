@@ -217,6 +217,7 @@ fn ban_covers_detours_through_own_groups() {
         address("inside"),
     );
     activate(server, "ann", &script);
+    mail::remove_forward_notice(server, "ann");
     customers.deliver("friend@far.test", &address("ann"), "secret");
     // Dora's notification is the script's last one.
     mail::wait_for_messages(server, "dora", 1);
@@ -231,6 +232,7 @@ fn ban_spares_what_administrators_pass_on() {
     let customers = Customers::start(&["ann", "bob", "cy", "dora"], "");
     let server = &customers.server;
     server.cli(&["account", "set", &address("cy"), "--forward", "cy@away.test", "--keep-copy"]);
+    mail::remove_forward_notice(server, "cy");
     add_group(server, "team", &[address("bob"), "member@away.test".to_owned()]);
     let many: Vec<String> = (0..1001).map(|number| address(&format!("dora+{number}"))).collect();
     add_group(server, "large", &many);

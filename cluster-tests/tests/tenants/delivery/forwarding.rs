@@ -127,6 +127,7 @@ fn suspension_by_hand_pauses_forwarding() {
     customers.add_group(&address("all"), &["ann", "bob"].map(address), &[]);
     activate(&customers, "ann", "main", FORWARDS);
     set(&customers, "bob", &["--forward", PRIVATE, "--no-copy"]);
+    mail::remove_forward_notice(&customers.server, "bob");
     for account in ["ann", "bob"] {
         set(&customers, account, &["--disable"]);
     }
@@ -172,6 +173,8 @@ fn scheduled_mail_follows_no_ended_forward() {
     for (account, target) in forwards {
         set(&customers, account, &["--forward", target, "--no-copy"]);
     }
+    mail::remove_forward_notice(server, "bob");
+    mail::remove_forward_notice(server, "cy");
     let id = schedule(server, &forwards.map(|(account, _)| address(account)));
     assert_changed_forwards_reach_sender(&customers);
     set(&customers, "bob", &["--disable"]);
@@ -198,6 +201,8 @@ fn scheduled_mail_skips_leavers_forward_to_other_customer() {
     let server = &customers.server;
     set(&customers, "bob", &["--forward", EVE, "--no-copy"]);
     set(&customers, "cy", &["--forward", EVE, "--keep-copy"]);
+    mail::remove_forward_notice(server, "bob");
+    mail::remove_forward_notice(server, "cy");
     activate(&customers, "dora", "main", &format!("redirect \"{EVE}\";"));
     let ids = [
         schedule(server, &[address("bob")]),
@@ -227,6 +232,7 @@ fn ended_forward_stays_ended_after_crash() {
     let relay = silent.local_addr().expect("an address").to_string();
     customers.server.cli(&["domain", "add", "relay.test", "--relay-to", &relay]);
     set(&customers, "bob", &["--forward", PRIVATE, "--no-copy"]);
+    mail::remove_forward_notice(&customers.server, "bob");
     let id = schedule(&customers.server, &[address("bob"), "postmaster@relay.test".to_owned()]);
     set(&customers, "bob", &["--disable"]);
     customers.server.cli(&["queue", "release", &id]);
@@ -306,6 +312,7 @@ fn suspension_pauses_forward_to_other_customer() {
     let customers = Customers::start(&["ann", "bob"], "");
     let server = &customers.server;
     set(&customers, "ann", &["--forward", &format!("{EVE},{}", address("bob")), "--no-copy"]);
+    mail::remove_forward_notice(server, "ann");
     set(&customers, "ann", &["--disable"]);
     customers.deliver("friend@far.test", &address("ann"), "secret");
     let count = |account: &str| json(server, &["account", "show", account])["messages"].take();

@@ -25,7 +25,8 @@ fn closed_group_checks_every_path() {
     let server = &customers.server;
     let is_queued = |count| {
         wait_for("a script's mail", || {
-            (server.log().matches("automatic message queued").count() >= count).then_some(())
+            // The first one is the notice of Eve's forward.
+            (server.log().matches("automatic message queued").count() > count).then_some(())
         })
     };
     put_script(server, EVE, &format!("redirect \"{staff}\";"));

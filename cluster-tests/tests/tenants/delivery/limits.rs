@@ -31,6 +31,7 @@ fn redirects_count_towards_limit() {
     let ann = address("ann");
     for account in ["ann", "bob"] {
         put_script(&customers.server, &address(account), REDIRECT);
+        mail::remove_forward_notice(&customers.server, account);
     }
     outsiders(5).iter().for_each(|target| customers.submit(&ann, &[&ann], target));
     assert_eq!(customers.reached(), 3);
@@ -51,12 +52,14 @@ fn notifications_and_replies_count_towards_limit() {
     let script = "require [\"variables\", \"enotify\", \"vacation\"]; vacation \"Away.\";\
                   if header :matches \"subject\" \"*\" { notify \"mailto:${1}\"; }";
     put_script(&customers.server, &ann, script);
+    mail::remove_forward_notice(&customers.server, "ann");
     outsiders(3).iter().for_each(|target| customers.deliver(target, &ann, target));
     wait_for("all six messages to be decided", || {
         let log = customers.server.log();
         let decided =
             ["automatic message queued", "automatic message not sent"].map(|text| log.matches(text).count());
-        (decided.iter().sum::<usize>() == 6).then_some(())
+        // The notice of the forward is an automatic message too.
+        (decided.iter().sum::<usize>() == 6 + 1).then_some(())
     });
     customers.settle();
     assert_eq!((customers.reached(), mail::count(&customers.server, "ann")), (3, 3));

@@ -17,6 +17,7 @@ fn every_recipients_script_acts() {
     let all: Vec<String> = names.iter().map(|name| address(name)).collect();
     put_script(&customers.server, DOMAIN, &adding_fields(FIELDS));
     put_script(&customers.server, &address("u20"), "require \"copy\"; redirect :copy \"friend@away.test\";");
+    mail::remove_forward_notice(&customers.server, "u20");
     customers.add_group(&address("all"), &all, &[]);
     customers.submit(EVE, &[&address("all")], "through a group");
     customers.submit(EVE, &all.iter().map(String::as_str).collect::<Vec<_>>(), "to each");

@@ -1,4 +1,4 @@
-//! What ends with a password that its user has not chosen.
+//! What ends or pauses with a password that its user has not chosen.
 
 use serde_json::{Value, json};
 use sterna_cluster_tests::admin_api::ApiCaller;
@@ -128,11 +128,16 @@ fn helpdesk_keeps_nothing_after_first_password() {
 }
 
 #[test]
-fn password_from_administrator_ends_only_its_credentials() {
+fn only_given_passwords_take_access_along() {
     require!(needs::program("python3"));
     let (server, admin, helpdesk) = start("");
     let access = Access::set_up(&server, "bob", PASSWORD);
     change_password(&server, "bob", PASSWORD, OWN);
+    assert_eq!(access.remaining(&server), [""; 0]);
+    let paused = admin.get(&at("bob", "/paused"))["items"].take();
+    for item in paused.as_array().expect("a list") {
+        admin.ok("POST", &at("bob", "/paused"), &json!({ "id": item["id"], "confirm": true }));
+    }
     assert_eq!(access.remaining(&server), ["folder", "calendar", "forwarding", "Bcc"]);
 
     add_account(&admin, "cid");
@@ -272,7 +277,7 @@ fn user_ends_access_of_second_given_password() {
 }
 
 #[test]
-fn all_scripts_end_with_given_password() {
+fn all_scripts_pause_with_given_password() {
     let folder = tempfile::tempdir().expect("a temporary folder");
     let (server, admin, helpdesk) = start_with_backups(&folder);
     let put = |owner: &str, name: &str, script: &str, options: &[&str]| {
@@ -282,18 +287,28 @@ fn all_scripts_end_with_given_password() {
     };
     let script = "require \"editheader\"; addheader \"Reply-To\" \"spy@out.test\";";
     let has_field = |name: &str| {
-        let before = mail::count(&server, name);
         mail::deliver(&server, name, "news");
-        mail::wait_for_messages(&server, name, before + 1)[before].contains("spy@out.test")
+        mail::wait_for_empty_queue(&server);
+        let news = mail::messages(&server, name).into_iter().rfind(|one| one.contains("Subject: news"));
+        news.expect("the message").contains("spy@out.test")
     };
     put(DOMAIN, "all", "require \"include\"; include :personal :optional \"extra\";", &["--activate"]);
     let names = ["active", "included", "saved", "restored", "undeleted"];
     for name in names {
         add_account(&helpdesk, name);
-        match name {
-            "included" | "undeleted" => put(&address(name), "extra", script, &[]),
-            "saved" => put(&address(name), CONSOLE_SCRIPT, script, &["--activate"]),
-            _ => put(&address(name), "main", script, &["--activate"]),
+        let own = match name {
+            "included" | "undeleted" => "extra",
+            "saved" => CONSOLE_SCRIPT,
+            _ => "main",
+        };
+        let session = ApiCaller::log_in(&server, &address(name));
+        session.ok(
+            "PUT",
+            &at(name, &format!("/scripts/{}", own.replace(' ', "%20"))),
+            &json!({ "text": script }),
+        );
+        if own != "extra" {
+            server.cli(&["sieve", "activate", &address(name), own]);
         }
         assert!(has_field(name), "{name}");
     }

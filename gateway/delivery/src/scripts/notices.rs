@@ -36,7 +36,8 @@ impl Notices {
 
     /// Like [`Self::send`], into the account's own inbox, also if it forwards its mail and keeps no copy.
     pub async fn send_to_inbox(&self, account: &Account, subject: &str, text: &str) -> Result<()> {
-        let direct = Self { mailbox: (!account.on_old_server).then(|| Arc::new(account.clone())), ..self.clone() };
+        let direct =
+            Self { mailbox: (!account.on_old_server).then(|| Arc::new(account.clone())), ..self.clone() };
         direct.send(account, &account.address, subject, text).await
     }
 
