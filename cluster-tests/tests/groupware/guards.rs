@@ -206,6 +206,20 @@ fn malware_in_event_reaches_no_calendar() {
 }
 
 #[test]
+fn internal_rule_keeps_meeting_from_calendar() {
+    let office = Office::start("");
+    let Office { server, ann, bob, .. } = &office;
+    server.cli(&["domain", "set", DOMAIN, "--rule", "internal quarantine attachment .iso"]);
+    let people = format!("ORGANIZER:mailto:{}\nATTENDEE:mailto:{}", ann.address, bob.address);
+    for (uid, name) in [("bill", "invoice.iso"), ("notes", "notes.txt")] {
+        let lines = format!("{TIMES}\nSUMMARY:{uid}\n{people}\n{}", attachment(name, "text"));
+        ann.put(&ann.calendars(&format!("calendar/{uid}.ics")), &event(uid, &lines)).expect(201);
+    }
+    wait_for_title(bob, "notes", "notes");
+    assert_eq!(title(bob, "bill"), None);
+}
+
+#[test]
 fn rules_spare_meetings_within_company() {
     let office = Office::start("");
     let Office { server, ann, .. } = &office;

@@ -162,6 +162,8 @@ fn every_way_in_meets_its_checks() {
         // For these two, the user's name or the login takes the place of the signature.
         LocalUser => (&[Way::Sendmail], "Signatures Viruses Rules BlockedSenders"),
         Account => (&[Way::Submission, Way::Jmap], "Signatures Viruses SpamFilters Rules Phishing BlockedSenders"),
+        // No client can choose this way. `RECIPIENTS` has those that are found later.
+        Accepted => (&[], ""),
     );
     // The author and the rest of a message that only this check stops, and how many of `RECIPIENTS` it protects.
     let image = "Content-Type: application/octet-stream; name=a.iso\r\n\r\nx";

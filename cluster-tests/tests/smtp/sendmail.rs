@@ -97,6 +97,29 @@ fn sendmail_follows_limits_of_cluster() {
 }
 
 #[test]
+fn trusted_user_meets_rules_of_its_domain() {
+    let (mut server, _folder) = start();
+    let user = run(Command::new("id").arg("-un")).succeeded().stdout;
+    server.restart_with("trusted_users = []", &format!("trusted_users = [{:?}]", user.trim()));
+    let copy = format!("internal copy {} header Subject: report", address("ann"));
+    server.cli(&[
+        "domain",
+        "set",
+        DOMAIN,
+        "--rule",
+        &copy,
+        "--rule",
+        "outgoing refuse header Subject: secret",
+    ]);
+    call(&server, &format!("sendmail {}", address("bob")), "Subject: report\n\nx\n").succeeded();
+    assert!(wait_for_messages(&server, "ann", 1)[0].contains("X-Rule-Copy"));
+    call(&server, "sendmail x@far.test", "Subject: secret\n\nx\n").succeeded();
+    wait_for_empty_spool(&server);
+    wait_for_empty_queue(&server);
+    assert_eq!(flags(&server, "ann", "Junk").len(), 1, "it returns to the postmaster");
+}
+
+#[test]
 fn untrusted_user_passes_no_rule() {
     let (server, _folder) = start();
     server.cli(&["domain", "set", DOMAIN, "--rule", "refuse attachment .exe"]);

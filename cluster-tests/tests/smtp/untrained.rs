@@ -317,3 +317,15 @@ fn untrained_server_meets_its_rates() {
     // The target for junk is 60 %, which is missed (docs/develop/performance.md).
     assert!(junk >= 55.0 && good <= 1.0, "{junk:.1} % of junk, {good:.1} % of good mail");
 }
+
+#[test]
+fn archived_program_passes_no_outside_alias() {
+    let names = NameServer::start();
+    let server = checking_server(&names, &["ann"], "");
+    let away = address("away");
+    server.cli(&["alias", "add", &away, "away@far.test"]);
+    let archive = attachment(&json!({ "name": "bill.zip", "files": ["bill.exe"] }));
+    let id = send(&server, STRANGER, &[&away], &format!("From: {STRANGER}\r\n{archive}\r\n"));
+    let shown = server.cli(&["queue", "show", &id]).stdout;
+    assert!(shown.contains("junk is not forwarded"), "{shown}");
+}

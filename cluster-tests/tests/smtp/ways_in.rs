@@ -207,3 +207,28 @@ fn domains_of_one_company_are_colleagues() {
         assert!(!copy.contains("X-External-Sender") && !copy.contains("Other Ltd"), "{copy}");
     }
 }
+
+#[test]
+fn program_is_not_sent_behind_padding() {
+    let names = NameServer::start();
+    let server = start(&names, "");
+    let [ann, bob] = ["ann", "bob"].map(address);
+    let level = |level| format!("Content-Type: multipart/mixed; boundary=n{level}x\r\n\r\n--n{level}x\r\n");
+    let nested: String = (0..200).map(level).collect();
+    let message =
+        format!("From: {ann}\r\n{nested}Content-Type: application/octet-stream; name=a.exe\r\n\r\nx");
+    assert_eq!(fate(&server, Way::Submission, &ann, &bob, &message), "550");
+}
+
+#[test]
+fn blocked_colleague_has_verdict_in_header() {
+    let names = NameServer::start();
+    let server = start(&names, "");
+    let [ann, bob] = ["ann", "bob"].map(address);
+    server.cli(&["spam", "block", &bob, &ann]);
+    assert_eq!(fate(&server, Way::Submission, &ann, &bob, &format!("From: {ann}\r\n\r\nHello.")), "Junk");
+    let mut wire = mail::log_in(&server, "bob");
+    mail::command(&mut wire, "EXAMINE Junk");
+    let found = mail::command(&mut wire, "SEARCH HEADER X-Spam-Status blocked-sender");
+    assert!(found.concat().contains("SEARCH 1"), "{found:?}");
+}

@@ -15,6 +15,9 @@ pub enum Arrival {
     LocalUser,
     /// An account that has logged in.
     Account(Login),
+    /// This system, which has accepted the message and asks about recipients that it has found since, or about what the
+    /// rules do beside a verdict.
+    Accepted,
 }
 
 /// What a login confirms about a message.
@@ -42,7 +45,7 @@ pub enum Check {
     Viruses,
     /// Rspamd, SpamAssassin and milters.
     SpamFilters,
-    /// The rules of the recipients' domains, and the check for executables.
+    /// The verdicts of the rules for incoming mail, and the check for executables. All other rules apply by every way.
     Rules,
     /// The signs of phishing.
     Phishing,
@@ -55,12 +58,14 @@ pub enum Check {
 impl Arrival {
     /// Returns whether the check applies, unless a setting switches it off.
     pub fn has(self, check: Check) -> bool {
-        let (server, private_address, own_machine, local_user, account) = match check {
-            Check::Address => (true, false, false, false, false),
-            Check::Signatures | Check::Learned => (true, true, false, false, false),
-            Check::Viruses => (true, true, true, true, true),
-            Check::SpamFilters | Check::Phishing => (true, true, false, false, true),
-            Check::Rules | Check::BlockedSenders => (true, true, false, true, true),
+        let (server, private_address, own_machine, local_user, account, accepted) = match check {
+            Check::Address => (true, false, false, false, false, false),
+            Check::Signatures | Check::Learned => (true, true, false, false, false, false),
+            Check::Viruses => (true, true, true, true, true, false),
+            Check::SpamFilters => (true, true, false, false, true, false),
+            Check::Phishing => (true, true, false, false, true, true),
+            Check::Rules => (true, true, false, true, true, true),
+            Check::BlockedSenders => (true, true, false, true, true, false),
         };
         match self {
             Self::Server => server,
@@ -68,6 +73,7 @@ impl Arrival {
             Self::OwnMachine => own_machine,
             Self::LocalUser => local_user,
             Self::Account(_) => account,
+            Self::Accepted => accepted,
         }
     }
 

@@ -104,12 +104,23 @@ pub fn decide_with_advice(
     judgement
 }
 
+/// Adds the verdict that a message has had before it reached a further domain.
+pub(super) fn after(earlier: &Verdict, mut judgement: Judgement) -> Judgement {
+    let Verdict { action, reason, score_tenths, .. } = judgement.verdict;
+    judgement.verdict = Verdict { score_tenths: earlier.score_tenths + score_tenths, ..earlier.clone() };
+    if action != Action::Accept {
+        (judgement.verdict.action, judgement.verdict.reason) = (action, reason);
+    }
+    judgement
+}
+
 /// Overrides the judgement with the action of a rule. A rule cannot force the acceptance of malware, or of
 /// mail that a filter has deferred or that is too large for it.
 fn apply_rule(judgement: &mut Judgement, rule: MatchedRule, facts: &Facts) {
     let Judgement { verdict, signals, junk_score_tenths } = judgement;
     let is_deferred = facts.scans.iter().any(|scan| defers(&scan.result));
     let (action, score_tenths) = match rule.action {
+        RuleAction::Copy | RuleAction::Redirect => return,
         RuleAction::Accept if verdict.virus_scan == VirusScan::Infected => return,
         RuleAction::Accept if exceeded_filter(facts).is_some() => return,
         RuleAction::Accept if is_deferred => {

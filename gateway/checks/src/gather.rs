@@ -10,7 +10,7 @@ use sterna_gateway_net::NegotiatedTls;
 use sterna_gateway_net::dns::Resolver;
 use sterna_gateway_smtp::codec::{MailDomain, ReversePath, SmtpAddress};
 use sterna_storage_types::spans::span;
-use sterna_storage_types::{AccountId, DomainId, DomainName, Timestamp};
+use sterna_storage_types::{AccountId, Address, DomainId, DomainName, Timestamp};
 use tokio::time::{Instant, timeout_at};
 use tracing::Instrument;
 
@@ -21,6 +21,7 @@ use super::facts::{Addressees, Facts, ReverseName, SpfFact};
 use super::gateways::Passage;
 use super::signatures::{self, ArcChain, DkimSignature, Service, SignatureResult};
 use super::spf::{self, SpfRequest, SpfResult};
+use super::verdict::Verdict;
 use crate::filters::{Filters, ScanRequest};
 
 /// Timeout for the DNS lookups about an incoming message (RFC 7208 §4.6.4: at least 20 seconds). A client
@@ -37,14 +38,50 @@ pub(super) const AUTHOR_DOMAINS: usize = 4;
 /// Maximum PTR names of a client that are checked by a forward lookup.
 const CLIENT_NAMES: usize = 3;
 
-/// A message that has been received but not yet accepted.
+/// The way to one recipient, as rules see it.
+#[derive(Debug, Clone)]
+pub struct Leg {
+    /// The addresses through which the message gets there, ending with the recipient's own.
+    pub addresses: Vec<Address>,
+    /// The recipient's domain; `None` at another system.
+    pub domain: Option<DomainId>,
+    /// Its account, if the message is stored here.
+    pub account: Option<AccountId>,
+    /// The domain whose alias, forward, group or script passes the message to it.
+    pub passer: Option<DomainId>,
+    /// Whether a group or a script has added it.
+    pub is_added: bool,
+}
+
+/// What the checks on arrival have found about a message with [`Arrival::Accepted`].
+#[derive(Debug, Clone, Copy)]
+pub struct Earlier<'a> {
+    /// The verdict, which no further domain makes milder.
+    pub verdict: &'a Verdict,
+    /// Whether the address in From is authenticated.
+    pub is_author_confirmed: bool,
+    /// The domain of the account that has sent it.
+    pub submitter: Option<DomainId>,
+    /// The domains that have given their verdicts.
+    pub checked: &'a [DomainId],
+}
+
+/// A message, and what its way in knows about it.
 #[derive(Debug, Clone, Copy)]
 pub struct MessageToCheck<'a> {
     /// The queue id.
     pub id: &'a str,
     /// Who has sent the message.
     pub arrival: Arrival,
-    /// The address of the account that has logged in, for the filters.
+    /// Set for [`Arrival::Accepted`].
+    pub earlier: Option<Earlier<'a>>,
+    /// The domain whose account or program sends it.
+    pub sending_domain: Option<DomainId>,
+    /// The ways to its recipients.
+    pub legs: &'a [Leg],
+    /// Whether it announces a change that colleagues' calendars get directly. Only a refusal prevents that.
+    pub is_meeting: bool,
+    /// The address of the account that has logged in.
     pub login: Option<&'a str>,
     /// The client's address. For mail through a gateway, this and the client's names are those in `passage`, if it
     /// has them.
@@ -84,6 +121,13 @@ pub struct MessageToCheck<'a> {
     pub octets: &'a Bytes,
     /// When the message arrived.
     pub received: Timestamp,
+}
+
+impl MessageToCheck<'_> {
+    /// Returns whether a domain has given its verdict before.
+    pub(super) fn is_checked_in(&self, domain: DomainId) -> bool {
+        self.earlier.is_some_and(|earlier| earlier.checked.contains(&domain))
+    }
 }
 
 /// Returns the distinct domains in From, at most `AUTHOR_DOMAINS` + 1. The extra domain is counted,
@@ -152,11 +196,13 @@ pub(super) async fn gather(sources: &Sources, message: MessageToCheck<'_>, inqui
     });
     let (scans, of_address, of_signatures) = tokio::join!(
         // Each filter has a timeout of its own.
-        filters.scan(scan_request(message), finds_spam),
+        OptionFuture::from(
+            arrival.has(Check::Viruses).then(|| filters.scan(scan_request(message), finds_spam))
+        ),
         OptionFuture::from(of_address),
         OptionFuture::from(of_signatures),
     );
-    let mut facts = Facts { scans, ..stated_facts(message, authors) };
+    let mut facts = Facts { scans: scans.unwrap_or_default(), ..stated_facts(message, authors) };
     let Some((dkim, arc)) = of_signatures else { return facts };
     (facts.dkim, facts.arc) = (dkim, arc);
     if let Some((reverse_name, listings, allowances, spf, has_unknown_sender)) = of_address {
@@ -178,11 +224,16 @@ pub(super) async fn gather(sources: &Sources, message: MessageToCheck<'_>, inqui
 fn stated_facts(message: MessageToCheck<'_>, authors: &[DomainName]) -> Facts {
     let login = message.arrival.login();
     let is_believed = !message.arrival.has(Check::Signatures);
-    let is_aligned = is_believed && authors.len() == 1 && login.is_none_or(|login| login.is_author_confirmed);
+    let is_aligned = is_believed
+        && authors.len() == 1
+        && login.is_none_or(|login| login.is_author_confirmed)
+        && message.earlier.is_none_or(|earlier| earlier.is_author_confirmed);
     let (domain, _) = spf_identity(message);
-    let spf = match login {
-        Some(_) => SpfFact { result: SpfResult::Pass, domain, is_helo: false },
-        None => SpfFact { result: SpfResult::None, domain, is_helo: is_believed || message.sender.is_none() },
+    let spf = match login.is_some() || message.earlier.is_some_and(|one| one.verdict.is_sender_confirmed) {
+        true => SpfFact { result: SpfResult::Pass, domain, is_helo: false },
+        false => {
+            SpfFact { result: SpfResult::None, domain, is_helo: is_believed || message.sender.is_none() }
+        }
     };
     let author = authors.first().map_or("", DomainName::as_str).to_owned();
     Facts {

@@ -1,12 +1,13 @@
 //! Judges a message, by whichever way it has arrived: gathers facts, decides, and writes the header fields that record the
 //! results.
 
+use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use sterna_gateway_message::{header, offload};
+use sterna_gateway_message::header;
 use sterna_gateway_net::dns::Resolver;
 use sterna_gateway_smtp::codec::{MailDomain, ReversePath, SmtpAddress};
 use sterna_storage_directory::{Directory, Domain, QuarantineDigest, RuleAction};
@@ -17,8 +18,7 @@ use tokio::time::Instant;
 use super::arrival::{Arrival, Check};
 use super::blocklist::Blocklists;
 use super::decision::{
-    Judgement, decide_with_advice, decide_with_rule, fails_dmarc_elsewhere, is_author_confirmed,
-    is_sender_confirmed,
+    Judgement, after, decide_with_advice, decide_with_rule, fails_dmarc_elsewhere, is_author_confirmed,
 };
 use super::domain_names::is_same_or_below;
 use super::domain_verdicts::combine;
@@ -29,7 +29,8 @@ use super::gather::{CHECKS_TIMEOUT, Inquiry, MessageToCheck, Sources, author_dom
 use super::observation::{Observation, observe};
 use super::phishing::{self, Inspector, Sign};
 use super::policy::{DomainPolicy, Greylisting, PolicyConfig, UnforwardedAction};
-use super::rules::{MatchedRule, RuleView, Senders};
+use super::rules::MatchedRule;
+use super::ruling::{self, RuleMatch, Rulings, Scope};
 use super::signatures::{self, Service, SignatureResult};
 use super::spam::{Acquaintance, Advice, Advisor, Forwarders, Sender, has_failed_dmarc};
 use super::spf::SpfResult;
@@ -89,6 +90,8 @@ pub struct Judged {
     pub signs: Vec<Sign>,
     /// The results of the external filters.
     pub scans: Vec<Scan>,
+    /// The rules that the delivery has to carry out. Empty before the message is accepted.
+    pub matches: Vec<RuleMatch>,
 }
 
 impl Judged {
@@ -153,6 +156,7 @@ impl Judged {
             observation: None,
             signs: Vec::new(),
             scans: Vec::new(),
+            matches: Vec::new(),
         }
     }
 }
@@ -164,6 +168,15 @@ struct Consulted {
     advice: Vec<Advice>,
     features: Vec<(String, f32)>,
     features_owner: Option<(DomainId, Option<AccountId>)>,
+}
+
+/// What the verdicts on a message rest on.
+struct Evidence<'a> {
+    facts: &'a Facts,
+    signs: &'a [Sign],
+    /// The advice for each of the message's `accounts`.
+    advice: &'a [Advice],
+    rulings: &'a Rulings,
 }
 
 #[boxed]
@@ -334,7 +347,9 @@ impl Judge {
             !is_for_others && !claims_own_name && message.passage.is_none_or(Passage::is_reliable);
         let guarded = self.guarded_domains(message).await?;
         let inspect = async {
-            let message = MessageToCheck { domains: &guarded, ..message };
+            let is_due = |id: &&DomainId| guarded.contains(id) && !message.is_checked_in(**id);
+            let domains: Vec<DomainId> = message.domains.iter().filter(is_due).copied().collect();
+            let message = MessageToCheck { domains: &domains, ..message };
             match runs(Check::Phishing) {
                 true => {
                     Box::pin(self.inspector.inspect(&self.sources.resolver, &self.directory, message)).await
@@ -379,7 +394,8 @@ impl Judge {
             phishing::excuse_authenticated(&mut signs);
         }
         // Contacts and allowed senders excuse signs. Few messages have one, so only they pay for that advice.
-        let consulted = if runs(Check::Learned) || (is_author_confirmed && !signs.is_empty()) {
+        let may_be_excused = is_author_confirmed && !signs.is_empty() && message.earlier.is_none();
+        let consulted = if runs(Check::Learned) || may_be_excused {
             Box::pin(self.consult(&facts, message)).await?
         } else {
             Box::pin(self.consult_blocked_senders(message, is_author_confirmed)).await?
@@ -400,8 +416,14 @@ impl Judge {
             advice.iter_mut().for_each(|one| one.acquaintance = Some(Acquaintance::Contact));
             features.clear();
         }
-        let (judgement, domain_verdicts, account_verdicts) =
-            self.decide_for(&facts, &signs, message, &advice).await?;
+        let checks_executables = runs(Check::Rules);
+        let scope = Scope { guarded: if checks_executables { &guarded } else { &[] }, checks_executables };
+        let rulings = match self.policy.enabled {
+            true => ruling::apply(&self.directory, message, &facts, scope).await?,
+            false => Rulings::default(),
+        };
+        let evidence = Evidence { facts: &facts, signs: &signs, advice: &advice, rulings: &rulings };
+        let (judgement, domain_verdicts, account_verdicts) = self.decide_for(message, evidence).await?;
         let is_clean = |verdict: &Verdict| verdict.action == Action::Accept && verdict.score_tenths == 0;
         let header = if runs(Check::Signatures) {
             header_fields::fields(
@@ -411,7 +433,10 @@ impl Judge {
             )
         } else if !is_clean(&judgement.verdict) {
             spam_fields::spam_status(&judgement)
-        } else if domain_verdicts.iter().all(|one| is_clean(&one.verdict)) && account_verdicts.is_empty() {
+        } else if domain_verdicts.iter().all(|one| is_clean(&one.verdict))
+            && account_verdicts.is_empty()
+            && rulings.matches.is_empty()
+        {
             return Ok(None);
         } else {
             String::new()
@@ -436,6 +461,7 @@ impl Judge {
             observation,
             signs,
             scans: facts.scans,
+            matches: rulings.matches,
         }))
     }
 
@@ -464,14 +490,25 @@ impl Judge {
         Ok(false)
     }
 
-    /// Returns the recipients' domains for which the sender is an outsider. Their rules and phishing checks apply.
+    /// Returns the domains on the message's ways for which the sender is an outsider. Their rules for incoming mail and
+    /// their phishing checks apply.
     async fn guarded_domains(&self, message: MessageToCheck<'_>) -> Result<Vec<DomainId>> {
-        let Some(login) = message.arrival.login() else { return Ok(message.domains.to_vec()) };
+        let login = message.arrival.login().map(|login| login.domain);
+        let submitter = login.or(message.earlier.and_then(|earlier| earlier.submitter));
+        let passers = message.legs.iter().filter_map(|leg| leg.passer);
         let mut guarded = Vec::new();
-        for id in message.domains.iter().filter(|_| self.policy.checks_between_domains) {
-            if !self.directory.are_colleagues(login.domain, *id).await? {
-                guarded.push(*id);
-            }
+        for id in message.domains.iter().copied().chain(passers).collect::<BTreeSet<_>>() {
+            let is_guarded = match submitter {
+                Some(own) => {
+                    self.policy.checks_between_domains && !self.directory.are_colleagues(own, id).await?
+                }
+                None => {
+                    self.policy.checks_between_domains
+                        || message.earlier.is_none()
+                        || message.is_checked_in(id)
+                }
+            };
+            guarded.extend(is_guarded.then_some(id));
         }
         Ok(guarded)
     }
@@ -561,27 +598,20 @@ impl Judge {
     /// Judges the message by the policy and the rules of each recipient domain, and by the advice for each account.
     async fn decide_for(
         &self,
-        facts: &Facts,
-        signs: &[Sign],
         message: MessageToCheck<'_>,
-        advice: &[Advice],
+        evidence: Evidence<'_>,
     ) -> Result<(Judgement, Vec<DomainVerdict>, Vec<AccountVerdict>)> {
+        let Evidence { facts, signs, advice, rulings } = evidence;
         let mut domains = Vec::with_capacity(message.domains.len());
         for id in message.domains {
             domains.push(self.directory.domain_by_id(*id).await?);
         }
-        let login = message.arrival.login();
-        let mut ruling = Ruling::default();
-        if self.runs(message.arrival, Check::Rules) {
-            let guarded = self.guarded_domains(message).await?;
-            ruling.recipients =
-                domains.iter().map(|one| one.clone().filter(|one| guarded.contains(&one.id))).collect();
-            if let Some(login) = login {
-                ruling.sender = self.directory.domain_by_id(login.domain).await?;
-            }
-        }
-        let (sender_rule, rules) = matched_rules(ruling, facts, message).await;
-        let mut rules = rules.into_iter();
+        // Such mail also reaches recipients that must not get the verdict of one account or domain.
+        let has_others = message.arrival.login().is_some() || message.earlier.is_some();
+        let continued = |judgement| match message.earlier {
+            Some(earlier) => after(earlier.verdict, judgement),
+            None => judgement,
+        };
         let mut of_accounts = Vec::new();
         let holds_junk = facts.addressees == Addressees::WithoutMailbox
             && self.policy.junk_without_mailbox == UnforwardedAction::Hold;
@@ -590,13 +620,13 @@ impl Judge {
             let mut policy = self
                 .policy
                 .of_domain(&domain.as_ref().map_or_else(DomainPolicy::default, |domain| domain.policy()));
-            let mut rule = sender_rule.clone().or(rules.next().flatten());
+            let rule = rulings.of_domains.get(id);
             if is_own {
                 policy.junk_without_mailbox = UnforwardedAction::Refuse;
             }
             // Junk that is held, or in a quarantine without digests, expires unseen. Checks that are on by default
             // must not send mail there on a mere suspicion, and one's own machines can be told by a refusal.
-            let is_quarantined = rule.as_ref().is_some_and(|rule| rule.action == RuleAction::Quarantine);
+            let is_quarantined = rule.is_some_and(|rule| rule.action == RuleAction::Quarantine);
             let is_unannounced = |domain: &Arc<Domain>| {
                 domain.quarantine_digest == QuarantineDigest::Off
                     && (is_quarantined || domain.quarantine_score.is_some())
@@ -604,40 +634,44 @@ impl Judge {
             let is_unseen = holds_junk || domain.as_ref().is_some_and(is_unannounced);
             if is_unseen {
                 policy.unknown_sender_score = 0.0;
-                if let Some(rule) = rule.as_mut().filter(|rule| is_own && rule.action != RuleAction::Accept) {
+            }
+            let decide = |rule: Option<&MatchedRule>, advice: &Advice| {
+                let mut rule = rulings.refusal.as_ref().or(rule).cloned();
+                if let Some(rule) =
+                    rule.as_mut().filter(|rule| is_unseen && is_own && rule.action != RuleAction::Accept)
+                {
                     rule.action = RuleAction::Refuse;
                 }
-            }
-            let decide = |advice: &Advice| {
-                let counts = |sign: &&Sign| sign.counts_for(advice) && !(holds_junk && sign.domain.is_some());
+                let is_spared = |sign: &Sign| holds_junk && sign.domain.is_some() && !sign.is_decisive();
+                let counts = |sign: &&Sign| sign.counts_for(advice) && !is_spared(sign);
                 let signs: Vec<Sign> = signs.iter().filter(counts).cloned().collect();
                 let judgement =
-                    phishing::apply(&signs, *id, decide_with_advice(facts, &policy, rule.clone(), advice));
+                    phishing::apply(&signs, *id, continued(decide_with_advice(facts, &policy, rule, advice)));
                 if message.holds_refused { gateway_facts::hold_refused(judgement) } else { judgement }
             };
             let recipients = message.accounts.iter().zip(advice).filter(|((domain, _), _)| domain == id);
             let judged = recipients.map(|((_, account), advice)| {
                 // An alias or a group may lead to another system, for which junk is held unseen.
                 let starting_margin = advice.starting_margin.filter(|_| account.is_some() && !is_unseen);
-                (*account, decide(&Advice { starting_margin, ..*advice }))
+                let own = account.and_then(|account| rulings.of_accounts.get(&account));
+                (*account, decide(own.map_or(rule, Option::as_ref), &Advice { starting_margin, ..*advice }))
             });
             let judged: Vec<_> = judged.collect();
             // One account's verdict must not reach others, unless all agree with it.
-            let usual = match judged.first().filter(|_| login.is_none()) {
+            let usual = match judged.first().filter(|_| !has_others) {
                 Some((None, first)) => first.clone(),
                 Some((_, first)) if judged.iter().all(|(_, one)| one == first) => first.clone(),
-                _ => decide(&Advice::default()),
+                _ => decide(rule, &Advice::default()),
             };
             let accounts = judged.into_iter().filter_map(|(account, one)| Some((account?, one))).collect();
             account_verdicts::add(&mut of_accounts, &usual, accounts);
             (*id, usual)
         };
         let judged: Vec<(DomainId, Judgement)> = message.domains.iter().zip(&domains).map(decide).collect();
-        let without_domain = || decide_with_rule(facts, &self.policy, sender_rule.clone());
-        // An account's mail also reaches other systems and its own groups, which must not get a customer's verdict.
+        let without_domain = || continued(decide_with_rule(facts, &self.policy, rulings.refusal.clone()));
         let is_taken = message.has_outside_recipient
             || judged.iter().any(|(_, one)| one.verdict.action != Action::Refuse);
-        let common = (login.is_some() && is_taken).then(without_domain);
+        let common = (has_others && is_taken).then(without_domain);
         let (judgement, of_domains) =
             combine(judged, common).unwrap_or_else(|| (without_domain(), Vec::new()));
         Ok((judgement, of_domains, of_accounts))
@@ -657,39 +691,4 @@ fn forwarders(facts: &Facts) -> Forwarders {
         has_envelope: facts.spf.result == SpfResult::Pass && !facts.spf.is_helo,
         signers: valid.map(|signature| signature.domain.clone()).collect(),
     }
-}
-
-/// The domains whose rules apply to a message.
-#[derive(Default)]
-struct Ruling {
-    /// That of the account that sends it.
-    sender: Option<Arc<Domain>>,
-    /// One entry for each domain of its recipients.
-    recipients: Vec<Option<Arc<Domain>>>,
-}
-
-/// Returns the rule that decides for the sender's domain, and those for the recipients' domains. The list is empty if
-/// no domain has rules.
-async fn matched_rules(
-    ruling: Ruling,
-    facts: &Facts,
-    message: MessageToCheck<'_>,
-) -> (Option<MatchedRule>, Vec<Option<MatchedRule>>) {
-    if ruling.recipients.iter().flatten().all(|domain| domain.rules.is_empty() && !domain.hold_executables)
-        && ruling.sender.as_ref().is_none_or(|domain| !domain.hold_executables)
-    {
-        return (None, Vec::new());
-    }
-    let is_author_aligned = facts.dmarc.is_aligned && facts.author_domains == 1;
-    let senders = Senders {
-        envelope: message.sender.as_ref().and_then(SmtpAddress::address),
-        is_envelope_confirmed: is_sender_confirmed(facts),
-        confirmed_author_domain: is_author_aligned.then(|| facts.dmarc.domain.clone()),
-    };
-    let matched = offload::run(message.octets.clone(), move |octets| {
-        let view = RuleView::new(octets, &senders);
-        let of_recipients = ruling.recipients.iter().map(|domain| view.match_in(domain.as_ref()?)).collect();
-        (ruling.sender.as_ref().and_then(|domain| view.match_from(domain)), of_recipients)
-    });
-    matched.await.unwrap_or_default()
 }

@@ -1,13 +1,12 @@
 //! Judges mail: facts are gathered in parallel, then a pure function decides.
 //!
 //! Reading order: `arrival` (which checks apply), [`judge`], `gather` (all lookups), [`facts`], [`rules`] (the rules of a domain),
-//! [`decision`], [`verdict`]. The individual checks are in [`spf`], [`signatures`] (DKIM, ARC) and [`dmarc`].
+//! `ruling` (whose rules apply), [`decision`], [`verdict`]. The individual checks are in [`spf`], [`signatures`] (DKIM, ARC) and [`dmarc`].
 //! [`filters`] has the clients of the programs that scan mail, and [`spam`] the built-in filter. [`gateways`] finds
 //! the client of mail that another server has passed on.
 
 mod account_verdicts;
 mod arrival;
-mod between_domains;
 mod blocked_senders;
 pub mod blocklist;
 pub mod decision;
@@ -29,6 +28,7 @@ pub mod observation;
 pub mod phishing;
 pub mod policy;
 pub mod rules;
+mod ruling;
 mod sign_codes;
 pub mod signatures;
 pub mod spam;
@@ -40,13 +40,13 @@ pub mod verdict;
 pub mod filters;
 
 pub use arrival::{Arrival, Check, Login};
-pub use between_domains::{DomainChecks, PassedMessage};
 pub use blocked_senders::BlockedSenders;
 pub use domain_names::is_same_or_below;
 pub use domain_verdicts::DOMAIN_VERDICTS;
-pub use gather::MessageToCheck;
+pub use gather::{Earlier, Leg, MessageToCheck};
 pub use header_fields::remove_forged as remove_forged_results;
 pub use judge::{Judge, Judged};
 pub use observation::{Disposition, Observation, ObservedMessage};
 pub use policy::{FailureAction, ListedAction, PolicyConfig, ResentAction};
+pub use ruling::RuleMatch;
 pub use verdict::{AccountVerdict, Action, DomainVerdict, Verdict, VirusScan};

@@ -1,23 +1,22 @@
-//! Tests a message against the rules of a domain, and finds the first rule that matches. This module does no
-//! I/O.
+//! Tests a message against the rules of a domain, and finds those that match. This module does no I/O.
 
-use std::cell::OnceCell;
+use std::cell::{OnceCell, RefCell};
 use std::collections::HashMap;
 
 use sterna_gateway_message::address::HeaderAddress;
 use sterna_gateway_message::attachments::Attachments;
 use sterna_gateway_message::search::folded;
 use sterna_gateway_message::{authors, encoded_word, header};
-use sterna_storage_directory::{Domain, MailRule, RuleAction, RuleTest, SenderPattern};
-use sterna_storage_types::Address;
+use sterna_storage_directory::{AddressPattern, Condition, MailRule, RuleAction, RuleDirection, RuleTest};
+use sterna_storage_types::{Address, DomainId};
 
 use super::domain_names::is_same_or_below;
 
 /// Maximum number of addresses in From that are compared with the rules of a domain. A well-formed message
 /// has one.
 ///
-/// Past the limit: a message with more addresses in From matches every `junk` or `refuse` rule for senders,
-/// and no `accept` rule.
+/// Past the limit: a message with more addresses in From matches every condition for senders,
+/// except in an `accept` rule.
 const RULE_AUTHORS: usize = 100;
 
 /// End of the reason code of a rule that puts mail into quarantine.
@@ -25,11 +24,6 @@ pub const QUARANTINE_SUFFIX: &str = "-quarantine";
 /// The reason code of mail that is in quarantine because a refusal would make a gateway send backscatter. Like the next
 /// code it has the form of a rule's, by which the delivery recognizes mail for the quarantine.
 pub const HELD_REFUSAL: &str = "backscatter-rule-quarantine";
-/// The reason code of mail that [`Domain::hold_executables`] puts into quarantine.
-const HELD_EXECUTABLE: &str = "attachment-rule-executable-quarantine";
-
-/// The reason code of mail that an account may not send because of [`Domain::hold_executables`].
-const SENT_EXECUTABLE: &str = "executable-attachment";
 
 /// The files that Windows or Java runs when a user opens them, as in a rule for attachments.
 const EXECUTABLES: &str = ".appx .bat .chm .cmd .com .cpl .dll .exe .hta .jar .js .jse .lnk .msc .msi .msix .msp .pif \
@@ -45,6 +39,18 @@ pub struct MatchedRule {
     pub code: String,
 }
 
+impl MatchedRule {
+    /// Returns the match of the rule at this position of its domain's list.
+    pub(super) fn of(rule: &MailRule, position: usize) -> Self {
+        let kind = match rule.conditions.as_slice() {
+            [only] => only.test.name(),
+            _ => "general",
+        };
+        let end = if rule.action == RuleAction::Quarantine { QUARANTINE_SUFFIX } else { "" };
+        Self { action: rule.action, code: format!("{kind}-rule-{}{end}", position + 1) }
+    }
+}
+
 /// What the checks know about the senders of a message.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Senders {
@@ -54,6 +60,8 @@ pub(super) struct Senders {
     pub(super) is_envelope_confirmed: bool,
     /// The domain in From, if From has exactly one domain and SPF or DKIM confirms that domain.
     pub(super) confirmed_author_domain: Option<String>,
+    /// The address of the account that has logged in. Only its own company's rules see it.
+    pub(super) account: Option<Address>,
 }
 
 /// A message, prepared for matching against rules. The data that a rule needs is computed on first use, and
@@ -68,90 +76,113 @@ pub(super) struct RuleView<'m> {
     fields: OnceCell<Option<HashMap<String, String>>>,
     /// The file names and media types of the parts; `None` if the message exceeds the parser's limits.
     parts: OnceCell<Option<Attachments>>,
+    has_executable: OnceCell<bool>,
+    /// Whether the conditions on the message hold, which all its recipients share, by domain and position of the rule.
+    results: RefCell<HashMap<(DomainId, usize), bool>>,
 }
 
 impl<'m> RuleView<'m> {
     pub(super) fn new(message: &'m [u8], senders: &'m Senders) -> Self {
         let section = &message[..header::length(message)];
-        let (authors, fields, parts) = Default::default();
-        Self { message, section, senders, authors, fields, parts }
+        let (authors, fields, parts, has_executable, results) = Default::default();
+        Self { message, section, senders, authors, fields, parts, has_executable, results }
     }
 
-    /// Returns the rule of a domain that decides. `hold_executables` comes after its rules, but before those that junk:
-    /// a sender could match one on purpose, to get a program to the user.
-    pub(super) fn match_in(&self, domain: &Domain) -> Option<MatchedRule> {
-        let rule = self.first_match(&domain.rules);
-        let is_final = rule.as_ref().is_some_and(|one| one.action != RuleAction::Junk);
-        if is_final || !domain.hold_executables || !self.has_executable() {
-            return rule;
+    /// Returns the positions of a domain's rules that match for the recipient with these addresses, up to the first one
+    /// that is final. A rule does not match mail that already goes to its target.
+    pub(super) fn matching(
+        &self,
+        domain: DomainId,
+        rules: &[MailRule],
+        direction: RuleDirection,
+        recipient: &[Address],
+    ) -> Vec<usize> {
+        let mut found = Vec::new();
+        for (at, rule) in rules.iter().enumerate().filter(|(_, rule)| rule.direction == direction) {
+            let all_hold = |of_recipient: bool| {
+                let is_due = |one: &&Condition| matches!(one.test, RuleTest::Recipient(_)) == of_recipient;
+                rule.conditions.iter().filter(is_due).all(|one| self.holds(rule, one, recipient))
+            };
+            let is_target = |target: &Address| recipient.iter().any(|one| is_same(one, target));
+            if !rule.target.as_ref().is_some_and(is_target)
+                && all_hold(true)
+                && *self.results.borrow_mut().entry((domain, at)).or_insert_with(|| all_hold(false))
+            {
+                found.push(at);
+                if rule.is_final() {
+                    break;
+                }
+            }
         }
-        Some(MatchedRule { action: RuleAction::Quarantine, code: HELD_EXECUTABLE.to_owned() })
+        found
     }
 
-    /// Returns the rule that decides about mail from an account of the domain. The sender is told at once, so a
-    /// message that exceeds the limits of the parser is not refused on suspicion.
-    pub(super) fn match_from(&self, domain: &Domain) -> Option<MatchedRule> {
-        let is_refused = domain.hold_executables
-            && self.parts().is_some()
-            && self.has_executable()
-            && self.first_match(&domain.rules).is_none_or(|rule| rule.action != RuleAction::Accept);
-        is_refused.then(|| MatchedRule { action: RuleAction::Refuse, code: SENT_EXECUTABLE.to_owned() })
-    }
-
-    /// Returns the first rule that matches. If a message is too large or complex to be tested against a rule,
-    /// the rule counts as matched, so that a sender cannot evade it by padding the message. The exception is
-    /// a rule with the action `Accept`: such a message does not match it.
-    pub(super) fn first_match(&self, rules: &[MailRule]) -> Option<MatchedRule> {
-        let (rule, number) = rules.iter().zip(1..).find(|(rule, _)| match &rule.test {
-            RuleTest::Sender(patterns) => self.has_sender(patterns, rule.action),
-            RuleTest::Attachment(types) => self.has_attachment(types),
+    /// If a message is too large or complex to be tested, the condition holds, so that a sender cannot evade a rule by
+    /// padding the message. In a rule with the action `Accept` it then fails.
+    fn holds(&self, rule: &MailRule, condition: &Condition, recipient: &[Address]) -> bool {
+        let is_accepting = rule.action == RuleAction::Accept;
+        let passes = match &condition.test {
+            // A sender can claim any address, so one that spares the message must be confirmed.
+            RuleTest::Sender(patterns) => {
+                self.has_sender(patterns, rule.direction, is_accepting == condition.is_negated)
+            }
+            RuleTest::Recipient(patterns) => Some(recipient.iter().any(|one| is_among(one, patterns))),
+            RuleTest::Attachment(types) => {
+                self.parts().map(|parts| types.iter().any(|wanted| has_type(parts, wanted)))
+            }
             RuleTest::Header { name, text } => self.has_field(name, text),
-        })?;
-        let end = if rule.action == RuleAction::Quarantine { QUARANTINE_SUFFIX } else { "" };
-        Some(MatchedRule { action: rule.action, code: format!("{}-rule-{number}{end}", rule.test.name()) })
+        };
+        passes.map_or(!is_accepting, |passes| passes != condition.is_negated)
     }
 
-    /// Returns whether the envelope sender or an author matches a pattern. For `Accept`, an address is
+    /// Returns whether the envelope sender or an author matches a pattern. Unless `is_any` is set, an address is
     /// compared only if its domain is confirmed (see `Senders`).
-    fn has_sender(&self, patterns: &[SenderPattern], action: RuleAction) -> bool {
-        let Senders { envelope, is_envelope_confirmed, confirmed_author_domain } = self.senders;
-        let is_any = action != RuleAction::Accept;
+    fn has_sender(
+        &self,
+        patterns: &[AddressPattern],
+        direction: RuleDirection,
+        is_any: bool,
+    ) -> Option<bool> {
+        let Senders { envelope, is_envelope_confirmed, confirmed_author_domain, account } = self.senders;
         let authors = self.authors.get_or_init(|| {
             authors::authors(self.section).from.iter().filter_map(HeaderAddress::to_address).collect()
         });
         if authors.len() > RULE_AUTHORS {
-            return is_any;
+            return None;
         }
         let authors = authors
             .iter()
             .filter(|author| is_any || confirmed_author_domain.as_deref() == Some(author.domain().as_str()));
-        let mut senders = envelope.iter().filter(|_| is_any || *is_envelope_confirmed).chain(authors);
-        senders.any(|sender| {
-            patterns.iter().any(|pattern| match pattern {
-                SenderPattern::Address(address) => {
-                    address.domain() == sender.domain() && address.lookup_key() == sender.lookup_key()
-                }
-                SenderPattern::Domain(domain) => is_same_or_below(sender.domain().as_str(), domain.as_str()),
-            })
-        })
+        let account = account.iter().filter(|_| direction != RuleDirection::Incoming);
+        let envelope = envelope.iter().filter(|_| is_any || *is_envelope_confirmed);
+        Some(envelope.chain(authors).chain(account).any(|sender| is_among(sender, patterns)))
     }
 
-    fn has_field(&self, name: &str, text: &str) -> bool {
-        let Some(fields) = self.fields.get_or_init(|| fields(self.section)) else { return true };
-        fields.get(&name.to_ascii_lowercase()).is_some_and(|values| values.contains(&folded(text)))
+    fn has_field(&self, name: &str, text: &str) -> Option<bool> {
+        let fields = self.fields.get_or_init(|| fields(self.section)).as_ref()?;
+        Some(fields.get(&name.to_ascii_lowercase()).is_some_and(|values| values.contains(&folded(text))))
     }
 
-    fn has_attachment(&self, types: &[String]) -> bool {
-        self.parts().is_none_or(|parts| types.iter().any(|wanted| has_type(parts, wanted)))
-    }
-
-    fn has_executable(&self) -> bool {
-        self.parts().is_none_or(|parts| EXECUTABLES.split(' ').any(|wanted| has_type(parts, wanted)))
+    /// Returns whether a part is a program, or the message exceeds the parser's limits.
+    pub(super) fn has_executable(&self) -> bool {
+        let find = || self.parts().is_none_or(|parts| EXECUTABLES.split(' ').any(|one| has_type(parts, one)));
+        *self.has_executable.get_or_init(find)
     }
 
     fn parts(&self) -> Option<&Attachments> {
         self.parts.get_or_init(|| Attachments::of(self.message)).as_ref()
     }
+}
+
+fn is_same(one: &Address, other: &Address) -> bool {
+    one.domain() == other.domain() && one.lookup_key() == other.lookup_key()
+}
+
+fn is_among(address: &Address, patterns: &[AddressPattern]) -> bool {
+    patterns.iter().any(|pattern| match pattern {
+        AddressPattern::Address(known) => is_same(known, address),
+        AddressPattern::Domain(domain) => is_same_or_below(address.domain().as_str(), domain.as_str()),
+    })
 }
 
 fn has_type(parts: &Attachments, wanted: &str) -> bool {
@@ -185,7 +216,9 @@ mod tests {
 
     fn code(rules: &[&str], message: &str, senders: &Senders) -> Option<String> {
         let rules: Vec<MailRule> = rules.iter().map(|rule| rule.parse().expect(rule)).collect();
-        RuleView::new(message.as_bytes(), senders).first_match(&rules).map(|matched| matched.code)
+        let view = RuleView::new(message.as_bytes(), senders);
+        let found = view.matching(DomainId(1), &rules, RuleDirection::Incoming, &[]).pop();
+        found.map(|at| MatchedRule::of(&rules[at], at).code)
     }
 
     fn is_matched(rule: &str, message: &str) -> bool {
@@ -239,7 +272,7 @@ mod tests {
         let envelope = |address: &str, is_envelope_confirmed| Senders {
             envelope: address.parse().ok(),
             is_envelope_confirmed,
-            confirmed_author_domain: None,
+            ..Senders::default()
         };
         let signed =
             || Senders { confirmed_author_domain: Some("shop.example".into()), ..Senders::default() };
@@ -276,6 +309,7 @@ mod tests {
         assert!(!is_matched("refuse attachment .exe", &format!("{}\r\nx", nested(MIME_DEPTH - 2))));
         let authors = format!("From: {}x@b.example\r\n\r\n", "x@a.example, ".repeat(RULE_AUTHORS));
         assert!(is_matched("junk sender b.example", &authors));
+        assert!(is_matched("junk not header X", &format!("{fields}X: y\r\n\r\n")));
         assert!(is_matched("junk header Subject: casino", &format!("{fields}Subject: casino\r\n\r\n")));
     }
 }

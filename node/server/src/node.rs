@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use anyhow::Context;
 use futures::FutureExt;
-use sterna_gateway_checks::spam::Intake;
-use sterna_gateway_checks::{BlockedSenders, DomainChecks};
+use sterna_gateway_checks::BlockedSenders;
+use sterna_gateway_checks::spam::{Advisor, Intake};
 use sterna_gateway_delivery::deliver::{Deliverer, DelivererParts};
 use sterna_gateway_delivery::inbound::probing_limit::ProbingLimit;
 use sterna_gateway_delivery::inbound::rate_limits::RateLimits;
@@ -38,6 +38,7 @@ use super::backup_region::{BackupParts, BackupRegion};
 use super::client_admission::ClientAdmission;
 use super::configuration::Configuration;
 use super::context::{NodeContext, SessionResources};
+use super::judge::{judge, judge_settings};
 use super::listeners::{self, BoundListener};
 use super::monitoring::MonitoringPorts;
 use super::{
@@ -312,6 +313,11 @@ impl NodeStart {
             || Intake::new(stores.spam.clone(), stores.mail.clone(), stores.directory.clone(), learns);
         let groupware = groupware::service(&live, &stores, &budget, &trace)?;
         let has_calendars = Some(groupware::has_calendars(&groupware));
+        let directory = stores.directory.clone();
+        let advisor = Advisor::new(stores.spam.clone(), false);
+        let judge = live.derive(judge_settings, move |config| {
+            config.policy.enabled.then(|| judge(config, directory.clone(), advisor.clone())).transpose()
+        })?;
         Ok(NodeContext {
             sync: background::sync_service(&stores, administration(&live, &stores, &authenticator)),
             intake: config.policy.learning.then(intake),
@@ -321,9 +327,7 @@ impl NodeStart {
                 live.map(|config| config.smtp.sending_limits()),
                 has_calendars,
             )
-            .with_domain_checks(
-                live.derive(|config| config.policy.clone(), |config| Ok(DomainChecks::new(&config.policy)))?,
-            )
+            .with_judge(judge)
             .with_blocked_senders(live.map(move |config| BlockedSenders::new(&config.policy, spam.clone()))),
             groupware,
             stores,

@@ -96,7 +96,7 @@ pub use link_edits::{LinkEdit, interim_address};
 pub use linked::{LinkKind, Linked};
 pub use links::{LINK_ID_OCTETS, SCIM_SOURCE, SourceAge};
 pub use listing::{EntryKind, ListingEntry};
-pub use mail_rule::{MailRule, RuleAction, RuleTest, SenderPattern};
+pub use mail_rule::{AddressPattern, Condition, MailRule, RuleAction, RuleDirection, RuleTest};
 pub use merge::{DIRECTORY_RANGE, DirectoryMerger, SCRIPT_RANGES, ScriptsMerger};
 pub use model::account::{ACCOUNT_DETAIL_OCTETS, AccountDefaults, check_detail, check_display_name};
 pub use model::domain::{DomainDefaults, NEW_DOMAIN_TRASH_DAYS};

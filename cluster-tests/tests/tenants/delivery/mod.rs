@@ -7,6 +7,7 @@ mod final_recipients;
 mod forwarding;
 mod groups;
 mod limits;
+mod rule_actions;
 mod rules;
 mod scripts;
 mod senders;

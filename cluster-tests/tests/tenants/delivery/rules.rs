@@ -1,7 +1,10 @@
 //! A domain's rules and phishing checks treat another customer as an outsider.
 
-use sterna_cluster_tests::host::wait_for;
+use std::net::Ipv4Addr;
+
+use sterna_cluster_tests::host::{free_port, wait_for};
 use sterna_cluster_tests::server::{DOMAIN, address};
+use sterna_cluster_tests::smtp_sink::Sink;
 use sterna_cluster_tests::worst_cases::delivery::{log_in, put_script};
 use sterna_cluster_tests::{needs, require};
 
@@ -116,4 +119,35 @@ fn other_customer_cannot_pose_as_colleague() {
     let copy = mail::wait_for_messages(&customers.server, "ann", 1).concat();
     assert!(copy.contains("colleague-name=3.5"), "{copy}");
     assert!(flags(&customers.server, "ann", "INBOX").concat().contains("$Phishing"));
+}
+
+#[test]
+fn relayed_copies_have_their_domains_verdict() {
+    require!(needs::program("smtp-sink"));
+    let customers = Customers::start(&["ann"], "");
+    let server = &customers.server;
+    let ann = address("ann");
+    let port = free_port();
+    let old_server = Sink::accepting(Ipv4Addr::LOCALHOST, port);
+    let target = format!("127.0.0.1:{port}");
+    server.cli(&["domain", "set", DOMAIN, "--relay-to", &target, "--rule", "junk attachment .dmg"]);
+    server.cli(&["account", "set", &ann, "--on-old-server"]);
+    server.cli(&[
+        "group",
+        "add",
+        "list@other.test",
+        "--list",
+        "--owner",
+        EVE,
+        "--member",
+        &format!("{ann},{EVE}"),
+    ]);
+    put_script(server, EVE, &format!("if address :is \"to\" \"{EVE}\" {{ redirect \"{ann}\"; }}"));
+    for to in [&ann, "list@other.test", EVE] {
+        let reply = customers.submit_fields(EVE, &[to], &format!("From: {EVE}\r\nTo: {to}\r\n{IMAGE}"));
+        assert!(reply.starts_with("250"), "{to}: {reply}");
+    }
+    for copy in old_server.wait_for(3) {
+        assert!(copy.contains("X-Spam-Status: Yes") && copy.contains("attachment-rule-1"), "{copy}");
+    }
 }

@@ -23,7 +23,8 @@ use super::links::{LINKED_TEXT_OCTETS, Links};
 use super::lookalike::{ComparedName, site};
 use super::own_names::{OwnNames, OwnNamesCache};
 use super::services::Originators;
-use super::signs::{Origin, Sign, excuse_authenticated};
+use super::signs::{Origin, Sign};
+use crate::arrival::Check;
 use crate::blocklist::{BlocklistConfig, Blocklists};
 use crate::domain_verdicts::DOMAIN_VERDICTS;
 use crate::gather::MessageToCheck;
@@ -50,14 +51,6 @@ const LONG_COMPARISON_NAME_OCTETS: usize = 200;
 pub(crate) struct Inspector {
     lists: Blocklists,
     own_names: OwnNamesCache,
-}
-
-/// The senders of a message from another domain of this system.
-pub(crate) struct PassedSenders {
-    /// The domain of the envelope sender.
-    pub(crate) sender: Option<DomainName>,
-    /// A domain from which the message is known to come.
-    pub(crate) confirmed: Option<DomainName>,
 }
 
 /// What the checks need to know of a message.
@@ -181,7 +174,7 @@ impl Inspector {
             domains.extend(directory.domain_by_id(*id).await?.filter(|one| one.phishing_checks));
         }
         // A block list must not learn the links in an account's mail.
-        let asks_lists = !self.lists.is_empty() && message.login.is_none();
+        let asks_lists = !self.lists.is_empty() && message.arrival.has(Check::Signatures);
         if domains.is_empty() && !asks_lists {
             return Ok(Vec::new());
         }
@@ -198,30 +191,6 @@ impl Inspector {
         let (own_names, mut signs) = tokio::join!(own_names, listings);
         let own_names = own_names.into_iter().collect::<Result<Vec<_>>>()?;
         signs.extend(content.compare(domains, own_names).await);
-        Ok(signs)
-    }
-
-    /// Returns the signs in a message from another domain of this system. Block lists are not asked.
-    pub(crate) async fn inspect_passed(
-        &self,
-        directory: &Directory,
-        domains: &[Arc<Domain>],
-        octets: &Bytes,
-        senders: PassedSenders,
-    ) -> Result<Vec<Sign>> {
-        let PassedSenders { sender, confirmed } = senders;
-        let domains: Vec<_> = domains.iter().filter(|domain| domain.phishing_checks).cloned().collect();
-        if domains.is_empty() {
-            return Ok(Vec::new());
-        }
-        let content = Content::of(directory, octets.clone(), sender).await;
-        let own_names = join_all(domains.iter().map(|domain| self.own_names.of(directory, domain))).await;
-        let own_names = own_names.into_iter().collect::<Result<Vec<_>>>()?;
-        let is_authenticated = confirmed.is_some_and(|domain| content.originators.are_at(&domain));
-        let mut signs = content.compare(domains, own_names).await;
-        if is_authenticated {
-            excuse_authenticated(&mut signs);
-        }
         Ok(signs)
     }
 

@@ -18,7 +18,7 @@ mod services;
 mod signs;
 mod web_address;
 
-pub(crate) use inspector::{Inspector, PassedSenders};
+pub(crate) use inspector::Inspector;
 pub(crate) use signs::excuse_authenticated;
 pub use signs::{Origin, Sign, apply};
 

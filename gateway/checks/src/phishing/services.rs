@@ -146,11 +146,6 @@ impl Originators {
         self.authors.iter().map(|author| author.name.len()).chain(local_parts).sum()
     }
 
-    /// Returns whether all authors are at the site of this domain.
-    pub(super) fn are_at(&self, domain: &DomainName) -> bool {
-        self.authors.iter().all(|author| site(author.host()) == site(domain.as_str()))
-    }
-
     /// Returns the display name with which an outside author names a colleague, and what kind of author that is.
     /// `reader` has the keys of the name of the only recipient.
     pub(super) fn colleague(&self, own: &OwnNames, reader: &HashSet<u64>) -> Option<(&str, Origin)> {

@@ -3,7 +3,7 @@
 use sterna_storage_types::DomainId;
 
 use crate::decision::{Judgement, Signal, Subject};
-use crate::sign_codes::{LINK_MISMATCH, SignKind};
+use crate::sign_codes::{ARCHIVED_PROGRAM, LINK_MISMATCH, SignKind};
 use crate::spam::{Acquaintance, Advice, Level};
 use crate::verdict::Action;
 
@@ -44,6 +44,11 @@ impl Sign {
         let SignKind { code, score_tenths, reason } = kind;
         let evidence = format!("{reason}: {evidence}");
         Self { domain: Some(domain), code: code.to_owned(), score_tenths, origin, evidence }
+    }
+
+    /// Returns whether the sign is more than a suspicion: it reaches the default threshold of junk by itself.
+    pub(crate) fn is_decisive(&self) -> bool {
+        self.score_tenths >= ARCHIVED_PROGRAM.score_tenths
     }
 
     /// Returns whether the sign counts for a recipient with this advice. A reply alone does not excuse its sender,

@@ -8,7 +8,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures::FutureExt;
 use futures::future::BoxFuture;
-use sterna_gateway_checks::{BlockedSenders, DomainChecks};
+use sterna_gateway_checks::{BlockedSenders, Judge};
 use sterna_gateway_message::rfc3339;
 use sterna_gateway_net::Drain;
 use sterna_gateway_net::budget::{Budget, Payer, Reservation};
@@ -80,7 +80,7 @@ pub struct DelivererParts {
 #[derive(Clone)]
 pub struct Deliverer {
     inner: Arc<Inner>,
-    domain_checks: Live<Option<DomainChecks>>,
+    judge: Live<Option<Judge>>,
     blocked_senders: Live<Option<BlockedSenders>>,
 }
 
@@ -121,20 +121,20 @@ impl Deliverer {
                 handoff: Handoff::default(),
                 limits,
             }),
-            domain_checks: Live::default(),
+            judge: Live::default(),
             blocked_senders: Live::default(),
         }
     }
 
-    /// Sets the checks for mail between the domains of this system.
+    /// Sets the judge for accepted mail.
     #[must_use]
-    pub fn with_domain_checks(self, domain_checks: Live<Option<DomainChecks>>) -> Self {
-        Self { domain_checks, ..self }
+    pub fn with_judge(self, judge: Live<Option<Judge>>) -> Self {
+        Self { judge, ..self }
     }
 
-    /// Returns the checks for mail between the domains of this system, unless they are switched off.
-    pub(crate) fn domain_checks(&self) -> Option<DomainChecks> {
-        Option::clone(&self.domain_checks.load())
+    /// Returns the judge for accepted mail, unless the checks are switched off.
+    pub(crate) fn judge(&self) -> Option<Judge> {
+        Option::clone(&self.judge.load())
     }
 
     /// Sets the lists of blocked senders for the recipients that groups and scripts add.

@@ -11,8 +11,10 @@ use sterna_storage_types::{DomainId, QueueId, Result, Timestamp, boxed};
 
 use super::accept::{Deliverer, PreparedMessage};
 use super::envelope::{Envelope, Origin};
+use super::paths::DeliveryPath;
 use super::routes::{Route, Routes};
-use super::{expand, further_domains, marking, metrics};
+use super::ruling::Ruling;
+use super::{expand, marking, metrics};
 
 /// A message that this server generates. If it cannot be delivered, no DSN is sent.
 pub struct AutomaticMail {
@@ -73,17 +75,19 @@ impl AutomaticMail {
         }
         let wanted = expand::ResolvedRecipient { notify: Some(Notify::NEVER), ..wanted };
         let recipients = expand::expand(&[wanted], deliverer.now());
+        let is_of_account = matches!(route.path, DeliveryPath::Vacation | DeliveryPath::Notify);
         let mut envelope = Envelope {
             smtp_utf8,
             added_header: signatures,
             routes: Some(Routes::new(route)),
-            checked_domains: Some(vec![body_domain]),
+            checked_domains: Some(if is_of_account { Vec::new() } else { vec![body_domain] }),
+            submitter_domain: is_of_account.then_some(body_domain),
             ..Envelope::new(sender, recipients, body_domain, Origin::here(written))
         };
         let octets = async { Ok((message.clone(), ())) };
-        further_domains::check(deliverer.domain_checks().as_ref(), directory, &mut envelope, octets).await?;
-        marking::mark(directory, &mut envelope).await?;
         let id = QueueId::new(written);
+        Ruling { deliverer, directory }.apply(id, &mut envelope, octets).await?;
+        marking::mark(directory, &mut envelope).await?;
         deliverer
             .accept(PreparedMessage {
                 id,

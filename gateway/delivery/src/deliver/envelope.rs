@@ -161,6 +161,27 @@ pub struct Envelope {
     /// Whose address `sender` was then.
     #[serde(default)]
     pub sender_kind: SenderKind,
+    /// Number of the first recipients that have met the domains' rules after the acceptance.
+    #[serde(default)]
+    pub ruled: u32,
+    /// The copies that these rules have asked for, until the queue worker has queued them.
+    #[serde(default)]
+    pub rule_copies: Vec<RuleCopy>,
+}
+
+/// The copy for the target of a domain's rule. This type is stored with queued mail, so it must never change.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RuleCopy {
+    /// The domain.
+    pub domain: DomainId,
+    /// The copy's sender.
+    pub postmaster: Address,
+    /// The rule's target.
+    pub target: Address,
+    /// Identifies the domain, the target and the Message-ID.
+    pub mark: String,
+    /// Positions of the first recipients for which the rule has matched.
+    pub recipients: Vec<u32>,
 }
 
 /// Whose address the sender of a submitted message is.
@@ -420,6 +441,8 @@ impl Envelope {
             stored_groups: BTreeSet::new(),
             sender_account: None,
             sender_kind: SenderKind::Account,
+            ruled: 0,
+            rule_copies: Vec::new(),
         }
     }
 
@@ -522,7 +545,10 @@ impl Envelope {
     /// Returns the added header for copies in this domain. If the domain has its own verdict, the
     /// X-Spam fields of that verdict replace those in `added_header`. The mark of outside mail comes first.
     pub fn added_header_in(&self, domain: DomainId) -> Cow<'_, str> {
-        let header = self.judged_header_in(domain);
+        self.marked(domain, self.judged_header_in(domain))
+    }
+
+    fn marked<'h>(&self, domain: DomainId, header: Cow<'h, str>) -> Cow<'h, str> {
         match self.marks_in(domain).is_some_and(|marks| marks.is_external) {
             true => format!("{EXTERNAL_FIELD}: yes\r\n{header}").into(),
             false => header,
@@ -534,11 +560,16 @@ impl Envelope {
         self.marks.iter().find(|marks| marks.domain == domain)
     }
 
-    fn judged_header_in(&self, domain: DomainId) -> Cow<'_, str> {
-        let Some(own) = self.domain_verdict(domain) else { return Cow::Borrowed(&self.added_header) };
-        match spam_fields::replaced(&self.added_header, &own.spam_status) {
+    /// Like [`Self::added_header_in`], without the mark.
+    pub(crate) fn judged_header_in(&self, domain: DomainId) -> Cow<'_, str> {
+        self.judged_header(self.domain_verdict(domain).map(|own| own.spam_status.as_str()))
+    }
+
+    fn judged_header(&self, spam_status: Option<&str>) -> Cow<'_, str> {
+        let Some(spam_status) = spam_status else { return Cow::Borrowed(&self.added_header) };
+        match spam_fields::replaced(&self.added_header, spam_status) {
             // Submitted mail has no verdict to replace.
-            Cow::Borrowed(header) => [own.spam_status.as_str(), header].concat().into(),
+            Cow::Borrowed(header) => [spam_status, header].concat().into(),
             replaced => replaced,
         }
     }
@@ -560,10 +591,9 @@ impl Envelope {
 
     /// Like [`Self::added_header_in`], for an account in the domain.
     pub fn added_header_for(&self, account: AccountId, domain: DomainId) -> Cow<'_, str> {
-        let header = self.added_header_in(domain);
         match self.account_verdict(account) {
-            Some(own) => spam_fields::replaced(&header, &own.spam_status).into_owned().into(),
-            None => header,
+            Some(own) => self.marked(domain, self.judged_header(Some(&own.spam_status))),
+            None => self.added_header_in(domain),
         }
     }
 
@@ -594,10 +624,11 @@ impl Envelope {
         }
     }
 
-    /// Returns whether every recipient is final and no DSN is left to send: the queue entry can then be
+    /// Returns whether every recipient is final and no DSN or copy is left to send: the queue entry can then be
     /// removed.
     pub fn is_done(&self) -> bool {
-        self.recipients.iter().all(|recipient| recipient.is_final() && recipient.reported)
+        self.rule_copies.is_empty()
+            && self.recipients.iter().all(|recipient| recipient.is_final() && recipient.reported)
     }
 
     /// Returns the sender for the log; empty for the null reverse-path.
@@ -793,6 +824,8 @@ mod tests {
             stored_groups: BTreeSet::new(),
             sender_account: None,
             sender_kind: SenderKind::Account,
+            ruled: 0,
+            rule_copies: Vec::new(),
         }
     }
 

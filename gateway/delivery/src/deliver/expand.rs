@@ -212,6 +212,7 @@ pub fn can_skip_queue(envelope: &Envelope) -> bool {
                 && !tell
                 && !only.is_final()
                 && envelope.unfiltered.is_empty()
+                && envelope.rule_copies.is_empty()
         }
         _ => false,
     }

@@ -216,7 +216,7 @@ async fn make_copies(
 
 /// Resolves the address of an archive. An unknown local address is queued anyway, so that the queue reports
 /// the failure. The domain's postmaster counts as the author, and the domain's own groups accept the copy.
-async fn recipients(
+pub(super) async fn recipients(
     directory: &Directory,
     archive: &Address,
     postmaster: &Address,
@@ -235,7 +235,7 @@ async fn recipients(
     Ok((expand::expand(&[wanted], now), routes))
 }
 
-fn copy(message: &Envelope, postmaster: &Address, to: &[Recipient], header: &str) -> Envelope {
+pub(super) fn copy(message: &Envelope, postmaster: &Address, to: &[Recipient], header: &str) -> Envelope {
     let is_ascii = header.is_ascii() && to.iter().all(|recipient| recipient.address.is_ascii());
     let sender = Some(SmtpAddress::from(postmaster));
     let origin = message.origin.clone();

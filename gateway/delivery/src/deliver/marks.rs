@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
-use sterna_gateway_checks::rules::{HELD_REFUSAL, QUARANTINE_SUFFIX};
+use sterna_gateway_checks::rules::QUARANTINE_SUFFIX;
 use sterna_gateway_checks::{Action, Verdict, spam_fields};
 use sterna_gateway_message::header;
 use sterna_storage_directory::{Domain, RuleAction};
@@ -46,8 +46,9 @@ impl DomainMarks {
         let score_tenths = domain.quarantine_score.map(|tenths| tenths.0);
         let has_rule = || domain.rules.iter().any(|rule| rule.action == RuleAction::Quarantine);
         let has_quarantine = || score_tenths.is_some() || domain.hold_executables || has_rule();
-        let is_used = verdicts
-            .any(|one| one.action == Action::Junk && (has_quarantine() || one.reason == HELD_REFUSAL));
+        let is_used = verdicts.any(|one| {
+            one.action == Action::Junk && (has_quarantine() || one.reason.ends_with(QUARANTINE_SUFFIX))
+        });
         let quarantine = is_used.then_some(QuarantinePolicy { score_tenths, days: domain.quarantine_days });
         (is_external || is_used).then_some(Self { domain: domain.id, is_external, quarantine })
     }

@@ -5,7 +5,7 @@
 //! [`submission`] (scheduled and tracked mail),
 //! [`envelope`] (the payload of a queue entry), [`filing`] (what scripts decide), [`expand`]
 //! (turns resolved addresses into distinct recipients), [`forwarding`] (restricts forwards after the checks),
-//! `sent_only` (the recipient for the copy in Sent),
+//! `ruling` (asks the judge about accepted mail) with `rule_actions`, `sent_only` (the recipient for the copy in Sent),
 //! `submission_status` (what senders see of their deliveries), [`parties`] (in whose statistics they count),
 //! [`Deliverer`] (takes responsibility for a message), [`AutomaticMail`] (messages that this server
 //! generates), `reach` (the final recipients of addresses), [`journal`] (copies for archives),
@@ -28,7 +28,6 @@ mod failure;
 pub mod filing;
 mod first_attempt;
 pub mod forwarding;
-pub(crate) mod further_domains;
 pub mod group_delivery;
 pub mod group_senders;
 mod handoff;
@@ -49,6 +48,8 @@ pub(crate) mod reach;
 pub mod redirect;
 pub(crate) mod relay_marks;
 pub mod routes;
+pub(crate) mod rule_actions;
+pub(crate) mod ruling;
 pub mod sending_limits;
 pub(crate) mod sent_only;
 pub(crate) mod served_targets;

@@ -93,7 +93,7 @@ paths! {
     Dsn: Invitation, Group;
     /// A DMARC or TLS report to another domain.
     Report: Invitation, Nothing;
-    /// A copy for a domain's archive.
+    /// A copy for a domain's archive, or for the target of one of its rules.
     Journal: Author, Nothing;
     /// Queued mail that an administrator has redirected.
     QueueRedirect: Author, AsBefore;

@@ -124,6 +124,7 @@ pub(crate) fn envelope(copy: &QuarantinedCopy, body_domain: DomainId, due: Times
         routes: Some(Routes::new(Route::new(DeliveryPath::Mx))),
         unfiltered: vec![0],
         checked_domains: Some(vec![copy.domain]),
+        ruled: 1,
         ..Envelope::new(sender, vec![recipient], body_domain, origin)
     })
 }

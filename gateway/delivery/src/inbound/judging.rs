@@ -3,18 +3,20 @@
 
 use bytes::Bytes;
 use sterna_gateway_checks::facts::Addressees;
-use sterna_gateway_checks::{Action, Arrival, Check, Judge, MessageToCheck};
+use sterna_gateway_checks::{Action, Arrival, Check, Judge, Leg, MessageToCheck};
 use sterna_gateway_smtp::Peer;
 use sterna_gateway_smtp::codec::{EnhancedCode, Reply};
 use sterna_gateway_smtp::session::Transaction;
-use sterna_storage_directory::is_role;
-use sterna_storage_types::{AccountId, DomainId, boxed};
+use sterna_storage_directory::{Directory, is_role};
+use sterna_storage_types::{AccountId, DomainId, Error, boxed};
 
 use super::receive::PendingMessage;
 use super::recipients::{Admission, RecipientResolver, recipient_domains};
 use super::{report_address, teams};
 use crate::deliver::envelope::AuthorCheck;
 use crate::deliver::expand::ResolvedRecipient;
+use crate::deliver::paths::DeliveryPath;
+use crate::deliver::ruling::{local_domain, sending_domain};
 use crate::deliver::storage_reply::TRY_AGAIN;
 
 /// What a way in knows about the sender of a message.
@@ -38,9 +40,22 @@ impl PendingMessage {
         from: Client<'_>,
     ) -> Result<(), Reply> {
         let Client { arrival, peer, name, login } = from;
-        if !judge.has_checks(arrival) {
+        let queue_id = self.id;
+        let failed = |error: Error| {
+            // Meaning: the storage did not answer; the sender tries again.
+            // Remedy: see the lines on storage.
+            tracing::warn!(id = %queue_id, %error, "message not accepted");
+            TRY_AGAIN
+        };
+        let directory = resolver.directory();
+        let submitter = arrival.login().map(|login| login.domain);
+        let sending_domain = sending_domain(directory, submitter, self.protocol, &self.transaction.sender)
+            .await
+            .map_err(failed)?;
+        if !judge.has_checks(arrival) && sending_domain.is_none() {
             return Ok(());
         }
+        let legs = legs(directory, &self.transaction).await.map_err(failed)?;
         let host = resolver.host().as_str();
         let client = self.client_address(peer);
         let is_direct = client == peer.address.ip();
@@ -58,12 +73,16 @@ impl PendingMessage {
         let mut accounts = recipient_accounts(transaction);
         let addressed = accounts.len();
         if judge.runs(arrival, Check::Learned) {
-            let members = teams::judged_members(resolver.directory(), transaction, &accounts).await;
+            let members = teams::judged_members(directory, transaction, &accounts).await;
             accounts.extend(members);
         }
         let checked = MessageToCheck {
             id: &id,
             arrival,
+            earlier: None,
+            sending_domain,
+            legs: &legs,
+            is_meeting: self.path == DeliveryPath::Meeting,
             login,
             domains: &domains,
             accounts: &accounts,
@@ -87,12 +106,7 @@ impl PendingMessage {
         let judged = judge.judge(checked).await;
         // The checks have dropped their clones of `octets`, so this conversion does not copy it.
         self.octets = Vec::from(octets);
-        self.judged = judged.map_err(|error| {
-            // Meaning: the storage did not answer; the sender tries again.
-            // Remedy: see the lines on storage.
-            tracing::warn!(id = %self.id, %error, "message not accepted");
-            TRY_AGAIN
-        })?;
+        self.judged = judged.map_err(failed)?;
         let Some(judged) = self.judged.as_mut().filter(|_| arrival.has(Check::Signatures)) else {
             return Ok(());
         };
@@ -118,6 +132,33 @@ impl PendingMessage {
             }
         }
     }
+}
+
+/// Returns a leg for each entry of [`recipient_accounts`], and for each recipient at another system. Forwards are judged
+/// after the acceptance.
+async fn legs(directory: &Directory, transaction: &Transaction<Admission>) -> Result<Vec<Leg>, Error> {
+    let mut legs = Vec::new();
+    for Admission { wanted, domain } in transaction.recipients.iter().map(|recipient| &recipient.admission) {
+        let address = wanted.address.address();
+        let passer = local_domain(directory, address.as_ref().filter(|_| domain.is_some())).await?;
+        let named = Leg {
+            addresses: Vec::from_iter(address),
+            domain: *domain,
+            account: None,
+            passer,
+            is_added: false,
+        };
+        let before = legs.len();
+        for account in wanted.accounts.iter().chain(&wanted.external.accounts) {
+            let mut leg = Leg { domain: Some(account.domain), account: Some(account.id), ..named.clone() };
+            leg.addresses.push(account.address.clone());
+            legs.push(leg);
+        }
+        if legs.len() == before || !wanted.groups.is_empty() {
+            legs.push(Leg { passer: None, ..named });
+        }
+    }
+    Ok(legs)
 }
 
 /// Returns the start of [`MessageToCheck::accounts`]. Accounts that only forward are among them.

@@ -85,7 +85,7 @@ pub struct PendingMessage {
     /// What the gateways say about the message, if it comes from one.
     pub(super) passage: Option<Box<Passage>>,
     /// How the message has arrived.
-    path: DeliveryPath,
+    pub(super) path: DeliveryPath,
     /// The confirmed authors, if a recipient is a group.
     pub(super) authors: Vec<Address>,
     /// Whether the address in From is authenticated.

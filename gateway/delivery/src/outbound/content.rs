@@ -72,6 +72,11 @@ impl Content {
         }
     }
 
+    /// Returns content from [`Self::stored`] with other header lines before its body.
+    pub fn with_head(&self, head: String) -> Self {
+        Self::new(head.into(), self.body.clone())
+    }
+
     /// Returns the body with `added_header` in front, after a script's changes to the combined header. Only
     /// the header is read into memory; it must be within the parser's limits.
     pub async fn edited(&self, added_header: String, edits: Vec<HeaderEdit>) -> Result<Self> {

@@ -27,8 +27,9 @@ use super::reresolve::RoutedRecipients;
 use super::slots::Slot;
 use super::worker::{QUEUE_BACKOFF, Worker};
 use crate::deliver::envelope::{DeliveryTarget, Envelope, LastFailure, Recipient, RecipientState};
+use crate::deliver::ruling::Ruling;
 use crate::deliver::{DueCopies, EndBackoff, LocalMessage, RecipientFailure, reserve_queue_id};
-use crate::deliver::{forwarding, further_domains, marking, metrics, parties, quarantine, submission_status};
+use crate::deliver::{forwarding, marking, metrics, parties, quarantine, submission_status};
 use crate::outbound::content::QUEUE_MEMORY_TIMEOUT;
 use crate::trace::{Trace, steps};
 
@@ -118,7 +119,9 @@ impl Worker {
         }
         let retry_requested = self.retry_requested(&claim.entry, &envelope);
         let routed = Box::pin(self.route_due(&claim, &mut envelope)).await;
-        let Some(RoutedRecipients { positions, groups, servers }) = routed else { return lost() };
+        let Some(mut routed) = routed else { return lost() };
+        Box::pin(self.apply_rules(&claim, &mut envelope, &mut routed)).await;
+        let RoutedRecipients { positions, groups, servers } = routed;
         envelope.holds_on_failure |= holds_refused(&envelope, &servers);
         if !self.expand_groups(&claim, &mut envelope, groups, &servers).await {
             return lost();
@@ -138,6 +141,7 @@ impl Worker {
         }
         let is_junk = only_junk_has_failed(&envelope, &servers);
         if envelope.holds_on_failure
+            && envelope.rule_copies.is_empty()
             && envelope.recipients.iter().all(Recipient::is_final)
             && envelope.reopen_unreported()
         {
@@ -177,6 +181,37 @@ impl Worker {
         let due = routed.positions.into_iter().chain(routed.groups.into_iter().map(|(at, _)| at)).collect();
         let due = Box::pin(self.run_later_scripts(claim, envelope, due)).await?;
         Some(Box::pin(self.route_recipients(&claim.entry, envelope, due)).await)
+    }
+
+    /// Lets the domains' rules decide about the new recipients, and queues the copies that they ask for. Removes the
+    /// recipients that are then final. After an error all wait.
+    async fn apply_rules(&self, claim: &Claim, envelope: &mut Envelope, routed: &mut RoutedRecipients) {
+        let applied = async {
+            self.rule(&claim.entry, envelope).await?;
+            self.queue_rule_copies(claim, envelope).await
+        };
+        let applied = applied.await;
+        routed.positions.retain(|at| !envelope.recipients[*at].is_final());
+        routed.groups.retain(|(at, _)| !envelope.recipients[*at].is_final());
+        if let Err(error) = applied {
+            // Meaning: the delivery will be retried.
+            // Remedy: see `error`.
+            tracing::warn!(id = %claim.entry.id, %error, "cannot apply the rules of the domains");
+            let failure = RecipientFailure::from(&error).into_temporary();
+            let waiting = routed.positions.drain(..).chain(routed.groups.drain(..).map(|(at, _)| at));
+            self.record_failures(
+                claim.entry.id,
+                envelope,
+                &routed.servers,
+                waiting.map(|at| (at, failure.clone())),
+            );
+        }
+    }
+
+    async fn rule(&self, entry: &Entry, envelope: &mut Envelope) -> Result<()> {
+        let parts = &self.inner.parts;
+        let ruling = Ruling { deliverer: &parts.deliverer, directory: &parts.directory };
+        ruling.apply(entry.id, envelope, self.read_message(entry)).await
     }
 
     /// Returns the time at which an administrator asked for a retry, if any. Such a request makes the entry
@@ -270,11 +305,8 @@ impl Worker {
 
     /// Asks the domains of the local recipients for their verdicts and marks.
     async fn check_and_mark(&self, entry: &Entry, envelope: &mut Envelope) -> Result<()> {
-        let parts = &self.inner.parts;
-        let checks = parts.deliverer.domain_checks();
-        let checks = checks.as_ref();
-        further_domains::check(checks, &parts.directory, envelope, self.read_message(entry)).await?;
-        marking::mark(&parts.directory, envelope).await
+        self.rule(entry, envelope).await?;
+        marking::mark(&self.inner.parts.directory, envelope).await
     }
 
     async fn load(&self, entry: &Entry) -> Result<LocalMessage> {
@@ -282,7 +314,7 @@ impl Worker {
         LocalMessage::new(octets, Some(entry), Some(memory)).await
     }
 
-    async fn read_message(&self, entry: &Entry) -> Result<(Bytes, Reservation)> {
+    pub(super) async fn read_message(&self, entry: &Entry) -> Result<(Bytes, Reservation)> {
         let memory = self.reserve_memory(entry.body_size).await?;
         let reader = self.open_message(entry.body).await?;
         Ok((reader.read_all(0..reader.len()).await?, memory))
@@ -445,7 +477,7 @@ impl Worker {
         }
     }
 
-    /// Returns when the entry is due again, or `None` if all its recipients are final.
+    /// Returns when the entry is due again, or `None` if all its recipients are final and no copy is left.
     fn next_attempt(
         &self,
         claim: &Claim,
@@ -459,7 +491,8 @@ impl Worker {
             // applies to the recipient. The expiry time is then ignored.
             if servers.is_complete() { one.next_attempt.min(expiry) } else { one.next_attempt }
         });
-        next.min()
+        let retry = || self.inner.parts.queue.now().plus(self.schedule().first_backoff);
+        next.chain((!envelope.rule_copies.is_empty()).then(retry)).min()
     }
 
     async fn commit_end(

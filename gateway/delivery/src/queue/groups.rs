@@ -31,7 +31,8 @@ use crate::deliver::forwarding;
 use crate::deliver::group_delivery::{GroupDelivery, ListCopy};
 use crate::deliver::journal::{self, JournalCopy};
 use crate::deliver::routes::Routes;
-use crate::deliver::{PreparedMessage, RecipientFailure, further_domains, list_bounces, reserve_queue_id};
+use crate::deliver::ruling::Ruling;
+use crate::deliver::{PreparedMessage, RecipientFailure, list_bounces, reserve_queue_id};
 use crate::scripts::FollowUp;
 use crate::trace::{origin, steps};
 
@@ -252,7 +253,7 @@ impl Worker {
                 member_envelope(original, mailing, some, self.inner.parts.unsubscribe_url.as_deref());
             let mut of_members = Envelope { routes: Some(routes), ..of_members };
             page.restricted.hold(&mut of_members);
-            Box::pin(self.judge_for_members(original, mailing, &mut of_members)).await?;
+            Box::pin(self.judge_for_members(claim.entry.id, original, mailing, &mut of_members)).await?;
             // All entries of a page must fit into one transaction.
             let has_space =
                 entries.iter().map(|one| one.entry.payload.len()).sum::<usize>() < QUEUE_PAYLOAD_OCTETS;
@@ -264,13 +265,15 @@ impl Worker {
     /// Asks the members' domains for their verdicts, and then applies the members' blocked senders.
     async fn judge_for_members(
         &self,
+        id: QueueId,
         original: &Envelope,
         mailing: &Mailing<'_>,
         envelope: &mut Envelope,
     ) -> Result<()> {
         let parts = &self.inner.parts;
         let octets = async { Ok((mailing.message.clone(), ())) };
-        further_domains::check(parts.deliverer.domain_checks().as_ref(), &parts.directory, envelope, octets)
+        Ruling { deliverer: &parts.deliverer, directory: &parts.directory }
+            .apply(id, envelope, octets)
             .await?;
         let arrived = Original { sender: &original.sender, octets: &mailing.arrived };
         blocked_senders::apply(parts.deliverer.blocked_senders().as_ref(), arrived, envelope, 0).await
@@ -485,6 +488,8 @@ fn member_envelope(
         sent_copy: None,
         unfiltered: Vec::new(),
         redirect_edits: Vec::new(),
+        ruled: 0,
+        rule_copies: Vec::new(),
         ..original.clone()
     };
     let Some(list) = list else {

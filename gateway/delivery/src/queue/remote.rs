@@ -123,10 +123,18 @@ impl Worker {
         let mut requests = Vec::with_capacity(groups.len());
         for group in groups {
             let positions = group.positions.clone();
-            let edited = EditedHeader::of(envelope, &group);
+            // The server of a relay domain gets that domain's verdict, which a script's changes must not remove.
+            let relayed =
+                positions.first().and_then(|at| due.servers.relay_domain(&envelope.recipients[*at]));
+            let is_junk = relayed.is_some_and(|domain| envelope.is_junk(domain));
+            let edited = EditedHeader::of(envelope, &group).filter(|_| !is_junk);
+            let content = match relayed {
+                Some(domain) => content.with_head(envelope.judged_header_in(domain).into_owned()),
+                None => content.clone(),
+            };
             let copy = group.copy.clone();
             let via = Self::replacing_author(outbound, envelope, &group);
-            let mut request = self.request(claim, envelope, group, content.clone());
+            let mut request = self.request(claim, envelope, group, content);
             if let (Some(copy), Some(message)) = (copy, &list_message) {
                 request = match self.with_copy(request, &copy, message).await {
                     Ok(request) => request,

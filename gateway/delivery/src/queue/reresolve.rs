@@ -74,6 +74,10 @@ impl Worker {
         let mut heirs = Vec::new();
         let mut failures = Vec::new();
         for at in due {
+            // A rule may have ended it.
+            if envelope.recipients[at].is_final() {
+                continue;
+            }
             match self.guarded_step(&envelope.recipients[at], &routed.servers).await {
                 Ok(NextStep::Deliver) => routed.positions.push(at),
                 Ok(NextStep::Distribute(group)) => routed.groups.push((at, *group)),
@@ -239,6 +243,7 @@ pub(super) fn replace_recipient(
         return Vec::new();
     };
     envelope.recipients[index] = last;
+    envelope.ruled = envelope.ruled.min(index as u32);
     let more = envelope.recipients.len()..envelope.recipients.len() + heirs.len();
     envelope.recipients.extend(heirs);
     let positions: Vec<usize> = std::iter::once(index).chain(more).collect();

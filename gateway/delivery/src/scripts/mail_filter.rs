@@ -23,10 +23,9 @@ use crate::deliver::blocked_senders::{self, Original};
 use crate::deliver::envelope::{DeliveryTarget, Envelope, Recipient};
 use crate::deliver::filing::FiledCopy;
 use crate::deliver::paths::DeliveryPath;
+use crate::deliver::ruling::Ruling;
 use crate::deliver::storage_reply::reply_for;
-use crate::deliver::{
-    Deliverer, PreparedMessage, RecipientFailure, further_domains, marking, quarantine, sent_only,
-};
+use crate::deliver::{Deliverer, PreparedMessage, RecipientFailure, marking, quarantine, sent_only};
 use crate::trace::steps;
 
 /// What a round of scripts leaves to do.
@@ -170,7 +169,9 @@ impl MailFilter {
                 continue;
             };
             // The scripts of a copy in quarantine run at its release. They could discard it, or show its text.
-            if quarantine::of(&message.envelope, account, domain).is_some() {
+            if message.envelope.recipients[at].is_final()
+                || quarantine::of(&message.envelope, account, domain).is_some()
+            {
                 continue;
             }
             let scripts = ActiveScripts::read(&self.directory, account, domain).await?;
@@ -240,9 +241,10 @@ impl MailFilter {
 
     /// Asks the domains of the recipients for their verdicts and marks, which the scripts see.
     async fn check_and_mark(&self, message: &mut PreparedMessage) -> Result<()> {
-        let PreparedMessage { envelope, octets, .. } = message;
+        let PreparedMessage { id, envelope, octets, .. } = message;
         let octets = async { Ok((octets.clone(), ())) };
-        further_domains::check(self.deliverer.domain_checks().as_ref(), &self.directory, envelope, octets)
+        Ruling { deliverer: &self.deliverer, directory: &self.directory }
+            .apply(*id, envelope, octets)
             .await?;
         marking::mark(&self.directory, envelope).await
     }

@@ -1,6 +1,5 @@
 //! Turns the actions of scripts into copies to file in mailboxes and recipients to forward to.
 
-use std::collections::BTreeSet;
 use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
@@ -22,8 +21,9 @@ use crate::deliver::metrics;
 use crate::deliver::paths::DeliveryPath;
 use crate::deliver::reach::Reach;
 use crate::deliver::routes::Route;
+use crate::deliver::ruling::Ruling;
 use crate::deliver::sending_limits::LIMIT_REACHED;
-use crate::deliver::{Deliverer, PreparedMessage, expand, forwarding, further_domains};
+use crate::deliver::{Deliverer, PreparedMessage, expand, forwarding, rule_actions};
 use crate::trace::steps::StepBuilder;
 
 /// Maximum size of the header changes for one redirect, in octets. They stay in the queue entry.
@@ -330,17 +330,19 @@ impl Plan<'_> {
         targets: &[Arc<Account>],
     ) -> Result<bool> {
         let PreparedMessage { envelope, octets, .. } = self.message;
-        let others: BTreeSet<DomainId> =
-            targets.iter().map(|target| target.domain).filter(|id| *id != self.account.domain).collect();
+        let own = self.account.domain;
+        let others: Vec<_> = targets.iter().filter(|target| target.domain != own).collect();
         if others.is_empty() {
             return Ok(false);
         }
         let change =
             || Bytes::from(apply_edits(envelope.added_header_in(header_domain).as_bytes(), octets, edits));
-        let checks = self.deliverer.domain_checks();
-        let checks = checks.as_ref();
-        let check = further_domains::object_to(checks, self.directory, envelope, others, compute(change));
+        let check = async { self.ruling().objects_to(envelope, &compute(change).await, own, &others).await };
         on_behalf_of(Payer::Account(self.account.id), copying(octets.len(), check)).await
+    }
+
+    fn ruling(&self) -> Ruling<'_> {
+        Ruling { deliverer: self.deliverer, directory: self.directory }
     }
 
     /// Adds the recipients of a redirect. If the target is an address of the account itself, or the account
@@ -371,6 +373,13 @@ impl Plan<'_> {
         if !is_allowed {
             let refusal = forwarding_refusal(self.account);
             self.keep_instead(target.to_string(), refusal, edits.len(), decision);
+            return Ok(Ok(()));
+        }
+        let PreparedMessage { envelope, octets, .. } = self.message;
+        if Box::pin(self.ruling().refuses_redirect(envelope, octets, self.account.domain, target.address()))
+            .await?
+        {
+            self.keep_instead(target.to_string(), rule_actions::REFUSED, edits.len(), decision);
             return Ok(Ok(()));
         }
         let resolved = match target.address() {

@@ -118,6 +118,7 @@ impl Space {
                 Some(at) if forwarding::is_held(&envelope.recipients[at]) => {
                     recipients.extend(u32::try_from(at).ok());
                     envelope.recipients[at] = recipient;
+                    envelope.ruled = envelope.ruled.min(at as u32);
                     for forward in &mut envelope.forwards {
                         forward.recipients.retain(|position| *position as usize != at);
                     }

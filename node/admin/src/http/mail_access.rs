@@ -10,7 +10,7 @@ use axum::response::{IntoResponse, Response};
 use serde::Deserialize as _;
 use serde_json::{Map, Value};
 use sterna_node_api::TypedAddress;
-use sterna_storage_directory::{MailRule, NeedsMailAccess, RuleAction, RuleTest, Setting};
+use sterna_storage_directory::{MailRule, NeedsMailAccess, RuleAction, Setting};
 
 use super::access::OwnObject;
 use super::caller::Caller;
@@ -126,7 +126,7 @@ fn other_change(body: &Value, free: &[&str], present: Option<&Map<String, Value>
     let needs_right = |name: &str, value: &Value| {
         let before = present.map(|present| present.get(name).unwrap_or(&Value::Null));
         let is_free = match name {
-            "rules" if adds_guarded_rule(value, before, holds_junk) => false,
+            "rules" if changes_guarded_rules(value, before, holds_junk) => false,
             "junk_score" if holds_junk => false,
             "dry_run" => true,
             _ => free.contains(&name),
@@ -149,17 +149,23 @@ fn is_same(present: &Value, given: &Value) -> bool {
 }
 
 /// Returns whether a list has a new rule that tests the content, or that puts mail into quarantine. The outcome of the
-/// first tells what a message contains, and mail in quarantine expires without a report.
-fn adds_guarded_rule(given: &Value, present: Option<&Value>, holds_junk: bool) -> bool {
-    let parse = |rule: &Value| MailRule::deserialize(rule).ok();
-    let present: Vec<MailRule> =
-        present.and_then(Value::as_array).into_iter().flatten().filter_map(parse).collect();
+/// first tells what a message contains, and mail in quarantine expires without a report. Beside a rule that copies or
+/// redirects, any change counts: the rules before it decide which mail it reaches.
+fn changes_guarded_rules(given: &Value, present: Option<&Value>, holds_junk: bool) -> bool {
     // The handler refuses a list with an invalid rule.
-    given.as_array().into_iter().flatten().filter_map(parse).any(|rule| {
+    let parse = |rules: Option<&Value>| -> Vec<MailRule> {
+        let rules = rules.and_then(Value::as_array).into_iter().flatten();
+        rules.filter_map(|rule| MailRule::deserialize(rule).ok()).collect()
+    };
+    let given = parse(Some(given));
+    let present = parse(present);
+    if given.iter().chain(&present).any(|rule| rule.target.is_some()) {
+        return given != present;
+    }
+    given.iter().any(|rule| {
         let may_hold =
             rule.action == RuleAction::Quarantine || (holds_junk && rule.action == RuleAction::Junk);
-        let is_guarded = may_hold || !matches!(rule.test, RuleTest::Sender(_));
-        is_guarded && !present.contains(&rule)
+        (may_hold || rule.tests_content()) && !present.contains(rule)
     })
 }
 

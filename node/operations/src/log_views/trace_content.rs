@@ -10,10 +10,10 @@ use super::trace_scope::detail;
 pub const HIDDEN: &str = "(hidden)";
 /// The details that tell who has sent the message to whom, and how it has travelled.
 const PLAIN_DETAILS: &str = "account account_id author client copies copies_left discarded domain gateway group helo \
-    host judged_separately login members message_id not_recorded_before protocol recipient recipients report report_about \
+    host judged_separately login members message_id not_applied not_recorded_before protocol recipient recipients report report_about \
     retry_after_seconds script sender sent_on_from size_octets status tls to verdict";
 /// The beginnings of the reason codes that follow from the client and the sender's addresses alone.
-const PLAIN_CODES: [&str; 12] = [
+const PLAIN_CODES: [&str; 13] = [
     "none",
     "dmarc-",
     "own-domain",
@@ -26,9 +26,11 @@ const PLAIN_CODES: [&str; 12] = [
     "dnsbl-",
     "dnswl-",
     "sender-rule-",
+    "recipient-rule-",
 ];
 /// The steps whose `reason` is a reason code. The others have fixed texts.
-const JUDGING_STEPS: [&str; 5] = ["accepted", "refused", "judged", "suspected", "quarantined"];
+const JUDGING_STEPS: [&str; 6] =
+    ["accepted", "refused", "judged", "suspected", "quarantined", "rule_matched"];
 /// The status with which a script rejects a message.
 const REJECTED: &str = "5.7.1";
 

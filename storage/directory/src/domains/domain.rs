@@ -31,11 +31,15 @@ pub const DKIM_KEYS: usize = 8;
 ///
 /// Past the limit: the first lookup begins.
 const DKIM_FIRST_LOOK: Duration = Duration::from_secs(60);
-/// Maximum rules of a domain for incoming mail. The rules and the domain's DKIM keys together fit into
+/// Maximum rules of a domain. The rules and the domain's DKIM keys together fit into
 /// `DIRECTORY_RECORD_OCTETS`.
 ///
 /// Past the limit: the admin API rejects the rules of the domain: `413`.
 pub(crate) const MAIL_RULES: usize = 100;
+/// Maximum rules of a domain that copy or redirect. Each can make a further message of every message.
+///
+/// Past the limit: the admin API rejects the rules of the domain: `413`.
+const TARGET_RULES: usize = 10;
 /// Maximum alias domains of a domain. They are all deleted with it in one transaction.
 ///
 /// Past the limit: the admin API rejects the domain alias: `413`.
@@ -395,6 +399,9 @@ fn check(domain: &Domain) -> Result<()> {
     }
     if domain.rules.len() > MAIL_RULES {
         return Err(Error::TooLarge(format!("{} rules, at most {}", domain.rules.len(), MAIL_RULES).into()));
+    }
+    if domain.rules.iter().filter(|rule| rule.target.is_some()).count() > TARGET_RULES {
+        return Err(Error::TooLarge(format!("at most {TARGET_RULES} rules may copy or redirect").into()));
     }
     let mut selectors: Vec<&str> = domain.dkim_keys().map(|(key, _)| key.selector.as_str()).collect();
     if selectors.len() > DKIM_KEYS {

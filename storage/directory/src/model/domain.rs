@@ -141,17 +141,18 @@ macro_rules! domain_settings {
     // rules
     [
         // Some values of `rules` and `junk_score` do need `mail_access`. The admin API decides which.
-        /// Rules for incoming mail. The first one that matches decides.
+        /// Rules for its mail. In each direction, the first one that matches decides.
         #[change(
-            /// Replaces all its rules for incoming mail. Each is a text such as `refuse attachment .exe`.
+            /// Replaces all its rules. Each is a text such as `refuse attachment .exe`.
         )]
         rules: Vec<$crate::MailRule> as List {
             default: Vec::new(), changed_by: Domain, needs_mail_access: Never,
             flags: {
                 on: "rule",
-                help: "Replace all rules for incoming mail; give it once for each. The first that matches decides. \
+                help: "Replace all rules; give it once for each. The first that matches decides. \
                        Examples: \"refuse attachment .exe .js\", \"junk header Subject: casino\", \
-                       \"accept sender partner.example\"",
+                       \"accept sender partner.example\", \
+                       \"trial outgoing copy audit@example.org attachment .zip and not recipient partner.example\"",
             },
         }
     ]

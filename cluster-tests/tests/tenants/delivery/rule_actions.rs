@@ -1,0 +1,201 @@
+//! The directions, conditions and actions of a domain's rules.
+
+use serde_json::json;
+use sterna_cluster_tests::admin_api::ApiCaller;
+use sterna_cluster_tests::host::wait_for;
+use sterna_cluster_tests::server::{DOMAIN, TestServer, address};
+use sterna_cluster_tests::worst_cases::delivery::put_script;
+use sterna_cluster_tests::{needs, require};
+
+use super::customers::{Customers, EVE, entries};
+use crate::support::incoming::{flags, json, send, trace_with};
+use crate::support::mail;
+
+const FRIEND: &str = "friend@away.test";
+
+fn set_rules(server: &TestServer, domain: &str, rules: &[&str]) {
+    ApiCaller::token(server).ok("PATCH", &format!("/domains/{domain}"), &json!({ "rules": rules }));
+}
+
+/// Submits a message, and returns the reply.
+fn submit(customers: &Customers, from: &str, to: &[&str], subject: &str) -> String {
+    let reply = customers.submit_fields(from, to, &format!("From: {from}\r\nSubject: {subject}"));
+    customers.settle();
+    reply
+}
+
+#[test]
+fn rules_refuse_only_in_their_direction() {
+    require!(needs::program("smtp-sink"));
+    let customers = Customers::start(&["ann", "bob"], "");
+    let server = &customers.server;
+    let [ann, bob] = ["ann", "bob"].map(address);
+    let rules = [
+        "outgoing refuse header Subject: secret and not recipient boss@away.test".to_owned(),
+        format!("internal refuse sender {ann} and header Subject: gossip"),
+        "refuse header Subject: offer".to_owned(),
+    ];
+    set_rules(server, DOMAIN, &rules.each_ref().map(String::as_str));
+    let codes = |from: &str, to: &str| {
+        ["secret", "gossip", "offer"].map(|subject| submit(&customers, from, &[to], subject)[..3].to_owned())
+    };
+    assert_eq!(codes(&ann, FRIEND), ["550", "250", "250"]);
+    assert_eq!(codes(&ann, "boss@away.test"), ["250"; 3]);
+    assert_eq!(codes(&ann, EVE), ["550", "250", "250"]);
+    assert_eq!(codes(&ann, &bob), ["250", "550", "250"]);
+    assert_eq!(codes(&bob, &ann), ["250"; 3]);
+    assert_eq!(codes(EVE, &ann), ["250", "250", "550"]);
+    let reply = submit(&customers, &ann, &[&bob, "boss@away.test", FRIEND], "secret");
+    assert!(reply.contains("general-rule-1"), "{reply}");
+    for domain in [DOMAIN, "other.test"] {
+        server.cli(&["domain", "set", domain, "--company", "acme"]);
+    }
+    assert_eq!(codes(&ann, EVE), ["250", "550", "250"]);
+}
+
+#[test]
+fn outgoing_rule_stops_every_forward() {
+    require!(needs::program("smtp-sink"));
+    let customers = Customers::start(&["ann", "bob", "cid"], "");
+    let server = &customers.server;
+    let [ann, bob, cid, away, club] = ["ann", "bob", "cid", "away", "club"].map(address);
+    server.cli(&["account", "set", &bob, "--forward", FRIEND, "--no-copy"]);
+    put_script(server, &cid, &format!("redirect \"{FRIEND}\";"));
+    server.cli(&["alias", "add", &away, FRIEND]);
+    customers.add_group(&club, &[FRIEND.to_owned()], &[]);
+    set_rules(server, DOMAIN, &["outgoing refuse header Subject: secret"]);
+    for subject in ["secret", "plain"] {
+        for to in [&bob, &cid, &away, &club] {
+            customers.submit(&ann, &[to], subject);
+        }
+    }
+    assert!(!customers.sink.wait_for(4).concat().contains("secret"));
+    assert_eq!([customers.subjects("bob"), customers.subjects("cid")], [["secret"]; 2]);
+    for bounce in mail::wait_for_messages(server, "ann", 2) {
+        assert!(bounce.contains("5.7.1") && !bounce.contains(FRIEND), "{bounce}");
+    }
+
+    // The sender may be forged, so it gets no bounce.
+    customers.deliver("x@away.test", &away, "secret");
+    wait_for("the hold", || (entries(server).first()?["state"] == "held").then_some(()));
+    assert_eq!(customers.reached(), 4);
+
+    mail::submit_with(server, "ann", "HOLDFOR=3", &[FRIEND], "Subject: later\r\n\r\nHello.\r\n");
+    set_rules(server, DOMAIN, &["outgoing refuse header Subject: later"]);
+    mail::wait_for_messages(server, "ann", 3);
+    assert_eq!(customers.reached(), 4);
+}
+
+#[test]
+fn copies_and_redirects_stay_hidden_from_sender() {
+    require!(needs::program("smtp-sink"));
+    let customers = Customers::start(&["ann", "bob", "audit"], "");
+    let server = &customers.server;
+    let [ann, bob, audit, team] = ["ann", "bob", "audit", "team"].map(address);
+    put_script(server, &audit, "require \"vacation\"; vacation \"Away.\";");
+    customers.add_group(&team, &[bob.clone(), FRIEND.to_owned(), EVE.to_owned()], &[]);
+    let rules = [
+        format!("outgoing redirect {audit} header Subject: review"),
+        format!("outgoing copy {audit}"),
+        format!("internal copy {audit} header Subject: team"),
+        format!("internal copy {} header Subject: lost", address("nobody")),
+    ];
+    set_rules(server, DOMAIN, &rules.each_ref().map(String::as_str));
+    let reply = submit(&customers, &ann, &[FRIEND, &bob], "review");
+    let copy = mail::wait_for_messages(server, "audit", 1).concat();
+    assert!(copy.contains(&format!("X-Rule-Recipient: <{FRIEND}>")) && !copy.contains(&bob), "{copy}");
+    assert_eq!((customers.reached(), customers.subjects("bob")), (0, vec!["review".to_owned()]));
+    let id = reply.rsplit(' ').next().expect("an id");
+    assert!(trace_with(server, id, "rule_matched").contains(&audit));
+    let own = ApiCaller::log_in(server, &ann).get(&format!("/trace/{id}")).to_string();
+    assert!(own.contains("accepted") && !own.contains("audit") && !own.contains("rule_matched"), "{own}");
+
+    // Two rules and three members make one copy.
+    customers.submit(&ann, &[&team], "team");
+    mail::wait_for_empty_queue(server);
+    assert_eq!((customers.reached(), customers.subjects("audit")), (1, vec!["review".into(), "team".into()]));
+
+    customers.submit(&ann, &[&bob], "lost");
+    let waiting = wait_for("the copy", || entries(server).pop()).to_string();
+    assert!(waiting.contains("nobody@") && !waiting.contains(&ann), "{waiting}");
+    assert_eq!(mail::count(server, "ann"), 0);
+}
+
+#[test]
+fn copies_do_not_loop() {
+    require!(needs::program("smtp-sink"));
+    let customers = Customers::start(&["ann"], "");
+    let server = &customers.server;
+    let ann = address("ann");
+    set_rules(server, DOMAIN, &[&format!("incoming redirect {FRIEND}"), "outgoing refuse"]);
+    let forged =
+        format!("X-Rule-Copy: {}\r\nFrom: x@away.test\r\nMessage-ID: <1@away.test>\r\n", "0".repeat(32));
+    send(server, "x@away.test", &[&ann], &format!("{forged}\r\nHello.\r\n"));
+    let copy = customers.sink.wait_for(1).concat();
+    assert!(copy.contains(&format!("X-Mail-Args: <postmaster@{DOMAIN}>")), "{copy}");
+    assert_eq!(mail::count(server, "ann"), 0);
+    send(server, FRIEND, &[&ann], &copy.lines().map(|line| format!("{line}\r\n")).collect::<String>());
+    mail::wait_for_messages(server, "ann", 1);
+    send(server, "", &[&ann], "From: x@away.test\r\n\r\nA bounce.\r\n");
+    assert!(customers.sink.wait_for(2).concat().contains("X-Mail-Args: <>"));
+
+    // Two customers copy all mail to each other. The second one's rules hold for the copy.
+    server.add_account("bob");
+    set_rules(server, DOMAIN, &[&format!("incoming copy {EVE}")]);
+    set_rules(server, "other.test", &["quarantine header Subject: offer", &format!("incoming copy {ann}")]);
+    for subject in ["news", "offer"] {
+        customers.deliver("x@away.test", &address("bob"), subject);
+        mail::wait_for_empty_queue(server);
+    }
+    assert_eq!([mail::count(server, "ann"), mail::count(server, "bob"), customers.reached()], [2, 2, 2]);
+    assert_eq!(
+        json(server, &["quarantine", "list", "--domain", "other.test"]).as_array().map(Vec::len),
+        Some(1)
+    );
+}
+
+#[test]
+fn conditions_tell_recipients_apart() {
+    require!(needs::program("smtp-sink"));
+    let customers = Customers::start(&["ann", "bob"], "");
+    let server = &customers.server;
+    let [ann, bob, team] = ["ann", "bob", "team"].map(address);
+    customers.add_group(&team, &[ann.clone(), bob.clone()], &[]);
+    let rules = [
+        "trial refuse header Subject: offer".to_owned(),
+        format!("incoming refuse recipient {bob} and header Subject: offer"),
+        format!("internal quarantine recipient {bob} and header Subject: offer"),
+    ];
+    set_rules(server, DOMAIN, &rules.each_ref().map(String::as_str));
+    let counts = || {
+        mail::wait_for_empty_queue(server);
+        [mail::count(server, "ann"), mail::count(server, "bob"), flags(server, "bob", "Junk").len()]
+    };
+    let offer = "From: x@away.test\r\nSubject: offer\r\n\r\nHello.\r\n";
+    let id = send(server, "x@away.test", &[&ann, &bob], offer);
+    assert_eq!(counts(), [1, 0, 1]);
+    assert!(trace_with(server, &id, "rule_matched").contains(&rules[0]));
+    assert!(!mail::messages(server, "ann").concat().contains("-rule-"));
+    send(server, "x@away.test", &[&team], offer);
+    assert_eq!(counts(), [2, 0, 2]);
+    assert!(submit(&customers, EVE, &[&bob], "offer").starts_with("550"));
+    for to in [&bob, &team] {
+        customers.submit(&ann, &[to], "offer");
+    }
+    assert_eq!(counts()[1..], [0, 2]);
+    assert_eq!(json(server, &["quarantine", "list"]).as_array().map(Vec::len), Some(2));
+}
+
+#[test]
+fn rules_beside_copy_need_mail_access() {
+    let server = TestServer::start(&["boss"]);
+    let role = json!({ "domains": [DOMAIN], "mail_access": false });
+    ApiCaller::token(&server).ok("PUT", &format!("/accounts/{}/role", address("boss")), &role);
+    let boss = ApiCaller::log_in(&server, &address("boss"));
+    let status =
+        |rules: &[&str]| boss.call("PATCH", &format!("/domains/{DOMAIN}"), &json!({ "rules": rules })).0;
+    let [exception, copy] = ["outgoing accept recipient away.test", "outgoing copy audit@away.test"];
+    assert_eq!([status(&[exception]), status(&[exception, copy])], [200, 403]);
+    set_rules(&server, DOMAIN, &[exception, copy]);
+    assert_eq!([status(&[exception, copy]), status(&[copy]), status(&[exception])], [200, 403, 403]);
+}
