@@ -68,6 +68,23 @@ export async function editRules(page) {
     await press(row(0), 'Delete');
     await finish('Delete');
   }
+  await press(page, 'Add a rule');
+  await dialog.getByLabel('Applies to').selectOption('outgoing');
+  await dialog.getByLabel('Addresses or domains').fill(bob);
+  await press(dialog, 'Add a condition');
+  await dialog.getByLabel('Condition').nth(1).selectOption('recipient');
+  await dialog.getByLabel('Addresses or domains').nth(1).fill('*@partner.test');
+  await dialog.getByLabel('Must not match').nth(1).check();
+  await dialog.getByLabel('Action').selectOption('copy');
+  await dialog.getByLabel('Address', { exact: true }).fill('audit@partner.test');
+  await dialog.getByLabel('Trial').check();
+  await finish('Save');
+  await press(row(1), 'Edit');
+  await dialog.getByLabel('Applies to').selectOption('internal');
+  await finish('Save');
+  assert.equal((await stored())[1], `trial internal copy audit@partner.test sender ${bob} and not recipient partner.test`);
+  await press(row(1), 'Delete');
+  await finish('Delete');
   // The form above the rules has kept its input, and is not outdated.
   assert.equal(await noticeAfter(page, () => press(page, 'Save')), 'Saved.');
   const { junk_score: score, rules: last } = await api('GET', DOMAIN_PATH);

@@ -4,14 +4,33 @@
 import { t } from '../../i18n.js';
 
 /**
- * The parts of a rule. `values` are senders or file types, separated by spaces, or the text in the field `header`.
- * @typedef {{action: string, test: string, header: string, values: string}} Parts
+ * `values` are addresses or file types, separated by spaces, or the text in the field `header`.
+ * @typedef {{isNegated: boolean, test: string, header: string, values: string}} Condition
+ * @typedef {{isTrial: boolean, direction: string, action: string, target: string, conditions: Condition[]}} Parts
  */
+
+const RULE = /^(trial )?(?:(incoming|outgoing|internal) )?(?:(accept|junk|quarantine|refuse)|(copy|redirect) (\S+))(?: (.+))?$/s;
+const AND = / and (?=(?:not )?(?:sender|recipient|attachment|header) )/;
+
+/** @returns {Record<string, string>} */
+export const directionNames = () => ({ incoming: t('Incoming mail'), outgoing: t('Outgoing mail'), internal: t('Mail within the company') });
 
 /** @returns {Record<string, string>} */
 export const actionNames = () => ({
-  junk: t('Move to Junk'), quarantine: t('Put into quarantine'), refuse: t('Refuse'), accept: t('Never treat as junk'),
+  junk: t('Move to Junk'), quarantine: t('Put into quarantine'), refuse: t('Refuse'), accept: t('Accept, and skip later rules'),
+  copy: t('Send a copy'), redirect: t('Redirect'),
 });
+
+/**
+ * @param {string} text
+ * @returns {Condition[]} none if a later release has written it
+ */
+function conditionOf(text) {
+  const [, not, test, rest] = /^(not )?(sender|recipient|attachment|header) (.+)$/s.exec(text) ?? [];
+  if (!test) return [];
+  const [header, ...pieces] = test === 'header' ? rest.split(': ') : ['', rest];
+  return [{ isNegated: Boolean(not), test, header, values: pieces.join(': ') }];
+}
 
 /**
  * Splits a rule that the server has written. Returns `undefined` for a kind of rule from a later release.
@@ -19,22 +38,41 @@ export const actionNames = () => ({
  * @returns {Parts | undefined}
  */
 export function partsOf(text) {
-  const [, action, test, rest] = /^(accept|junk|quarantine|refuse) (sender|attachment|header) (.+)$/s.exec(text) ?? [];
-  if (!action) return undefined;
-  if (test !== 'header') return { action, test, header: '', values: rest };
-  const [header, ...pieces] = rest.split(': ');
-  return { action, test, header, values: pieces.join(': ') };
+  const [all, trial, direction = 'incoming', verdict, action = verdict, target = '', rest] = RULE.exec(text) ?? [];
+  const texts = text.startsWith(`${verdict} header `) ? [rest] : rest?.split(AND) ?? [];
+  const conditions = texts.flatMap(conditionOf);
+  return all && conditions.length === texts.length ? { isTrial: Boolean(trial), direction, action, target, conditions } : undefined;
 }
 
 /**
- * Joins the parts. It also reads lists with commas, and the usual spellings `*.exe`, `exe` and `*@example.org`.
- * @param {Parts} parts
+ * Also reads lists with commas, and the usual spellings `*.exe`, `exe` and `*@example.org`.
+ * @param {Condition} condition
  */
-export function textOf({ action, test, header, values }) {
-  if (test === 'header') return `${action} header ${header.replace(/:$/, '')}${values && `: ${values}`}`;
+function conditionText({ test, header, values }) {
+  if (test === 'header') return `header ${header.replace(/:$/, '')}${values && `: ${values}`}`;
   const spelled = (/** @type {string} */ word) =>
-    (test === 'sender' ? word.replace(/^(\*?@|\*\.)/, '') : word.replace(/^(\*?\.)?(?=[^/]+$)/, '.'));
-  return [action, test, ...values.split(/;?[ \t\n,]+|;$/).filter(Boolean).map(spelled)].join(' ');
+    (test === 'attachment' ? word.replace(/^(\*?\.)?(?=[^/]+$)/, '.') : word.replace(/^(\*?@|\*\.)/, ''));
+  return [test, ...values.split(/;?[ \t\n,]+|;$/).filter(Boolean).map(spelled)].join(' ');
+}
+
+/** @param {Parts} parts */
+export function textOf({ isTrial, direction, action, target, conditions }) {
+  const texts = conditions.map((one) => `${one.isNegated ? 'not ' : ''}${conditionText(one)}`);
+  const isShort = direction === 'incoming' && texts.length === 1;
+  return [isTrial && 'trial', !isShort && direction, action, target, texts.join(' and ')].filter(Boolean).join(' ');
+}
+
+/** @param {Condition} condition */
+function conditionInWords({ isNegated, test, header, values }) {
+  const names = values.replaceAll(' ', ', ');
+  /** @type {Record<string, string>} */
+  const tests = {
+    sender: t('Mail from {names}', { names }),
+    recipient: t('Mail to {names}', { names }),
+    attachment: t('Attachments of type {names}', { names }),
+    header: values ? `${header} ${t('contains')} “${values}”` : t('Mail with the header field {name}', { name: header }),
+  };
+  return isNegated ? t('Except: {condition}', { condition: tests[test] }) : tests[test];
 }
 
 /**
@@ -44,13 +82,11 @@ export function textOf({ action, test, header, values }) {
 export function inWords(text) {
   const parts = partsOf(text);
   if (!parts) return { name: text };
-  const { action, test, header, values } = parts;
-  const names = values.replaceAll(' ', ', ');
-  /** @type {Record<string, string>} */
-  const conditions = {
-    sender: t('Mail from {names}', { names }),
-    attachment: t('Attachments of type {names}', { names }),
-    header: values ? `${header} ${t('contains')} “${values}”` : t('Mail with the header field {name}', { name: header }),
+  const { isTrial, direction, action, target, conditions } = parts;
+  return {
+    name: conditions.map(conditionInWords).join(' · ') || t('Every message'),
+    conditions: directionNames()[direction],
+    actions: [actionNames()[action], target].filter(Boolean).join(': '),
+    note: isTrial && t('Trial: matches only show in the trace'),
   };
-  return { name: conditions[test], actions: actionNames()[action] };
 }

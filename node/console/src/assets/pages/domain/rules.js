@@ -1,5 +1,5 @@
 // @ts-check
-// The rules of a domain for incoming mail, and the dialog that edits one. Rules that are not edited keep their text.
+// The rules of a domain, and the dialog that edits one. Rules that are not edited keep their text.
 
 import { RuleList } from '../../account/filters.js';
 import { ApiError, call } from '../../client.js';
@@ -7,11 +7,14 @@ import { fill, h } from '../../dom.js';
 import { dialog, fieldError } from '../../forms.js';
 import { t } from '../../i18n.js';
 import { saved } from '../../saved.js';
-import { card, cardTitle, choice, field } from '../../ui.js';
-import { actionNames, inWords, partsOf, textOf } from './rule_text.js';
+import { button, card, cardTitle, checkbox, choice, field } from '../../ui.js';
+import { actionNames, directionNames, inWords, partsOf, textOf } from './rule_text.js';
 import { disabledReason } from './settings_form.js';
 
-/** @typedef {import('./rule_text.js').Parts} Parts */
+/**
+ * @typedef {import('./rule_text.js').Condition} Condition
+ * @typedef {import('./rule_text.js').Parts} Parts
+ */
 
 /**
  * @param {Schema<'DomainView'>} domain which is kept current
@@ -27,16 +30,16 @@ export function rulesCard(domain, whyOff) {
     },
     describe: inWords,
     edit: editRule,
-    empty: t('Rules act on incoming mail by its sender, its attachments or its header.'),
+    empty: t('Rules act on mail by its sender, its recipients, its attachments or its header.'),
   });
-  const title = [t('Rules for incoming mail'), h('span', { class: 'sub' }, t('The first rule that matches decides'))];
+  const title = [t('Rules'), h('span', { class: 'sub' }, t('The first rule that matches decides'))];
   return card(cardTitle(title, list.adder()), list.element);
 }
 
 /**
  * Returns the inputs of one kind of condition.
  * @param {string} test
- * @param {Parts} [parts]
+ * @param {Condition} [parts]
  */
 function conditionFields(test, parts) {
   const plain = { autocapitalize: 'none', spellcheck: 'false' };
@@ -46,7 +49,7 @@ function conditionFields(test, parts) {
       field(t('Header field'), h('input', name)),
       field(t('Contains the text'), h('input', { name: 'values', value: parts?.values }), t('Empty: any text')));
   }
-  const [label, placeholder, hint] = test === 'sender'
+  const [label, placeholder, hint] = test !== 'attachment'
     ? [t('Addresses or domains'), 'news@shop.example\npartner.example', t('One on each line. A domain includes its subdomains')]
     : [t('File types'), '.exe\nvideo/*', t('Extensions or media types, one on each line')];
   const value = parts?.values.replaceAll(' ', '\n');
@@ -54,31 +57,70 @@ function conditionFields(test, parts) {
 }
 
 /**
- * Returns the inputs of a rule.
+ * Returns the inputs of a condition.
+ * @param {Condition} [parts]
+ */
+function conditionRow(parts) {
+  const tests = [['sender', t('Sender')], ['recipient', t('Recipient')], ['attachment', t('Attachment')], ['header', t('Header field')]];
+  const inputs = Object.fromEntries(tests.map(([name]) => [name, conditionFields(name, name === parts?.test ? parts : undefined)]));
+  const test = choice('test', tests, parts?.test);
+  const fields = h('div', {}, inputs[test.value]);
+  test.addEventListener('change', () => fill(fields, inputs[test.value]));
+  const remove = () => {
+    const list = row.parentElement;
+    row.remove();
+    list?.dispatchEvent(new Event('input', { bubbles: true }));
+  };
+  /** @type {HTMLFieldSetElement} */
+  const row = h('fieldset', { class: 'rule-part' }, h('legend', {}, t('If')), field(t('Condition'), test), fields,
+    h('div', { class: 'row' }, checkbox(t('Must not match'), 'not', parts?.isNegated), button(t('Remove'), remove, 'plain')));
+  return row;
+}
+
+/**
+ * @param {Element} row
+ * @returns {Condition}
+ */
+function readCondition(row) {
+  const input = (/** @type {string} */ name) => /** @type {HTMLInputElement | null} */ (row.querySelector(`[name=${name}]`));
+  const text = (/** @type {string} */ name) => input(name)?.value.trim() ?? '';
+  return { isNegated: Boolean(input('not')?.checked), test: text('test'), header: text('header'), values: text('values') };
+}
+
+/**
+ * Returns the inputs of a rule, and a function that reads its conditions.
  * @param {Parts} [parts]
  */
 function ruleFields(parts) {
-  const tests = [['sender', t('Sender')], ['attachment', t('Attachment')], ['header', t('Header field')]];
-  const inputs = Object.fromEntries(tests.map(([name]) => [name, conditionFields(name, name === parts?.test ? parts : undefined)]));
-  const test = choice('test', tests, parts?.test);
+  const direction = choice('direction', Object.entries(directionNames()), parts?.direction);
+  const rows = h('div', { class: 'stack' }, parts ? parts.conditions.map(conditionRow) : conditionRow());
+  const conditions = () => [...rows.children].map(readCondition);
   const action = choice('action', Object.entries(actionNames()), parts?.action);
-  const condition = h('div');
+  const address = field(t('Address'), h('input', { name: 'target', required: true, value: parts?.target, autocapitalize: 'none' }));
+  const target = h('div');
   let chosen = action.value;
   action.addEventListener('change', () => (chosen = action.value));
   const update = () => {
-    fill(condition, inputs[test.value]);
-    action.querySelector('[value=accept]').disabled = test.value !== 'sender';
+    const hasSender = conditions().some((one) => one.test === 'sender' && !one.isNegated);
+    const barred = { incoming: hasSender ? [] : ['accept'], outgoing: ['junk', 'quarantine'] }[/** @type {'incoming'} */ (direction.value)] ?? [];
+    for (const option of action.options) option.disabled = barred.includes(option.value);
     // A look at another condition must not turn an accepted sender into junk.
-    action.value = chosen;
-    if (action.selectedOptions[0].disabled) action.selectedIndex = 0;
+    action.value = barred.includes(chosen) ? action.querySelector('option:enabled').value : chosen;
+    fill(target, ['copy', 'redirect'].includes(action.value) && address);
   };
-  test.addEventListener('change', update);
-  update();
-  return [
-    h('fieldset', { class: 'rule-part' }, h('legend', {}, t('If')), field(t('Condition'), test), condition),
+  const add = () => {
+    rows.append(conditionRow());
+    rows.dispatchEvent(new Event('input', { bubbles: true }));
+  };
+  const content = h('div', { class: 'stack' },
+    field(t('Applies to'), direction), rows, h('div', {}, button(t('Add a condition'), add)),
     h('fieldset', { class: 'rule-part' }, h('legend', {}, t('Then')),
-      field(t('Action'), action, t('Only senders that SPF or DKIM confirms can be exempted from the spam filter'))),
-  ];
+      field(t('Action'), action, t('Only senders that SPF or DKIM confirms can be exempted from the spam filter')), target,
+      checkbox(t('Trial: matches only show in the trace'), 'trial', parts?.isTrial)));
+  content.addEventListener('change', update);
+  rows.addEventListener('input', update);
+  update();
+  return { content, conditions };
 }
 
 /**
@@ -89,14 +131,15 @@ function ruleFields(parts) {
 function editRule(rule, save) {
   const parts = rule ? partsOf(rule) : undefined;
   const isUnknown = Boolean(rule) && !parts;
-  const content = isUnknown ? field(t('Text'), h('input', { name: 'values', class: 'code', required: true, value: rule })) : ruleFields(parts);
+  const { content, conditions } = ruleFields(parts);
   let isEdited = false;
-  const submit = (/** @type {FormValues} */ { action, test, header = '', values }) => {
-    const text = isUnknown ? values : textOf({ action, test, header, values });
+  const submit = (/** @type {FormValues} */ { trial, direction, action, target = '', values }) => {
+    const text = isUnknown ? values : textOf({ isTrial: Boolean(trial), direction, action, target, conditions: conditions() });
     return save(rule && !isEdited ? rule : text).catch((error) => {
       throw error instanceof ApiError && error.kind === 'invalid' ? fieldError('values', error.message) : error;
     });
   };
-  dialog({ title: rule ? t('Edit the rule') : t('Add a rule'), content, submit, label: t('Save') })
+  const asText = isUnknown && field(t('Text'), h('input', { name: 'values', class: 'code', required: true, value: rule }));
+  dialog({ title: rule ? t('Edit the rule') : t('Add a rule'), content: asText || content, submit, label: t('Save') })
     .addEventListener('input', () => (isEdited = true));
 }
