@@ -65,6 +65,7 @@ impl<'a> Forwards<'a> {
             return Ok(false);
         }
         envelope.recipients.truncate(usize::from(keeps_copy));
+        envelope.ruled = u32::from(keeps_copy);
         add(envelope, own.address, new);
         Ok(true)
     }
