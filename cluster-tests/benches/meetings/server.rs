@@ -26,7 +26,8 @@ pub(crate) struct Cost {
 /// Starts a server with ann and so many other accounts that can log in.
 fn start(users: usize) -> (TestServer, DavClient) {
     let settings = "[public]\ndav = true\n[login]\nhash_memory_kib = 8192\nhash_passes = 1\n".to_owned();
-    let options = Options { settings, log_filter: Some("warn".to_owned()), ..Options::default() };
+    let smtp = "recipients_per_hour = 1000000000\n".to_owned();
+    let options = Options { settings, smtp, log_filter: Some("warn".to_owned()), ..Options::default() };
     let server = TestServer::start_with(&["ann"], &options);
     let api = ApiCaller::token(&server);
     for number in 0..users {

@@ -82,7 +82,8 @@ fn main() -> ExitCode {
 }
 
 fn run_plain(case: &WorstCase, connections: u64) -> bool {
-    let options = Options { log_filter: Some("warn".to_owned()), ..Options::default() };
+    let smtp = "recipients_per_hour = 1000000000\n".to_owned();
+    let options = Options { smtp, log_filter: Some("warn".to_owned()), ..Options::default() };
     let server = TestServer::start_with(&[SENDER, NEIGHBOUR, COLLEAGUE], &options);
     (case.prepare)(&server);
     measure(case.name, &server, &|| (case.send)(&server), connections)

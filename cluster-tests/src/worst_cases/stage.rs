@@ -71,6 +71,7 @@ impl Stage {
         let options = Options {
             name_server: Some(names.address()),
             outbound_port: Some(silent_peer.local_addr().expect("bound").port()),
+            smtp: "recipients_per_hour = 1000000000\n".to_owned(),
             log_filter: Some("warn".to_owned()),
             ..Options::default()
         };

@@ -11,10 +11,11 @@ use std::{fmt, io};
 
 use sterna_cluster_tests::host::TIMEOUT;
 use sterna_cluster_tests::line_client::LineClient;
-use sterna_cluster_tests::server::{Service, TestServer};
+use sterna_cluster_tests::server::{Service, TestServer, address};
 use sterna_cluster_tests::test_env::is_thorough;
 
 use super::ledger::Ledger;
+use super::message::ACCOUNTS;
 
 /// Faults of the servers.
 #[derive(Debug, Default)]
@@ -90,6 +91,11 @@ impl SharedState {
     /// Creates the state for servers that are ready. The calling thread is the one that injects faults.
     pub(super) fn new<'s>(servers: impl IntoIterator<Item = &'s TestServer>, seed: u64) -> Self {
         let services = [Service::Mx, Service::Submissions, Service::Imap];
+        let servers: Vec<&TestServer> = servers.into_iter().collect();
+        // The clients send more than the hourly limit allows by default.
+        for account in ACCOUNTS {
+            servers[0].cli(&["account", "set", &address(account), "--recipients-per-day", "1000000000"]);
+        }
         let node = |server: &TestServer| Node {
             ports: services.map(|service| (service, server.port(service))),
             authority: server.authority().to_owned(),

@@ -52,6 +52,7 @@ const UNFILLED: &[(Filled, &str, &[&str])] = &[
             "DOMAIN_MOVE_REPORTS",
         ],
     ),
+    (NEVER, "it takes an account over its hourly limit", &["LIMITED_ENTRIES", "LIMIT_NOTICES"]),
     (NEVER, "it takes LDAP or SQL", &["EXTERNAL_DOMAINS"]),
     (NEVER, "it takes a witness", &["NAMED_STANDBYS"]),
     (

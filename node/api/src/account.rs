@@ -84,6 +84,9 @@ pub struct AccountDetails {
     /// Addresses that its own mail filter forwards to or notifies. Absent in lists, and without `mail_access`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub filter_forwards: Vec<String>,
+    /// Whether the queue holds mail because the account has exceeded its hourly limit. Absent if not, and in lists.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub sending_held: bool,
 }
 
 /// Where an account forwards its mail.

@@ -108,6 +108,10 @@ pub struct SmtpSection {
     /// Past the limit: `450 4.7.1` with the time from which the account can send again. Members of a group
     /// wait in the queue.
     pub recipients_per_day: u32,
+    /// Maximum recipients outside its company per account and hour. It grows with an account's own daily limit.
+    ///
+    /// Past the limit: the account's further mail is held in the queue, and the administrators get a notice.
+    pub recipients_per_hour: u32,
     /// Maximum recipients per day for the mail of each account's scripts; 0 for `recipients_per_day`.
     ///
     /// Past the limit: `redirect` keeps the message in the mailbox; `notify` and `vacation` send nothing.
@@ -139,6 +143,7 @@ impl Default for SmtpSection {
             message_octets: 50 << 20,
             recipients: 1000,
             recipients_per_day: 2000,
+            recipients_per_hour: 300,
             script_recipients_per_day: 0,
             group_recipients_per_day: 0,
             connections: 2000,
@@ -148,13 +153,14 @@ impl Default for SmtpSection {
 }
 
 impl SmtpSection {
-    /// Returns the daily limits of recipients at other systems.
+    /// Returns the limits of recipients.
     pub fn sending_limits(&self) -> SendingLimits {
         let or = |setting: u32, derived: u32| if setting == 0 { derived } else { setting };
         SendingLimits {
             of_account: self.recipients_per_day,
             of_scripts: or(self.script_recipients_per_day, self.recipients_per_day),
             of_group: or(self.group_recipients_per_day, self.recipients_per_day.saturating_mul(10)),
+            per_hour: self.recipients_per_hour,
         }
     }
 }

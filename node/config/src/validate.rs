@@ -80,6 +80,7 @@ fn service_numbers(config: &Config) -> Vec<Number> {
         // RFC 5321 §4.5.3.1.8 requires at least 100.
         ("smtp.recipients", smtp.recipients as u64, 100..=10_000),
         ("smtp.recipients_per_day", smtp.recipients_per_day.into(), 1..=u32::MAX.into()),
+        ("smtp.recipients_per_hour", smtp.recipients_per_hour.into(), 1..=u32::MAX.into()),
         ("smtp.connections", smtp.connections as u64, connections.clone()),
         ("smtp.connections_per_source", smtp.connections_per_source as u64, connections.clone()),
         ("imap.connections", imap.connections as u64, connections.clone()),

@@ -14,7 +14,7 @@ use std::sync::Arc;
 use sterna_gateway_checks::spam::{Intake, SpamTrainer};
 use sterna_gateway_delivery::scripts::Notices;
 use sterna_gateway_delivery::withheld::Digests;
-use sterna_node_admin::http::{ApiState, CheckedInstallation, provisioner};
+use sterna_node_admin::http::{ApiState, CheckedInstallation, limit_notice_worker, provisioner};
 use sterna_node_admin::metrics;
 use sterna_node_cluster::keys::key_rotation::KeyRotation;
 use sterna_node_cluster::stores::Stores;
@@ -245,15 +245,17 @@ pub(crate) fn sending_workers(
     Ok(workers)
 }
 
-/// Starts the daily run of the `sterna doctor` checks, which use the state of the admin API. In a backup
-/// region the checks do not run, because the primary region runs them.
+/// Starts the daily run of the `sterna doctor` checks and the notices of the hourly limit, which use the state of the
+/// admin API. In a backup region they do not run, because the primary region runs them.
 pub(crate) fn spawn_doctor(context: &NodeContext, state: &Arc<ApiState>) {
     if state.region.backup.is_some() {
         return;
     }
     let hour = context.config.map(|config| config.doctor.daily.then_some(config.doctor.hour));
     let installation = Box::new(CheckedInstallation(state.clone()));
-    for worker in doctor::daily_workers(state.doctor.clone(), installation, hour) {
+    let mut workers = doctor::daily_workers(state.doctor.clone(), installation, hour);
+    workers.push(limit_notice_worker(state.clone()));
+    for worker in workers {
         context.drain.spawn(worker.run(Shards::all(), context.drain.token()));
     }
 }

@@ -35,7 +35,7 @@ pub(super) fn measure(context: &mut BenchContext<'_>) -> Result<()> {
     let options = Options {
         name_server: Some(names.address()),
         outbound_port: Some(port),
-        smtp: "connections_per_source = 100000\n".into(),
+        smtp: "connections_per_source = 100000\nrecipients_per_hour = 1000000000\n".into(),
         log_filter: Some("warn".into()),
         settings: format!(
             "[login]\ntrusted_networks = [\"127.0.0.0/8\"]\n[policy]\nunchecked_networks = [\"{UNCHECKED}\"]\n"

@@ -45,7 +45,7 @@ pub(super) fn measure(context: &mut BenchContext<'_>) -> Result<()> {
         let options = Options {
             name_server: Some(names.address()),
             outbound_port: Some(port),
-            smtp: "recipients_per_day = 1000000000\n".into(),
+            smtp: "recipients_per_day = 1000000000\nrecipients_per_hour = 1000000000\n".into(),
             log_filter: Some("warn".into()),
             settings: "[login]\ntrusted_networks = [\"127.0.0.0/8\"]\n".into(),
             ..Options::default()

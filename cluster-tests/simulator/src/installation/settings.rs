@@ -14,6 +14,7 @@ const COMMON: &str = r#"
 mx = ["0.0.0.0:25"]
 submission = ["0.0.0.0:587"]
 submissions = []
+recipients_per_hour = 1000000000
 [managesieve]
 listen = []
 [http]

@@ -6,6 +6,7 @@ mod crashes;
 mod final_recipients;
 mod forwarding;
 mod groups;
+mod hourly_limit;
 mod limits;
 mod rule_actions;
 mod rules;

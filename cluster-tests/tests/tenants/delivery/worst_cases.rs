@@ -2,7 +2,7 @@
 
 use sterna_cluster_tests::host::wait_for;
 use sterna_cluster_tests::process::Process;
-use sterna_cluster_tests::server::TestServer;
+use sterna_cluster_tests::server::{Options, TestServer};
 use sterna_cluster_tests::worst_cases::case::{SENDER, WorstCase};
 use sterna_cluster_tests::worst_cases::delivery::{CASES, EDITED_COPIES, LARGEST_LIST};
 
@@ -12,7 +12,8 @@ use crate::support::mail;
 const EXTRA_OCTETS: u64 = 128 << 20;
 
 fn assert_is_accepted_in_little_memory(case: &WorstCase) {
-    let server = TestServer::start(&[SENDER]);
+    let smtp = "recipients_per_hour = 1000000000\n".to_owned();
+    let server = TestServer::start_with(&[SENDER], &Options { smtp, ..Options::default() });
     (case.prepare)(&server);
     let process = Process(server.pid());
     let name = case.name;

@@ -3,6 +3,7 @@
 //! SMTP reply, without waiting for the queue worker. Mail from calendars and the spool is left to that worker.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -158,7 +159,7 @@ impl Deliverer {
         &self.inner.local
     }
 
-    /// Returns the settings of the daily limits.
+    /// Returns the settings of the sending limits.
     pub(crate) fn limits(&self) -> SendingLimits {
         *self.inner.limits.load()
     }
@@ -235,10 +236,19 @@ impl Deliverer {
         let needs_entry = has_fixed_id(&message.envelope)
             || message.submission.is_some()
             || message.envelope.is_scheduled();
-        match message.journal.is_empty() && !needs_entry && expand::can_skip_queue(&message.envelope) {
+        let can_skip =
+            message.journal.is_empty() && !needs_entry && expand::can_skip_queue(&message.envelope);
+        match can_skip && self.count_unqueued(&message.envelope).await? {
             true => self.accept_to_inbox(message).await,
             false => self.accept_to_queue(message).await,
         }
+    }
+
+    /// Counts a message that needs no queue entry against the hourly limit. Returns `false` if it has to be held.
+    async fn count_unqueued(&self, envelope: &Envelope) -> Result<bool> {
+        let Some(count) = envelope.hourly else { return Ok(true) };
+        // After an unknown result, a second count does less harm than an error.
+        self.inner.database.run_idempotent(async |tx| self.inner.queue.count_submitted(tx, count).await).await
     }
 
     /// Stores body, message record and counters in one transaction.
@@ -279,6 +289,7 @@ impl Deliverer {
         // Timestamp the trace step before the commit. Otherwise the steps of the queue worker could get
         // earlier timestamps than this step.
         let queued = queued_step(id, &envelope);
+        let may_be_held = AtomicBool::new(false);
         let put = self.inner.database.run_once(queue_id::reservation(id), async |tx| {
             BodyStore::read_records_ahead(tx, [staged.id]);
             if let Some(sent) = &sent {
@@ -288,6 +299,11 @@ impl Deliverer {
             match is_claimed {
                 true => self.inner.queue.put_claimed(tx, &entry).await?,
                 false => self.inner.queue.put(tx, &entry)?,
+            }
+            if release.is_none()
+                && !sending_limits::count_or_hold(tx, &self.inner.queue, id, &envelope).await?
+            {
+                may_be_held.store(true, Ordering::Relaxed);
             }
             let submitted = Submitted { submission: submission.as_deref(), sent };
             Box::pin(submission_status::begin(tx, &self.inner.queue, id, &envelope, submitted)).await?;
@@ -311,13 +327,27 @@ impl Deliverer {
         journal.iter().for_each(|copy| copy.record(&self.inner.trace, id));
         // From here on the caller may reply 250: the message is durable in the queue. For each recipient, the
         // message will either be delivered or fail. For a failure, the sender gets a DSN if one is required.
-        if let Some(handoff) = handoff {
+        if may_be_held.into_inner() && !self.is_stored_unchanged(&entry).await {
+            sending_limits::record_hold(&self.inner.trace, id);
+        } else if let Some(handoff) = handoff {
             handoff.send(self.inner.queue.initial_claim(entry));
         } else if has_local {
             let claim = self.inner.queue.initial_claim(entry);
             self.start_first_attempt(QueuedMessage { claim, envelope, octets, memory }).await;
         }
         Ok(())
+    }
+
+    /// Returns whether the run of the transaction that has committed is one that has not put the entry on hold.
+    async fn is_stored_unchanged(&self, entry: &Entry) -> bool {
+        match self.inner.queue.entry(entry.id).await {
+            Ok(stored) => stored.entry.payload == entry.payload,
+            Err(Error::NotFound(_)) => false,
+            Err(_) => {
+                self.inner.queue.note_unknown_claim(entry.id);
+                false
+            }
+        }
     }
 
     /// Starts the delivery to the local recipients. A message that is queued only because it has a submission is
@@ -385,8 +415,6 @@ fn queued_step(id: QueueId, envelope: &Envelope) -> Option<TracedSteps> {
 
 #[cfg(test)]
 mod tests {
-    use std::sync::atomic::{AtomicBool, Ordering};
-
     use sterna_gateway_checks::{Action, Verdict, VirusScan};
     use sterna_storage_bodies::BodyStoreConfig;
     use sterna_storage_kv::MemoryEngine;

@@ -16,7 +16,7 @@ use sterna_gateway_smtp::codec::parameter::{BodyKind, DsnReturn, Notify, SenderT
 use sterna_gateway_smtp::codec::{ReversePath, SmtpAddress};
 use sterna_storage_directory::{Addressee, Tenure};
 use sterna_storage_kv::record::Record;
-use sterna_storage_mail::queue::QUEUE_PAYLOAD_OCTETS;
+use sterna_storage_mail::queue::{HourlyCount, QUEUE_PAYLOAD_OCTETS};
 use sterna_storage_types::{
     AccountId, Address, DomainId, Error, MailboxId, OperationId, QueueId, Result, Timestamp,
 };
@@ -167,6 +167,12 @@ pub struct Envelope {
     /// The copies that these rules have asked for, until the queue worker has queued them.
     #[serde(default)]
     pub rule_copies: Vec<RuleCopy>,
+    /// What a submitted message counts for against the hourly limit, when it is accepted or its scheduled time comes.
+    #[serde(default)]
+    pub hourly: Option<HourlyCount>,
+    /// Whether the hourly limit of [`Self::sending_account`] has held the entry. It does not do so again.
+    #[serde(default)]
+    pub is_over_limit: bool,
 }
 
 /// The copy for the target of a domain's rule. This type is stored with queued mail, so it must never change.
@@ -443,6 +449,8 @@ impl Envelope {
             sender_kind: SenderKind::Account,
             ruled: 0,
             rule_copies: Vec::new(),
+            hourly: None,
+            is_over_limit: false,
         }
     }
 

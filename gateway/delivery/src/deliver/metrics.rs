@@ -25,7 +25,7 @@ pub fn describe() {
     }
     describe_counter!(
         SENDING_LIMIT,
-        "Messages refused because an account has reached its daily limit of recipients"
+        "Messages refused, deferred or held because of a daily or hourly limit of recipients"
     );
     counter!(SENDING_LIMIT).increment(0);
     describe_counter!(OUTGOING_SPAM, "Messages of accounts that the filters called spam or malware");

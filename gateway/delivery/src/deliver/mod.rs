@@ -1,7 +1,7 @@
 //! Turns accepted messages into mailbox copies and queue entries.
 //!
 //! Reading order: [`paths`] (the right and the limits of each path of delivery), [`routes`] (the path of each
-//! recipient), [`group_senders`] (who may write to a group), [`sending_limits`] (daily limits),
+//! recipient), [`group_senders`] (who may write to a group), [`sending_limits`] (daily and hourly limits),
 //! [`submission`] (scheduled and tracked mail),
 //! [`envelope`] (the payload of a queue entry), [`filing`] (what scripts decide), [`expand`]
 //! (turns resolved addresses into distinct recipients), [`forwarding`] (restricts forwards after the checks),

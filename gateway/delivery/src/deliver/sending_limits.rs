@@ -1,11 +1,15 @@
-//! The daily limits of recipients at other systems, for the mail of scripts and groups.
+//! The daily limits of recipients at other systems, for the mail of scripts and groups, and the hourly limit of
+//! an account.
 
 use sterna_storage_directory::Directory;
 use sterna_storage_kv::Transaction;
-use sterna_storage_mail::queue::{DailyLimit, RecipientCounter};
-use sterna_storage_types::{Result, boxed};
+use sterna_storage_mail::queue::{Queue, RecipientCounter, RecipientLimit};
+use sterna_storage_types::{QueueId, Result, boxed};
 
+use super::envelope::Envelope;
+use super::metrics;
 use super::routes::Route;
+use crate::trace::{Trace, steps};
 
 /// Failure text for a recipient that waits because a daily limit is reached.
 pub const LIMIT_REACHED: &str = "the daily limit of recipients at other systems is reached";
@@ -19,19 +23,28 @@ pub struct SendingLimits {
     pub of_scripts: u32,
     /// The limit for a group.
     pub of_group: u32,
+    /// The hourly limit of an account whose daily limit is at most `of_account`.
+    pub per_hour: u32,
 }
 
 impl Default for SendingLimits {
     /// Returns limits that are never reached.
     fn default() -> Self {
-        Self { of_account: u32::MAX, of_scripts: u32::MAX, of_group: u32::MAX }
+        Self { of_account: u32::MAX, of_scripts: u32::MAX, of_group: u32::MAX, per_hour: u32::MAX }
     }
 }
 
 #[boxed]
 impl SendingLimits {
+    /// Returns the hourly limit of an account with this daily limit, or `None` if it can never be reached.
+    pub(crate) fn hourly(&self, per_day: Option<u32>) -> Option<u32> {
+        let usual = u64::from(self.of_account.max(1));
+        let scaled = u64::from(self.per_hour) * per_day.map_or(usual, u64::from).max(usual) / usual;
+        u32::try_from(scaled).ok().filter(|max| *max < u32::MAX)
+    }
+
     /// Returns the limits that apply to a route's recipients.
-    pub async fn of(&self, directory: &Directory, route: &Route) -> Result<Vec<DailyLimit>> {
+    pub async fn of(&self, directory: &Directory, route: &Route) -> Result<Vec<RecipientLimit>> {
         let counters = route.counters();
         let own = match route.account.filter(|_| !counters.is_empty()) {
             Some(account) => directory.account(account).await?.and_then(|account| account.recipients_per_day),
@@ -42,14 +55,15 @@ impl SendingLimits {
         let is_account_counted =
             counters.iter().any(|counter| matches!(counter, RecipientCounter::Sender(_)));
         let limit = |counter| {
-            let max_per_day = match counter {
+            let max = match counter {
                 RecipientCounter::Sender(_) => own.unwrap_or(self.of_account),
                 RecipientCounter::Scripts(_) => own.unwrap_or(self.of_scripts),
                 RecipientCounter::Group(_) => {
                     self.of_group.max(own.filter(|_| is_account_counted).unwrap_or(0))
                 }
+                RecipientCounter::Hourly(..) => self.hourly(own).unwrap_or(u32::MAX),
             };
-            DailyLimit { counter, max_per_day }
+            RecipientLimit { counter, max }
         };
         Ok(counters.iter().copied().map(limit).collect())
     }
@@ -57,10 +71,33 @@ impl SendingLimits {
 
 /// Returns how many of `wanted` further recipients all these limits allow.
 #[boxed]
-pub async fn allowed(tx: &mut Transaction, limits: &[DailyLimit], wanted: usize) -> Result<usize> {
+pub async fn allowed(tx: &mut Transaction, limits: &[RecipientLimit], wanted: usize) -> Result<usize> {
     let mut allowed = wanted as u64;
     for limit in limits {
         allowed = allowed.min(limit.left(tx).await?);
     }
     Ok(allowed as usize)
+}
+
+/// Counts a submitted message against its account's hourly limit. Returns `false` if it puts the entry on hold
+/// instead, which ends a claim on it.
+#[boxed]
+pub(crate) async fn count_or_hold(
+    tx: &mut Transaction,
+    queue: &Queue,
+    id: QueueId,
+    envelope: &Envelope,
+) -> Result<bool> {
+    let Some(count) = envelope.hourly else { return Ok(true) };
+    if queue.count_submitted(tx, count).await? {
+        return Ok(true);
+    }
+    let payload = Envelope { is_over_limit: true, ..envelope.clone() }.payload();
+    queue.hold_submitted(tx, id, count, &payload).await.map(|()| false)
+}
+
+/// Records that an hourly limit has put an entry on hold.
+pub(crate) fn record_hold(trace: &Trace, id: QueueId) {
+    trace.record(steps::step("held").with("reason", "an account has exceeded its hourly limit").of(id));
+    metrics::sending_limit_reached();
 }

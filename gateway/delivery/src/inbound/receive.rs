@@ -18,7 +18,7 @@ use sterna_gateway_smtp::codec::parameter::{BodyKind, DsnReturn, MailParameters,
 use sterna_gateway_smtp::codec::{EnhancedCode, Reply, ReversePath, SmtpAddress};
 use sterna_gateway_smtp::session::{ReceivedMessage, Transaction};
 use sterna_storage_directory::{Account, Addressee, Directory};
-use sterna_storage_mail::queue::SentRecipients;
+use sterna_storage_mail::queue::{HourlyCount, SentRecipients};
 use sterna_storage_types::{AccountId, Address, DomainId, Error, QueueId, Timestamp, boxed, spans};
 
 use super::acceptor::Acceptor;
@@ -300,7 +300,7 @@ impl PendingMessage {
         let checked_domains = Some(self.checked_domains());
         let admitted = std::mem::take(&mut self.transaction.recipients);
         let first_domain = admitted.iter().find_map(|recipient| recipient.admission.domain);
-        let is_outside: Vec<bool> = admitted.iter().map(|one| one.admission.domain.is_none()).collect();
+        let domains: Vec<_> = admitted.iter().map(|one| one.admission.domain).collect();
         let wanted: Vec<_> = admitted.into_iter().map(|recipient| recipient.admission.wanted).collect();
         let recipients = expand::expand(&wanted, due);
         let forwards = expand::forwards(&wanted, &recipients);
@@ -327,10 +327,18 @@ impl PendingMessage {
         if let (Counted::Sender, Some(Submitter { account, domain, recipients_per_day })) =
             (path.counted(), self.submitter)
         {
-            let counted = routing::counted_recipients(directory, &wanted, &is_outside, &envelope, domain);
+            let counted = routing::counted_recipients(directory, &wanted, &domains, &envelope, domain);
             let of_sender =
                 |recipients| SentRecipients { account, recipients, max_per_day: recipients_per_day };
             sent = counted.await.map_err(failed)?.map(of_sender);
+            if let Acceptor::Deliverer(deliverer) = acceptor
+                && let Some(max) = deliverer.limits().hourly(Some(recipients_per_day))
+            {
+                let (colleagues, hosted) =
+                    routing::local_recipients(directory, &domains, domain).await.map_err(failed)?;
+                let remote = sent.map_or(0, |sent| sent.recipients);
+                envelope.hourly = Some(HourlyCount { account, remote, hosted, colleagues, max });
+            }
         }
         let memory = Some(self.memory);
         let mut message = PreparedMessage {

@@ -44,20 +44,20 @@ async fn group_of_owners(directory: &Directory, address: &SmtpAddress) -> Result
 /// at other systems that the sender has named, and those to which addresses in `sender_domain` forward.
 /// Forwards in other domains do not count, or another customer could use up the sender's limit. Returns
 /// `None` if the limit does not concern the message. A group counts as 0: the queue worker counts its
-/// members. `is_outside` says for each of `wanted` whether its domain is foreign: as in the queue, recipients on the
+/// members. `domains` has the domain of each of `wanted`, unless it is foreign: as in the queue, recipients on the
 /// server of a relay domain do not count.
 pub(super) async fn counted_recipients(
     directory: &Directory,
     wanted: &[ResolvedRecipient],
-    is_outside: &[bool],
+    domains: &[Option<DomainId>],
     envelope: &Envelope,
     sender_domain: DomainId,
 ) -> Result<Option<u32>> {
     let groups: HashSet<SmtpAddress> =
         wanted.iter().flat_map(|one| &one.groups).map(|group| SmtpAddress::from(&group.address)).collect();
     let mut counted: HashSet<SmtpAddress> = HashSet::new();
-    for (one, is_outside) in wanted.iter().zip(is_outside) {
-        counted.extend(is_outside.then(|| one.address.clone()));
+    for (one, domain) in wanted.iter().zip(domains) {
+        counted.extend(domain.is_none().then(|| one.address.clone()));
         if let Some(address) = one.address.address().filter(|_| !one.external.addresses.is_empty())
             && directory
                 .receiving_domain(address.domain())
@@ -71,4 +71,22 @@ pub(super) async fn counted_recipients(
     // An address counts once, although it may also be the private target of a forward.
     let count = remote.filter(|one| counted.remove(&one.address) && !groups.contains(&one.address)).count();
     Ok((count > 0 || !groups.is_empty()).then_some(count as u32))
+}
+
+/// Returns how many of the named addresses are in the sender's company, and how many in other companies of this system.
+/// A group or an alias counts as one.
+pub(super) async fn local_recipients(
+    directory: &Directory,
+    domains: &[Option<DomainId>],
+    sender_domain: DomainId,
+) -> Result<(u32, u32)> {
+    let mut colleagues = 0;
+    let mut others = 0;
+    for domain in domains.iter().flatten() {
+        match directory.are_colleagues(sender_domain, *domain).await? {
+            true => colleagues += 1,
+            false => others += 1,
+        }
+    }
+    Ok((colleagues, others))
 }

@@ -1,18 +1,50 @@
 //! Counts recipients at other systems against the daily limits of their routes, before their first delivery.
-//! A recipient over a limit is deferred like any other temporary failure.
+//! A recipient over a limit is deferred like any other temporary failure. What scripts send also counts against
+//! the hourly limit of their account.
 
 use std::collections::HashSet;
 use std::hash::{DefaultHasher, Hash, Hasher};
 
-use sterna_storage_mail::queue::{Claim, DailyLimit};
-use sterna_storage_types::{Error, OperationId, Result};
+use serde::{Deserialize, Serialize};
+use sterna_storage_mail::queue::{Claim, RecipientCounter, RecipientLimit, ScriptCount};
+use sterna_storage_types::{AccountId, Error, OperationId, Result};
 
 use super::mailbox_servers::MailboxServers;
 use super::worker::Worker;
 use crate::deliver::envelope::{DeliveryTarget, Envelope};
+use crate::deliver::paths::Counted;
 use crate::deliver::routes::Route;
 use crate::deliver::sending_limits::{self, LIMIT_REACHED};
 use crate::deliver::{RecipientFailure, metrics};
+
+/// Failure text for a recipient to which a script passes on the mail of others.
+const HOURLY_LIMIT_REACHED: &str = "the hourly limit of a mail filter is reached";
+
+/// The uncounted recipients of one route, and their limits.
+struct Wanted<'a> {
+    positions: &'a [usize],
+    limits: Vec<RecipientLimit>,
+    /// The account whose scripts send to them, and its hourly limit.
+    hourly: Option<(AccountId, u32)>,
+}
+
+/// The result of a count.
+#[derive(Default, Serialize, Deserialize)]
+struct Tally {
+    /// Positions of the recipients that the daily limits allow.
+    counted: Vec<u32>,
+    /// Those of them for which an hourly limit has put the entry on hold.
+    held: Vec<usize>,
+    /// Whether an hourly limit defers any of the others.
+    is_deferred_for_hour: bool,
+}
+
+impl Tally {
+    fn apply(&self, envelope: &mut Envelope) {
+        envelope.routes.iter_mut().for_each(|routes| routes.counted.extend(&self.counted));
+        envelope.is_over_limit |= !self.held.is_empty();
+    }
+}
 
 impl Worker {
     /// Returns the recipients in `due` that the limits allow, or `None` if the claim is lost. Commits only if
@@ -41,11 +73,15 @@ impl Worker {
         let mut deferred: HashSet<usize> =
             uncounted.iter().flat_map(|(_, positions)| positions).copied().collect();
         let failure = match Box::pin(self.count(claim, envelope, &uncounted)).await {
-            Ok(allowed) => {
-                for at in &allowed {
+            Ok(tally) => {
+                for at in &tally.counted {
                     deferred.remove(&(*at as usize));
                 }
-                envelope.routes.as_mut()?.counted.extend(allowed);
+                tally.apply(envelope);
+                if !tally.held.is_empty() {
+                    due.retain(|at| !tally.held.contains(at));
+                    sending_limits::record_hold(self.trace(), id);
+                }
                 if !deferred.is_empty() {
                     // Meaning: a group, an account or its filters have reached a [daily
                     // limit](docs/admin/outgoing-mail.md#daily-limits).
@@ -53,7 +89,8 @@ impl Worker {
                     tracing::warn!(%id, recipients = deferred.len(), "sending limit reached, recipients deferred");
                     metrics::sending_limit_reached();
                 }
-                RecipientFailure::temporary("4.7.1", LIMIT_REACHED, None)
+                let text = if tally.is_deferred_for_hour { HOURLY_LIMIT_REACHED } else { LIMIT_REACHED };
+                RecipientFailure::temporary("4.7.1", text, None)
             }
             Err(Error::NotFound(_)) => return None,
             Err(error) => {
@@ -69,58 +106,77 @@ impl Worker {
         Some(due)
     }
 
-    /// Counts as many recipients as the limits allow, and records them in the entry. Returns their positions.
+    /// Counts as many recipients as the limits allow, and records them in the entry.
     async fn count(
         &self,
         claim: &Claim,
         envelope: &Envelope,
         uncounted: &[(&Route, Vec<usize>)],
-    ) -> Result<Vec<u32>> {
+    ) -> Result<Tally> {
         let parts = &self.inner.parts;
-        let mut wanted: Vec<(Vec<DailyLimit>, &[usize])> = Vec::with_capacity(uncounted.len());
+        let settings = parts.deliverer.limits();
+        let mut wanted = Vec::with_capacity(uncounted.len());
         for (route, positions) in uncounted {
-            wanted.push((parts.deliverer.limits().of(&parts.directory, route).await?, positions));
+            // An administrator has released this message of the account already.
+            let is_released = envelope.is_over_limit && route.account == envelope.sending_account();
+            let hourly =
+                match route.account.filter(|_| route.path.counted() == Counted::Scripts && !is_released) {
+                    Some(id) => {
+                        let own =
+                            parts.directory.account(id).await?.and_then(|account| account.recipients_per_day);
+                        settings.hourly(own).map(|max| (id, max))
+                    }
+                    None => None,
+                };
+            wanted.push(Wanted { positions, limits: settings.of(&parts.directory, route).await?, hourly });
         }
         // The entries of one group take turns, because many transactions at once would exceed the limit or
         // conflict with each other.
         let mut hasher = DefaultHasher::new();
-        wanted.last().and_then(|(limits, _)| limits.first()).map(|limit| limit.counter).hash(&mut hasher);
+        wanted.last().and_then(|one| one.limits.first()).map(|limit| limit.counter).hash(&mut hasher);
         let _turn = self.inner.counting[hasher.finish() as usize % self.inner.counting.len()].lock().await;
         // Recipients that wait for the next day need no commit.
         let mut tx = parts.database.begin();
         let mut has_any = false;
-        for (limits, _) in &wanted {
+        for Wanted { limits, .. } in &wanted {
             has_any = has_any || sending_limits::allowed(&mut tx, limits, 1).await? > 0;
         }
         drop(tx);
         if !has_any {
-            return Ok(Vec::new());
+            return Ok(Tally::default());
         }
         let commit = parts.database.run_once(OperationId::random(), async |tx| {
-            let mut counts = Vec::with_capacity(wanted.len());
-            for (limits, positions) in &wanted {
-                let count = sending_limits::allowed(tx, limits, positions.len()).await?;
-                if count > 0 {
-                    for limit in limits {
-                        limit.count_in(tx, count as u32).await?;
+            let mut tally = Tally::default();
+            for Wanted { positions, limits, hourly } in &wanted {
+                let mut allowed = &positions[..sending_limits::allowed(tx, limits, positions.len()).await?];
+                if let Some((account, max)) = hourly.filter(|_| !allowed.is_empty()) {
+                    let targets: Vec<u64> = allowed.iter().map(|at| target(envelope, *at)).collect();
+                    let count = ScriptCount { account, targets: &targets, max };
+                    if limits.iter().all(|limit| limit.counter != RecipientCounter::Sender(account)) {
+                        allowed = &allowed[..count.allow_for_others(tx).await?];
+                        tally.is_deferred_for_hour |= allowed.len() < targets.len();
+                    } else if !parts.queue.count_or_hold(tx, claim.entry.id, count).await? {
+                        tally.held.extend(allowed);
                     }
                 }
-                counts.push(count);
+                if !allowed.is_empty() {
+                    for limit in limits {
+                        limit.count_in(tx, allowed.len() as u32).await?;
+                    }
+                }
+                tally.counted.extend(allowed.iter().map(|at| *at as u32));
             }
             let mut changed = envelope.clone();
-            changed
-                .routes
-                .iter_mut()
-                .for_each(|routes| routes.counted.extend(first_of_each(uncounted, &counts)));
+            tally.apply(&mut changed);
             parts.queue.update_in(tx, claim, &changed.payload()).await?;
-            Ok(counts)
+            Ok(tally)
         });
-        Ok(first_of_each(uncounted, &commit.await?))
+        commit.await
     }
 }
 
-/// Returns the first positions of each route, as many as `counts` says.
-fn first_of_each(routes: &[(&Route, Vec<usize>)], counts: &[usize]) -> Vec<u32> {
-    let first = routes.iter().zip(counts).flat_map(|((_, positions), count)| positions.iter().take(*count));
-    first.map(|at| *at as u32).collect()
+/// Returns a hash of a recipient's address that is the same on all nodes.
+fn target(envelope: &Envelope, at: usize) -> u64 {
+    let hash = OperationId::derived(&[envelope.recipients[at].address.to_string().as_bytes()]);
+    u128::from_be_bytes(hash.0) as u64
 }

@@ -11,7 +11,9 @@ use sterna_storage_types::{Address, Error, OperationId, Result, Timestamp};
 use super::worker::Worker;
 use crate::deliver::envelope::{AuthorCheck, Envelope};
 use crate::deliver::submission::FutureRelease;
-use crate::deliver::{RecipientFailure, journal, reserve_queue_id, signatures, submission_status};
+use crate::deliver::{
+    RecipientFailure, journal, reserve_queue_id, sending_limits, signatures, submission_status,
+};
 use crate::inbound::sender_check;
 use crate::trace::steps;
 
@@ -52,7 +54,7 @@ fn postponed(release: &FutureRelease, now: Timestamp, wall_clock: Timestamp) -> 
 
 impl Worker {
     /// Releases a scheduled entry. If its sender may no longer send it, all recipients fail. Returns `false` if the
-    /// entry is not released; the claim has then ended.
+    /// entry is not released, or the hourly limit holds it; the claim has then ended.
     pub(super) async fn release(&self, claim: &mut Claim, envelope: &mut Envelope) -> bool {
         let id = claim.entry.id;
         let queue = &self.inner.parts.queue;
@@ -65,9 +67,13 @@ impl Worker {
             return false;
         }
         match self.commit_release(claim, envelope, *release).await {
-            Ok(()) => {
+            Ok(true) => {
                 claim.entry.created = queue.now();
                 true
+            }
+            Ok(false) => {
+                sending_limits::record_hold(self.trace(), id);
+                false
             }
             Err(error) => {
                 // `NotFound` usually means that the sender has just cancelled the message.
@@ -82,12 +88,13 @@ impl Worker {
         }
     }
 
+    /// Returns `false` if the hourly limit holds the released entry.
     async fn commit_release(
         &self,
         claim: &Claim,
         envelope: &mut Envelope,
         release: FutureRelease,
-    ) -> Result<()> {
+    ) -> Result<bool> {
         let parts = &self.inner.parts;
         let id = claim.entry.id;
         let now = parts.queue.now();
@@ -115,9 +122,10 @@ impl Worker {
                 reserve_queue_id(tx, copy).await?;
                 parts.queue.put(tx, copy)?;
             }
-            submission_status::update(tx, id, envelope).await
+            submission_status::update(tx, id, envelope).await?;
+            Ok(refusal.is_some() || sending_limits::count_or_hold(tx, &parts.queue, id, envelope).await?)
         });
-        released.await?;
+        let may_leave = released.await?;
         let step = match refusal {
             Some(refusal) => steps::step("cancelled").with("reason", refusal.text()),
             None => steps::step("released").with("reason", "the time that its sender has chosen"),
@@ -125,7 +133,7 @@ impl Worker {
         self.trace().record(step.of(id));
         copies.iter().for_each(|copy| copy.record(self.trace(), id));
         tracing::info!(%id, refused = refusal.map(Refusal::text), "scheduled message released");
-        Ok(())
+        Ok(may_leave)
     }
 
     /// Returns why the sender may no longer send the message, if there is a reason.

@@ -53,6 +53,7 @@ mod tests;
 mod views;
 mod write_timeout;
 
+pub use api::flow::limit_notices::limit_notice_worker;
 pub use api::installation::checks::CheckedInstallation;
 pub use metering::ADMIN_REQUEST_OCTETS;
 pub use provisioning::provisioner;

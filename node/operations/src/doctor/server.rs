@@ -1,10 +1,12 @@
-//! Checks the state that the server reports: old messages in the queue, and nodes that are unavailable.
+//! Checks the state that the server reports: old and held messages in the queue, and nodes that are unavailable.
 
 use sterna_node_api::finding::{Finding, SERVER, State};
 use sterna_node_api::{ClusterView, CountsView, Text, text};
+use sterna_storage_directory::Directory;
 use sterna_storage_kv::release;
+use sterna_storage_mail::queue::Queue;
 use sterna_storage_raft::cluster::Node;
-use sterna_storage_types::Timestamp;
+use sterna_storage_types::{Result, Timestamp, boxed};
 
 /// A message that has been in the queue for longer than this is reported.
 const OLD_MESSAGE_HOURS: i64 = 4;
@@ -24,6 +26,23 @@ pub fn check_server(counts: &CountsView, cluster: Option<&ClusterView>) -> Vec<F
         false => finding(text!("queue"), State::Ok, text!("{count} messages", count = counts.entries)),
     };
     [queue].into_iter().chain(cluster.into_iter().flat_map(check_cluster)).collect()
+}
+
+/// Returns a finding for each account whose mail the hourly limit holds.
+#[boxed]
+pub async fn check_hourly_limit(directory: &Directory, queue: &Queue) -> Result<Vec<Finding>> {
+    let mut findings = Vec::new();
+    for id in queue.accounts_over_limit().await? {
+        let Some(account) = directory.account(id).await? else { continue };
+        let address = account.address.to_string();
+        let text =
+            text!("{address} has exceeded its hourly limit, so its mail is held in the queue", address);
+        let cure = text!(
+            "its password may be stolen: read `sterna queue list --state held`, then release or cancel that mail"
+        );
+        findings.push(Finding::new(SERVER, &text!("hourly limit"), State::Problem, text).with_cure(cure));
+    }
+    Ok(findings)
 }
 
 fn check_cluster(cluster: &ClusterView) -> Vec<Finding> {

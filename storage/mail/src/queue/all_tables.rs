@@ -2,12 +2,13 @@
 
 use sterna_storage_kv::table::Tables;
 
-use super::{entry, heartbeat, known_ids, node_settings, sent};
+use super::{entry, heartbeat, hourly_limit, known_ids, node_settings, sent};
 
 /// The tables of this folder.
 pub(crate) static TABLES: Tables = Tables::Joined(&[
     &entry::TABLES,
     &heartbeat::TABLES,
+    &hourly_limit::TABLES,
     &known_ids::TABLES,
     &node_settings::TABLES,
     &sent::TABLES,
@@ -34,6 +35,7 @@ mod tests {
             (entry::EntryHeader::of(&waiting).index_key(id).expect("due"), b"D\x1fthe_timequeue_id__"),
             (entry::DUE_ENTRIES.key(1, Timestamp::from_millis(-1), id), b"D\x01\0\0\0\0\0\0\0\0queue_id__"),
             (entry::HELD_JUNK.key(time, id), b"D\xfdthe_timequeue_id__"),
+            (entry::LIMITED_ENTRIES.key(ann, id), b"D\xfcaccount1queue_id__"),
             (entry::WAKEUPS.key(1), b"D\xfe\x01"),
             (entry::CLAIMS.key(run, id), b"D\xffincarnation_____queue_id__"),
             (heartbeat::HEARTBEATS.key(run), b"Nincarnation_____"),
@@ -45,6 +47,12 @@ mod tests {
             (sent::SCRIPT_COUNTS.key(ann, time), b"s\xff\xff\xff\xff\xff\xff\xff\xffsaccount1the_time"),
             (sent::GROUP_PERIODS.key(group), b"s\xff\xff\xff\xff\xff\xff\xff\xffggroup__1"),
             (sent::GROUP_COUNTS.key(group, time), b"s\xff\xff\xff\xff\xff\xff\xff\xffggroup__1the_time"),
+            (sent::HOURLY_PERIODS.key(ann, 1), b"s\xff\xff\xff\xff\xff\xff\xff\xffhaccount1\x01"),
+            (
+                sent::HOURLY_COUNTS.key(ann, 1, time),
+                b"s\xff\xff\xff\xff\xff\xff\xff\xffhaccount1\x01the_time",
+            ),
+            (hourly_limit::LIMIT_NOTICES.key(ann), b"s\xff\xff\xff\xff\xff\xff\xff\xffnaccount1"),
         ];
         assert_keys(&TABLES, keys);
     }

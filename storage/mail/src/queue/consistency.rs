@@ -7,7 +7,8 @@ use sterna_storage_kv::consistency::{Fault, Inspection, Lost, Scan, Subject};
 use sterna_storage_types::{BodyId, QueueId, Result};
 
 use super::entry::{
-    CLAIMS, DUE_ENTRIES, Entry, EntryHeader, HELD_JUNK, QUEUE_ENTRIES, QUEUE_PAYLOADS, SHARDS,
+    CLAIMS, DUE_ENTRIES, Entry, EntryHeader, HELD_JUNK, LIMITED_ENTRIES, QUEUE_ENTRIES, QUEUE_PAYLOADS,
+    SHARDS,
 };
 use crate::account_objects::ACCOUNT_REVISIONS;
 use crate::submissions::scheduled::{SCHEDULED_ENTRIES, Scheduled};
@@ -89,7 +90,8 @@ pub(crate) async fn inspect(mail: &mut Inspection<'_>) -> Result<()> {
             mail.remove(key, Lost::QueueEntry.of(Subject::QueueEntry(id)).filter(|_| number == 0));
         }
     }
-    for index in [DUE_ENTRIES.scan_in(DUE_ENTRIES.prefix().before(SHARDS)), HELD_JUNK.scan(), CLAIMS.scan()] {
+    let due = DUE_ENTRIES.scan_in(DUE_ENTRIES.prefix().before(SHARDS));
+    for index in [due, LIMITED_ENTRIES.scan(), HELD_JUNK.scan(), CLAIMS.scan()] {
         prune(mail, index).await?;
     }
     let mut scheduled = SCHEDULED_ENTRIES.rows();
@@ -104,7 +106,7 @@ pub(crate) async fn inspect(mail: &mut Inspection<'_>) -> Result<()> {
 
 async fn prune(mail: &mut Inspection<'_>, mut index: Scan) -> Result<()> {
     while let Some((key, _)) = index.next(mail).await? {
-        // The keys of all three indexes end with the id.
+        // The keys of all indexes end with the id.
         let Some(id) = key.last_chunk().copied().map(QueueId) else { continue };
         match mail.get(QUEUE_ENTRIES.at(id)).await? {
             Some(head) if head.index_key(id).as_ref() == Some(&key) => {}

@@ -1,6 +1,6 @@
 //! Stored form of an entry. A small header changes with each claim. The payload is stored in separate pieces,
 //! which are rewritten only when the payload changes. An entry also has at most one index key, by due time, by
-//! claim, or by the time since which it is held as junk.
+//! claim, by the time since which it is held as junk, or by the account whose hourly limit holds it.
 
 use bytes::{Bytes, BytesMut};
 use serde::{Deserialize, Serialize};
@@ -42,6 +42,13 @@ tables! {
     pub(super) DUE_ENTRIES: () {
         key: [b"D", shard: u8, due: Timestamp, id: QueueId],
         database: Mail, stripe: Part("shard"), owner: Installation,
+        ..presets::follows("QUEUE_ENTRIES")
+    }
+    /// The entries that the hourly limit of an account holds.
+    pub(super) LIMITED_ENTRIES: () {
+        key: [b"D\xfc", account: AccountId, id: QueueId],
+        reserved: "there are only 64 shards",
+        database: Mail, stripe: Kind, owner: Installation,
         ..presets::follows("QUEUE_ENTRIES")
     }
     /// The entries that are held as junk, by the beginning of the hold.
@@ -149,6 +156,20 @@ pub(super) struct EntryHeader {
     /// Whether a digest has told somebody of the present hold.
     #[serde(default)]
     pub(super) is_announced: bool,
+    /// Set while an hourly limit is a reason for `held`.
+    #[serde(default)]
+    pub(super) limit: Option<LimitHold>,
+}
+
+/// The hold of an entry by an hourly limit. It is stored in the header, so it must never change.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct LimitHold {
+    /// The account that has exceeded its limit.
+    pub(super) account: AccountId,
+    /// Recipients that are counted against its daily limit.
+    pub(super) submitted: u32,
+    /// Recipients that are counted against the daily limit of its scripts.
+    pub(super) of_scripts: u32,
 }
 
 impl Record for EntryHeader {
@@ -175,6 +196,7 @@ impl EntryHeader {
             is_scheduled: false,
             is_overdue: false,
             is_announced: false,
+            limit: None,
         }
     }
 
@@ -204,7 +226,10 @@ impl EntryHeader {
     pub(super) fn index_key(&self, id: QueueId) -> Option<Bytes> {
         match self.claim {
             Some(incarnation) => Some(CLAIMS.key(incarnation, id)),
-            None if self.held => self.junk_since.map(|since| HELD_JUNK.key(since, id)),
+            None if self.held => match self.limit {
+                Some(limit) => Some(LIMITED_ENTRIES.key(limit.account, id)),
+                None => self.junk_since.map(|since| HELD_JUNK.key(since, id)),
+            },
             None => Some(DUE_ENTRIES.key(shard_of(id), self.due, id)),
         }
     }
@@ -304,12 +329,12 @@ pub(super) fn clear(tx: &mut Transaction, id: QueueId, head: &EntryHeader) {
 }
 
 /// Deletes an entry whose header cannot be decoded. Without the header, the index key can only be found by
-/// searching for the id, so this function reads all claims and the entry's shard.
+/// searching for the id, so this function reads all claims, the holds of limits, and the entry's shard.
 pub(super) async fn clear_unreadable(tx: &mut Transaction, id: QueueId) -> Result<()> {
     let options = RangeOptions { snapshot: true, ..RangeOptions::default() };
-    for range in [DUE_ENTRIES.of(shard_of(id)).range(), CLAIMS.all()] {
+    for range in [DUE_ENTRIES.of(shard_of(id)).range(), CLAIMS.all(), LIMITED_ENTRIES.all()] {
         let keys = tx.range(range, options).collect().await?;
-        // Both kinds of index keys end with the id.
+        // All kinds of index keys end with the id.
         keys.into_iter().filter(|(key, _)| key.ends_with(&id.0)).for_each(|(key, _)| tx.clear(key));
     }
     QUEUE_ENTRIES.at(id).clear(tx);

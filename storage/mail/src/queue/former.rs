@@ -83,6 +83,7 @@ impl Queue {
             junk_since: former.head.junk_since.map(|since| since.plus(shift)),
             submitter: former.head.submitter,
             is_scheduled: former.head.is_scheduled,
+            limit: former.head.limit,
             ..plain.clone()
         };
         head.replace(tx, entry.id, Some(&plain));

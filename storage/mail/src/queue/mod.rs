@@ -6,7 +6,7 @@
 //! them), heartbeats and the takeover of claims (when a node has stopped), entries that their senders
 //! can follow or cancel, the lag of the store clock, entries that cause crashes,
 //! entries that cannot be read, entries that may be committed late, the index of due times, and the wait for
-//! the next due entry. The module also stores the counts of external recipients, and the ids of the entries
+//! the next due entry. The module also stores the counts of recipients, the holds of the hourly limit, and the ids of the entries
 //! that were in the queue after a data loss. `former` takes over the entries of a former primary region.
 //! `node_settings` stores what each process reports about its settings.
 
@@ -22,6 +22,7 @@ mod former;
 pub mod fuzzing;
 mod heartbeat;
 mod held_junk;
+mod hourly_limit;
 mod known_ids;
 mod late_entries;
 mod node_settings;
@@ -43,6 +44,7 @@ pub use entry::QUEUE_PAYLOAD_OCTETS;
 pub use entry::{Entry, Incarnation, ListedEntry};
 pub use former::{FormerEntry, entry_ids};
 pub use heartbeat::{HEARTBEATS, data_format as heartbeat_format};
+pub use hourly_limit::{HourlyCount, ScriptCount};
 pub use node_settings::{NodeSettings, RunningNodes};
-pub use sent::{DailyLimit, RecipientCounter, SentRecipients};
+pub use sent::{RecipientCounter, RecipientLimit, SentRecipients};
 pub use store::{Counts, Queue, QueueConfig};

@@ -1,5 +1,5 @@
 //! Counts the external recipients of the mail of each account, of its scripts and of each group, so that all
-//! nodes enforce the same daily limits. A count changes in the transaction that queues the message, or that
+//! nodes enforce the same limits. A count changes in the transaction that queues the message, or that
 //! records the recipients as counted.
 
 use std::time::Duration;
@@ -9,16 +9,21 @@ use serde::{Deserialize, Serialize};
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::table::{Counter, Fates, Prefix, Row, presets};
 use sterna_storage_kv::{KeyRange, Transaction, fates, tables};
-use sterna_storage_types::{AccountId, Error, Result, Timestamp, boxed};
+use sterna_storage_types::{AccountId, Error, OperationId, QueueId, Result, Timestamp, boxed};
 
 use super::Queue;
+use super::entry::{self, EntryHeader, LimitHold};
 
-/// Length of a counting period. A period begins with its first message.
-const PERIOD: Duration = Duration::from_secs(24 * 60 * 60);
+/// Length of a daily counting period. A period begins with its first message.
+pub(super) const DAY: Duration = Duration::from_secs(24 * 60 * 60);
+/// Length of an hourly one.
+pub(super) const HOUR: Duration = Duration::from_secs(60 * 60);
 /// Number of messages of one account that may be committed concurrently without an exact count. An exact
 /// count needs a read conflict on the counter. The transaction omits this read conflict if the account's
 /// remaining allowance is at least `PARALLEL` times the message's number of recipients.
 const PARALLEL: u64 = 100;
+/// The same for an hourly limit. With the default limit, each count of outsiders is exact.
+const HOURLY_PARALLEL: u64 = 1000;
 
 const DAILY_COUNT: Fates = fates! {
     restore: Dropped("the count is valid only for a day"), merge: Dropped("the count is valid only for a day"),
@@ -69,6 +74,20 @@ tables! {
         restore: Unaffected, deletion: Kept("the mail database does not learn of the deletion of a group"),
         ..DAILY_COUNT
     }
+    /// The hourly counting period of each kind of an account's recipients.
+    pub(super) HOURLY_PERIODS: SentRecord {
+        key: [b"s\xff\xff\xff\xff\xff\xff\xff\xffh", account: AccountId, kind: u8],
+        reserved: "no account has the highest id",
+        database: Mail, stripe: Offset(8), owner: Account,
+        ..DAILY_COUNT
+    }
+    /// The further recipients of that period, to which messages add without conflict.
+    pub(super) HOURLY_COUNTS: Counter {
+        key: [b"s\xff\xff\xff\xff\xff\xff\xff\xffh", account: AccountId, kind: u8, since: Timestamp],
+        reserved: "no account has the highest id",
+        database: Mail, stripe: Offset(8), owner: Account,
+        ..DAILY_COUNT
+    }
 }
 
 /// What external recipients are counted against. This enum is stored with queued mail, so only append
@@ -81,15 +100,17 @@ pub enum RecipientCounter {
     Scripts(AccountId),
     /// The mail that the group with this id distributes.
     Group(u64),
+    /// One kind of the recipients that an account reaches within an hour.
+    Hourly(AccountId, u8),
 }
 
 /// A counter and its limit.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct DailyLimit {
+pub struct RecipientLimit {
     /// The counter.
     pub counter: RecipientCounter,
-    /// Maximum number of external recipients within a day.
-    pub max_per_day: u32,
+    /// Maximum number of recipients within the counter's period.
+    pub max: u32,
 }
 
 /// The number of external recipients of one message, and the daily limit of its sender.
@@ -107,9 +128,18 @@ pub struct SentRecipients {
 /// in a counter.
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) struct SentRecord {
-    since: Timestamp,
+    pub(super) since: Timestamp,
     /// Recipients that the counter does not include, such as those of the period's first message.
-    recipients: u32,
+    pub(super) recipients: u32,
+    /// Hashes of addresses that do not count again.
+    #[serde(default)]
+    pub(super) targets: Vec<u64>,
+}
+
+impl SentRecord {
+    pub(super) fn new(since: Timestamp, recipients: u32) -> Self {
+        Self { since, recipients, targets: Vec::new() }
+    }
 }
 
 impl Record for SentRecord {
@@ -122,6 +152,7 @@ impl RecipientCounter {
             Self::Sender(account) => SENDER_PERIODS.at(account),
             Self::Scripts(account) => SCRIPT_PERIODS.at(account),
             Self::Group(group) => GROUP_PERIODS.at(group),
+            Self::Hourly(account, kind) => HOURLY_PERIODS.at(account, kind),
         }
     }
 
@@ -131,15 +162,21 @@ impl RecipientCounter {
             Self::Sender(account) => SENDER_COUNTS.of(account),
             Self::Scripts(account) => SCRIPT_COUNTS.of(account),
             Self::Group(group) => GROUP_COUNTS.of(group),
+            Self::Hourly(account, kind) => HOURLY_COUNTS.of(account).and(kind),
         }
+    }
+
+    fn is_hourly(self) -> bool {
+        matches!(self, Self::Hourly(..))
     }
 }
 
-fn count_of(value: &[u8]) -> Result<u64> {
+/// A refund can make a counter negative.
+fn count_of(value: &[u8]) -> Result<i64> {
     let octets = value.try_into().map_err(|_| {
         Error::Corrupt("the counter of an account's external recipients has an invalid length".into())
     })?;
-    Ok(u64::from_le_bytes(octets))
+    Ok(i64::from_le_bytes(octets))
 }
 
 #[boxed]
@@ -148,12 +185,12 @@ impl SentRecipients {
     /// exceeded.
     pub async fn count_in(&self, tx: &mut Transaction) -> Result<()> {
         let counter = RecipientCounter::Sender(self.account);
-        DailyLimit { counter, max_per_day: self.max_per_day }.count_in(tx, self.recipients).await
+        RecipientLimit { counter, max: self.max_per_day }.count_in(tx, self.recipients).await
     }
 }
 
 #[boxed]
-impl DailyLimit {
+impl RecipientLimit {
     /// Returns how many more recipients the limit allows in the current period.
     pub async fn left(&self, tx: &mut Transaction) -> Result<u64> {
         Ok(self.read(tx).await?.1)
@@ -164,14 +201,15 @@ impl DailyLimit {
     async fn read(&self, tx: &mut Transaction) -> Result<(Option<Bytes>, u64)> {
         let now = tx.now().await?;
         let stored = self.counter.period().get_snapshot(tx).await?;
-        let known = stored.filter(|known| now.since(known.since) < PERIOD);
+        let length = if self.counter.is_hourly() { HOUR } else { DAY };
+        let known = stored.filter(|known| now.since(known.since) < length);
         let counter = known.as_ref().map(|known| self.counter.counts().and(known.since).key());
         let counted = match &counter {
             Some(counter) => tx.get_snapshot(counter).await?.map_or(Ok(0), |value| count_of(&value))?,
             None => 0,
         };
         let sent = counted.saturating_add(known.map_or(0, |known| known.recipients.into()));
-        Ok((counter, u64::from(self.max_per_day).saturating_sub(sent)))
+        Ok((counter, u64::from(self.max).saturating_sub(sent.max(0).cast_unsigned())))
     }
 
     /// Adds recipients to the count. Fails with `OverQuota` if the limit is reached or would be exceeded.
@@ -184,7 +222,8 @@ impl DailyLimit {
         match counter {
             _ if recipients == 0 => {}
             Some(counter) => {
-                if u64::from(recipients) * PARALLEL > left {
+                let parallel = if self.counter.is_hourly() { HOURLY_PARALLEL } else { PARALLEL };
+                if u64::from(recipients) * parallel > left {
                     tx.add_read_conflict(self.counter.counts().range());
                 }
                 tx.add(counter, recipients.into());
@@ -194,7 +233,7 @@ impl DailyLimit {
                 tx.add_read_conflict(KeyRange::key(&key));
                 // Delete the counter of the previous period.
                 tx.clear_range(self.counter.counts().range());
-                tx.set(key, SentRecord { since: now, recipients }.encode());
+                tx.set(key, SentRecord::new(now, recipients).encode());
             }
         }
         Ok(())
@@ -208,7 +247,7 @@ impl Queue {
         let mut tx = self.inner.db.begin();
         let now = tx.now().await?;
         let since = SENDER_PERIODS.at(account).get_snapshot(&mut tx).await?.map(|known| known.since);
-        Ok(since.map_or(Duration::ZERO, |since| PERIOD.saturating_sub(now.since(since))))
+        Ok(since.map_or(Duration::ZERO, |since| DAY.saturating_sub(now.since(since))))
     }
 
     /// Removes the counts of a deleted account.
@@ -217,9 +256,43 @@ impl Queue {
             for counter in [RecipientCounter::Sender(account), RecipientCounter::Scripts(account)] {
                 tx.clear_range(counter.counts().range());
             }
+            self.restart_hour(tx, account);
             Ok(())
         };
         self.inner.db.run(forget).await
+    }
+
+    /// Removes the hourly counts of an account.
+    pub(super) fn restart_hour(&self, tx: &mut Transaction, account: AccountId) {
+        tx.clear_range(HOURLY_COUNTS.of(account).range());
+    }
+
+    /// Takes the recipients of an entry off the daily counts, once, if an hourly limit holds it. A cancellation does
+    /// that too. Fails with `NotFound` if there is no such entry.
+    pub async fn refund(&self, id: QueueId) -> Result<()> {
+        if entry::head(&mut self.inner.db.begin(), id).await?.limit.is_none() {
+            return Ok(());
+        }
+        let refund = self.inner.db.run_once(OperationId::random(), async |tx| {
+            let before = entry::head(tx, id).await?;
+            let Some(limit) = before.limit else { return Ok(()) };
+            let refunded = Some(LimitHold { submitted: 0, of_scripts: 0, ..limit });
+            EntryHeader { limit: refunded, ..before.clone() }.replace(tx, id, Some(&before));
+            self.refund_in(tx, limit).await
+        });
+        refund.await
+    }
+
+    pub(super) async fn refund_in(&self, tx: &mut Transaction, limit: LimitHold) -> Result<()> {
+        for (counter, recipients) in [
+            (RecipientCounter::Sender(limit.account), limit.submitted),
+            (RecipientCounter::Scripts(limit.account), limit.of_scripts),
+        ] {
+            if let (Some(key), _) = (RecipientLimit { counter, max: 0 }).read(tx).await? {
+                tx.add(key, -i64::from(recipients));
+            }
+        }
+        Ok(())
     }
 }
 
@@ -253,8 +326,8 @@ mod tests {
         let fixture = Fixture::new().await;
         let sender = RecipientCounter::Sender(AccountId(1));
         let scripts = RecipientCounter::Scripts(AccountId(1));
-        let limits = [scripts, RecipientCounter::Group(1), sender]
-            .map(|counter| DailyLimit { counter, max_per_day: 10 });
+        let limits =
+            [scripts, RecipientCounter::Group(1), sender].map(|counter| RecipientLimit { counter, max: 10 });
         for (limit, recipients) in limits.iter().zip(1..) {
             fixture.db.run(async |tx| limit.count_in(tx, recipients).await).await.expect("within the limit");
         }

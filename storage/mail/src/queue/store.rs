@@ -226,7 +226,8 @@ impl Queue {
         self.set_held(id, true).await
     }
 
-    /// Releases an entry from hold; its schedule continues. Fails with `NotFound` if there is no such entry.
+    /// Releases an entry from hold; its schedule continues. If an hourly limit has held it, the account's hour and the
+    /// entry's age start again. Fails with `NotFound` if there is no such entry.
     pub async fn release(&self, id: QueueId) -> Result<()> {
         self.set_held(id, false).await
     }
@@ -236,6 +237,9 @@ impl Queue {
             if head.held && !held {
                 // The entry stays a suspect, so its next run is watched too.
                 *head = head.without_blame();
+                if head.limit.take().is_some() {
+                    head.created = self.now();
+                }
             }
             (head.held, head.is_held_for_crashes) = (held, false);
             head.junk_since = None;
@@ -307,6 +311,10 @@ impl Queue {
         head: &EntryHeader,
     ) -> Result<()> {
         self.clear(tx, id, head);
+        if let Some(limit) = head.limit {
+            self.restart_hour(tx, limit.account);
+            self.refund_in(tx, limit).await?;
+        }
         match head.submitter {
             Some(account) => write::cancel(tx, account, id).await,
             None => Ok(()),
@@ -331,6 +339,9 @@ impl Queue {
             let before = entry::head(tx, id).await?;
             let mut head = before.clone();
             change(&mut head)?;
+            if let (Some(limit), None) = (before.limit, head.limit) {
+                self.restart_hour(tx, limit.account);
+            }
             if head != before {
                 head.replace(tx, id, Some(&before));
             }

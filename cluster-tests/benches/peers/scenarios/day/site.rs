@@ -130,6 +130,7 @@ impl Blueprint<'_> {
             );
             let options = Options {
                 name_server: Some(self.internet.names.address()),
+                smtp: "recipients_per_hour = 1000000000\n".into(),
                 log_filter: Some("info".into()),
                 data: Some(self.folder.join(format!("node{place}"))),
                 settings,

@@ -97,6 +97,7 @@ pub(super) async fn details(state: &ApiState, account: &Arc<Account>) -> ApiResu
         messages,
         source,
         filter_forwards: Vec::new(),
+        sending_held: state.queue.is_over_limit(account.id).await?,
     })
 }
 

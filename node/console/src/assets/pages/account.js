@@ -107,6 +107,7 @@ async function general({ account, session, isOwn, isCovered, mayChange }) {
   return [
     storageTiles(account, tile({ label: t('Created'), value: date(account.created) })),
     !!source && h('p', { class: 'message' }, t('The directory {name} manages this account. Change its name, address and state there.', { name: source })),
+    !!account.sending_held && h('p', { class: 'message' }, t('It has exceeded its hourly limit. Its mail waits in the queue until an administrator releases or cancels it.')),
     !!account.filter_forwards && h('p', { class: 'message break' },
       t('Its own mail filter is set to forward to {targets}.', { targets: account.filter_forwards.join(', ') })),
     isCovered ? await settings(account, session, Boolean(domain?.relay_to)) : h('p', { class: 'message' }, t('You cannot change this account, because it has rights that you lack.')),

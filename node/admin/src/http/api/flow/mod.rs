@@ -1,6 +1,7 @@
 //! Mail on its way, and the records of it: queue, quarantine, recall, trace, audit log and webhooks.
 
 pub(crate) mod audit;
+pub(crate) mod limit_notices;
 pub(in crate::http::api) mod mail_owners;
 pub(crate) mod own_quarantine;
 pub(crate) mod quarantine;

@@ -51,8 +51,26 @@ async fn act(
     }
     // A damaged entry has no known sender, and can still be changed.
     let objects = AuditObjects(sender_names(state, id).await.unwrap_or_default());
+    refund_released(state, caller, action, id).await?;
     carry_out(state, action, id).await?;
     Ok((id, objects))
+}
+
+/// Takes a message that an hourly limit holds off the daily count, if an administrator of the server releases it. Any
+/// other could get around the daily limit in this way.
+pub(super) async fn refund_released(
+    state: &ApiState,
+    caller: &Caller,
+    action: Action,
+    id: QueueId,
+) -> Result<()> {
+    if !matches!(action, Action::Release) || !caller.is_server_admin() {
+        return Ok(());
+    }
+    match state.queue.refund(id).await {
+        Err(Error::NotFound(_)) => Ok(()),
+        refunded => refunded,
+    }
 }
 
 /// Returns what the caller may see of a message. A hidden message gives the same error as a missing one.

@@ -17,7 +17,7 @@ use sterna_node_operations::audit_log::RecordedChange;
 use sterna_storage_auxiliary::trace::Term;
 use sterna_storage_kv::record::Record as _;
 use sterna_storage_mail::queue::ListedEntry;
-use sterna_storage_types::{DomainId, Error, QueueId, Result, Timestamp};
+use sterna_storage_types::{DomainId, Error, QueueId, Result};
 
 use super::mail_owners::MailOwners;
 use super::queue::{self, Action, DisplayClock};
@@ -69,7 +69,7 @@ pub(crate) async fn list(
             // A hidden entry neither counts nor ends the page, which would make it the cursor.
             let Some(entry) = queue_scope::visible(&state.directory, &caller, entry).await? else { continue };
             examined += 1;
-            if selects(&query, &entry, state.queue.now()) {
+            if selects(&state, &query, &entry).await? {
                 octets += entry.entry.payload.len();
                 items.push(queue::view(&entry, people));
             }
@@ -100,7 +100,7 @@ pub(crate) async fn count(
                 return Ok(Json(QueueMatchesView { matches, complete: false }));
             }
             examined += 1;
-            matches += u64::from(selects(&query, &entry, state.queue.now()));
+            matches += u64::from(selects(&state, &query, &entry).await?);
         }
     }
 }
@@ -144,6 +144,14 @@ enum Change {
     Redirect(RedirectTarget),
 }
 
+/// Who changes which messages, and how.
+#[derive(Clone, Copy)]
+struct Request<'a> {
+    caller: &'a Caller,
+    query: &'a QueueQuery,
+    change: &'a Change,
+}
+
 async fn change_selected(
     state: Context,
     author: Author,
@@ -164,19 +172,22 @@ async fn change_selected(
             let listed = candidates(&state, &query, after, ADMIN_QUEUE_BATCH).await?;
             let Some(last) = listed.last() else { break };
             after = Some(last.entry.id);
-            let now = state.queue.now();
             let mut selected: Vec<QueueId> = Vec::new();
             let mut domains = BTreeSet::new();
             for entry in listed {
                 let entry = queue_scope::visible(&state.directory, &caller, entry).await?;
-                let Some(entry) = entry.filter(|entry| selects(&query, entry, now)) else { continue };
+                let Some(entry) = entry else { continue };
+                if !selects(&state, &query, &entry).await? {
+                    continue;
+                }
                 selected.push(entry.entry.id);
                 if matches!(change, Change::Action(_)) {
                     domains.extend(queue::audited_domain(&state, &entry).await?);
                 }
             }
             let owners = Mutex::new(MailOwners::default());
-            let results = stream::iter(selected).map(|id| carry_out(&state, &query, &change, id, &owners));
+            let request = Request { caller: &caller, query: &query, change: &change };
+            let results = stream::iter(selected).map(|id| carry_out(&state, request, id, &owners));
             let results: Vec<Result<bool>> = results.buffer_unordered(ADMIN_QUEUE_PARALLEL).collect().await;
             let owners = std::mem::take(&mut *owners.lock());
             match &change {
@@ -290,13 +301,16 @@ async fn redirect_one(
 /// skips a message that is being delivered.
 async fn carry_out(
     state: &ApiState,
-    query: &QueueQuery,
-    change: &Change,
+    request: Request<'_>,
     id: QueueId,
     owners: &Mutex<MailOwners>,
 ) -> Result<bool> {
+    let Request { caller, query, change } = request;
     let changed = match change {
-        Change::Action(action) => queue::carry_out(state, *action, id).await,
+        Change::Action(action) => {
+            queue::refund_released(state, caller, *action, id).await?;
+            queue::carry_out(state, *action, id).await
+        }
         Change::Redirect(target) => redirect_one(state, query, target, id, owners).await,
     };
     match changed {
@@ -308,24 +322,28 @@ async fn carry_out(
 
 /// Returns whether a message matches all criteria in the query. Recipients for which delivery has finished
 /// are ignored.
-fn selects(query: &QueueQuery, listed: &ListedEntry, now: Timestamp) -> bool {
+async fn selects(state: &ApiState, query: &QueueQuery, listed: &ListedEntry) -> Result<bool> {
     let entry = &listed.entry;
-    let is_old =
-        query.older_than_seconds.is_none_or(|age| now.since(entry.created) >= Duration::from_secs(age));
-    let is_in_state = query.state.as_deref().is_none_or(|state| queue::state(listed) == state);
+    let age = state.queue.now().since(entry.created);
+    let is_old = query.older_than_seconds.is_none_or(|seconds| age >= Duration::from_secs(seconds));
+    let is_in_state = query.state.as_deref().is_none_or(|wanted| queue::state(listed) == wanted);
     if !is_old || !is_in_state {
-        return false;
+        return Ok(false);
     }
     if !query.needs_envelope() {
-        return true;
+        return Ok(true);
     }
-    let Ok(envelope) = Envelope::decode(&entry.payload) else { return false };
-    let sender = envelope.sender.as_ref().map(ToString::to_string).unwrap_or_default();
-    query.sender.as_deref().is_none_or(|wanted| is_address(&sender, wanted))
-        && envelope
-            .recipients
-            .iter()
-            .any(|recipient| !recipient.is_final() && has_recipient(query, recipient))
+    let Ok(envelope) = Envelope::decode(&entry.payload) else { return Ok(false) };
+    let mut senders = vec![envelope.sender.as_ref().map(ToString::to_string).unwrap_or_default()];
+    let mut pending = envelope.recipients.iter().filter(|recipient| !recipient.is_final());
+    let mut is_addressed = pending.any(|recipient| has_recipient(query, recipient));
+    // An account's hold ends only with its last message, whatever sender that names and whichever recipients are hidden.
+    if let Some(account) = envelope.sending_account().filter(|_| envelope.is_over_limit) {
+        senders.extend(state.directory.account(account).await?.map(|account| account.address.to_string()));
+        is_addressed |= query.recipient.is_none() && query.destination.is_none() && query.error.is_none();
+    }
+    let is_sender = |wanted| senders.iter().any(|sender| is_address(sender, wanted));
+    Ok(is_addressed && query.sender.as_deref().is_none_or(is_sender))
 }
 
 fn has_recipient(query: &QueueQuery, recipient: &Recipient) -> bool {

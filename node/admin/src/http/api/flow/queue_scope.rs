@@ -61,7 +61,8 @@ pub(in crate::http::api) async fn visible(
         shown.extend(is_visible.then_some(recipient));
     }
     envelope.recipients = shown;
-    if envelope.is_done() {
+    // What the hourly limit holds has not reached the other domain yet.
+    if envelope.is_done() && !(envelope.is_over_limit && listed.entry.held) {
         return Ok(None);
     }
     listed.entry.payload = envelope.encode();

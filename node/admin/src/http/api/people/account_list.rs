@@ -174,6 +174,7 @@ async fn with_usage(state: &ApiState, accounts: Vec<Arc<Account>>) -> Result<Vec
         let usage = state.mail.usage(account.id).await?;
         Ok(AccountDetails {
             filter_forwards: Vec::new(),
+            sending_held: false,
             source: None,
             account: account::view(state, &account).await?,
             used_octets: usage.octets,

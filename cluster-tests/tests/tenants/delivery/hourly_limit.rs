@@ -1,0 +1,224 @@
+//! The hourly limit, which holds the mail of a stolen account.
+
+use std::thread;
+
+use serde_json::{Value, json};
+use sterna_cluster_tests::admin_api::ApiCaller;
+use sterna_cluster_tests::cluster::TestCluster;
+use sterna_cluster_tests::dav_client::{DavClient, event};
+use sterna_cluster_tests::dns::NameServer;
+use sterna_cluster_tests::host::{free_port, loopback_address, wait_for};
+use sterna_cluster_tests::jmap_client::JmapClient;
+use sterna_cluster_tests::server::{DOMAIN, Options, Service, TestServer, address};
+use sterna_cluster_tests::smtp_sink::Sink;
+use sterna_cluster_tests::worst_cases::delivery::put_script;
+use sterna_cluster_tests::{needs, require};
+
+use super::customers::{Customers, EVE, entries, outsiders};
+use crate::support::mail;
+
+const MESSAGE: &str = "Subject: offer\r\n\r\nHello.\r\n";
+const REDIRECT: &str = "require \"variables\"; if header :matches \"subject\" \"*\" { redirect \"${1}\"; }";
+
+fn submit(server: &TestServer, account: &str, parameters: &str, to: &[String]) {
+    let to: Vec<&str> = to.iter().map(String::as_str).collect();
+    mail::submit_with(server, account, parameters, &to, MESSAGE);
+}
+
+/// Waits until the queue has this many entries, all on hold. Returns them.
+fn wait_for_held(server: &TestServer, count: usize) -> Vec<Value> {
+    wait_for(&format!("{count} held messages"), || {
+        let entries = entries(server);
+        (entries.len() == count && entries.iter().all(|entry| entry["state"] == "held")).then_some(entries)
+    })
+}
+
+fn is_held(server: &TestServer, account: &str) -> bool {
+    ApiCaller::token(server).get(&format!("/accounts/{}", address(account)))["sending_held"] == true
+}
+
+fn is_named_by_doctor(server: &TestServer, account: &str) -> bool {
+    let findings = ApiCaller::token(server).get("/checks?hosts=false");
+    let is_hold = |one: &&Value| one["check"] == "hourly limit" && one["state"] == "problem";
+    let mut holds = findings.as_array().expect("a list").iter().filter(is_hold);
+    holds.any(|one| one["text"].to_string().contains(&address(account)))
+}
+
+#[test]
+fn stolen_account_reaches_300_on_all_nodes() {
+    require!(needs::program("smtp-sink"));
+    let names = NameServer::start();
+    let remote = loopback_address();
+    let port = free_port();
+    names.add_address("away.test", remote);
+    let sink = Sink::accepting(remote, port);
+    let reached = || sink.each_message().map(|text| text.matches("X-Rcpt-Args:").count()).sum::<usize>();
+    let bodies = tempfile::tempdir().expect("a temporary folder");
+    let options = Options {
+        name_server: Some(names.address()),
+        outbound_port: Some(port),
+        settings: format!("[bodies]\nfolder = {:?}\n", bodies.path()),
+        environment: vec![("STERNA_TEST_INTERVALS", "limit_notices=1")],
+        ..Options::default()
+    };
+    let cluster = TestCluster::start_with(&["ann", "bob", "boss", "root"], &options);
+    let server = &cluster.nodes[0];
+    server.cli(&["account", "role", &address("boss"), "--domains", DOMAIN]);
+    server.cli(&["account", "role", &address("root"), "--whole-server"]);
+    let ann = address("ann");
+    // The thief uses up the daily limit too.
+    server.cli(&["account", "set", &ann, "--recipients-per-day", "450"]);
+    thread::scope(|scope| {
+        for node in cluster.nodes.iter().cycle().take(6) {
+            scope.spawn(move || (0..3).for_each(|_| submit(node, "ann", "", &outsiders(25))));
+        }
+    });
+    wait_for_held(server, 6);
+    assert_eq!(reached(), 300);
+    for admin in ["boss", "root"] {
+        let notice = mail::wait_for_messages(server, admin, 1).remove(0);
+        assert!(notice.contains(&format!("Subject: The mail of {ann} is on hold")), "{notice}");
+    }
+    submit(server, "ann", "", &[address("bob")]);
+    wait_for_held(server, 7);
+    assert!(is_held(server, "ann") && is_named_by_doctor(server, "ann") && !is_held(server, "bob"));
+    assert!(server.cli(&["account", "show", &ann]).stdout.contains("held"));
+
+    server.cli(&["queue", "cancel", "--state", "held", "--sender", &ann]);
+    assert!(!is_held(server, "ann") && !is_named_by_doctor(server, "ann"));
+    submit(&cluster.nodes[1], "ann", "", &outsiders(2));
+    mail::wait_for_empty_queue(server);
+    assert_eq!(reached(), 302);
+    assert_eq!(["bob", "boss", "root"].map(|account| mail::count(server, account)), [0, 1, 1]);
+}
+
+#[test]
+fn hold_lasts_until_last_message_is_released() {
+    require!(needs::program("smtp-sink"));
+    let mut customers = Customers::start(&["ann", "bob"], "");
+    let server = &customers.server;
+    let ann = address("ann");
+    submit(server, "ann", "", &outsiders(299));
+    // Another customer is an outsider too.
+    submit(server, "ann", "", &[EVE.to_owned()]);
+    mail::wait_for_empty_queue(server);
+    submit(server, "ann", "", &outsiders(1));
+    let first = wait_for_held(server, 1).remove(0);
+    server.cli(&["config", "set", "public.dav", "true"]);
+    customers.server.stop();
+    customers.server.run();
+    let server = &customers.server;
+    submit(server, "ann", "", &[address("bob")]);
+    server.cli(&["queue", "release", first["id"].as_str().expect("an id")]);
+    wait_for_held(server, 1);
+    assert_eq!(customers.reached(), 300);
+
+    let client = JmapClient::log_in(server, "ann").expect("a session");
+    let email = client.import(format!("From: {ann}\r\nTo: x@away.test\r\n{MESSAGE}").as_bytes());
+    let account = client.call("Mailbox/get", json!({ "ids": [] })).expect("listed")["accountId"].clone();
+    let call = |name: &str, mut arguments: Value| {
+        arguments["accountId"] = account.clone();
+        let using = ["core", "mail", "submission"].map(|name| format!("urn:ietf:params:jmap:{name}"));
+        let request = json!({ "using": using, "methodCalls": [[name, arguments, "0"]] });
+        client.request(&request.to_string()).expect("answered").remove(0)
+    };
+    let identity = call("Identity/get", json!({}))["list"][0]["id"].take();
+    let new = json!({ "emailId": email.expect("imported")["id"], "identityId": identity });
+    assert!(call("EmailSubmission/set", json!({ "create": { "new": new } }))["created"]["new"].is_object());
+    let calendar = DavClient::new(server, "ann");
+    let meeting =
+        event("x", &format!("DTSTART:20980301T090000Z\nORGANIZER:mailto:{ann}\nATTENDEE:mailto:x@away.test"));
+    calendar.put(&calendar.calendars("calendar/x.ics"), &meeting).expect(201);
+    wait_for_held(server, 3);
+    assert_eq!((customers.reached(), mail::count(server, "bob")), (300, 0));
+
+    server.cli(&["queue", "release", "--sender", &ann]);
+    submit(server, "ann", "", &outsiders(300));
+    mail::wait_for_empty_queue(server);
+    assert_eq!((customers.reached(), mail::count(server, "bob")), (602, 1));
+}
+
+#[test]
+fn scheduled_mail_counts_when_it_leaves() {
+    require!(needs::program("smtp-sink"));
+    let customers = Customers::start(&["ann"], "");
+    let server = &customers.server;
+    submit(server, "ann", "HOLDFOR=3600", &outsiders(200));
+    submit(server, "ann", "", &outsiders(200));
+    submit(server, "ann", "HOLDFOR=1", &outsiders(200));
+    mail::wait_for_queue(server, 2);
+    wait_for("the hold", || is_held(server, "ann").then_some(()));
+    assert_eq!(customers.reached(), 200);
+    server.cli(&["queue", "release", "--state", "held"]);
+    mail::wait_for_queue(server, 1);
+    assert_eq!(customers.reached(), 400);
+}
+
+#[test]
+fn own_limit_raises_and_group_counts_once() {
+    require!(needs::program("smtp-sink"));
+    let customers = Customers::start(&["ann", "bob"], "");
+    let server = &customers.server;
+    customers.add_group(&address("news"), &outsiders(400), &[]);
+    submit(server, "ann", "", &[address("news")]);
+    server.cli(&["account", "set", &address("bob"), "--recipients-per-day", "2200"]);
+    submit(server, "bob", "", &outsiders(330));
+    submit(server, "bob", "", &outsiders(1));
+    wait_for_held(server, 1);
+    assert_eq!((customers.reached(), is_held(server, "ann")), (730, false));
+}
+
+#[test]
+fn internal_mail_has_hourly_limit() {
+    let customers = Customers::start(&["ann", "bob"], "");
+    let server = &customers.server;
+    // The postmaster stands in for the administrators.
+    server.cli(&["alias", "add", &address("postmaster"), &address("bob")]);
+    let to: Vec<String> = (0..1000).map(|number| address(&format!("ann+{number}"))).collect();
+    (0..3).for_each(|_| submit(server, "ann", "", &to));
+    submit(server, "ann", "", &[address("bob")]);
+    let notice = mail::wait_for_messages(server, "bob", 1).remove(0);
+    assert!(notice.contains("is on hold"), "{notice}");
+    wait_for_held(server, 1);
+    assert_eq!(mail::count(server, "ann"), 3);
+}
+
+#[test]
+fn redirects_count_towards_hourly_limit() {
+    require!(needs::program("smtp-sink"));
+    let customers = Customers::start(&["ann", "bob", "boss"], "");
+    let server = &customers.server;
+    server.cli(&["account", "role", &address("boss"), "--whole-server"]);
+    let [ann, bob] = ["ann", "bob"].map(address);
+    for (alias, targets) in ["many", "more"].into_iter().zip(outsiders(300).chunks(150)) {
+        let targets: Vec<&str> = targets.iter().map(String::as_str).collect();
+        server.cli(&[&["alias", "add", &address(alias)], &targets[..]].concat());
+    }
+    for account in [&ann, &bob] {
+        put_script(server, account, REDIRECT);
+    }
+    let to_self =
+        |subject: &str| mail::submit(server, "ann", &[&ann], &format!("Subject: {subject}\r\n\r\nx\r\n"));
+    ["many", "more"].into_iter().for_each(|alias| to_self(&address(alias)));
+    mail::wait_for_empty_queue(server);
+    to_self("x@away.test");
+    wait_for_held(server, 1);
+    assert_eq!(customers.reached(), 300);
+
+    // For mail from others an address counts once, and half of the limit is left to Bob.
+    let from_outside = |target: &str| {
+        mail::send_text(server.port(Service::Mx), &bob, target, "x").expect("accepted");
+    };
+    (0..2).for_each(|_| from_outside(&address("many")));
+    wait_for_held(server, 1);
+    from_outside("x@away.test");
+    let notices = mail::wait_for_messages(server, "boss", 2).concat();
+    assert!(notices.contains(&format!("Subject: The mail filter of {bob} sends too much")), "{notices}");
+    submit(server, "bob", "", &outsiders(150));
+    mail::wait_for_queue(server, 2);
+    assert_eq!((customers.reached(), is_held(server, "bob")), (750, false));
+    assert!(entries(server)[1].to_string().contains("hourly limit"));
+    server.cli(&["queue", "release", "--sender", &ann]);
+    mail::wait_for_queue(server, 1);
+    assert_eq!(customers.reached(), 751);
+}

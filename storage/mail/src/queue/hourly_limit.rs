@@ -1,0 +1,268 @@
+//! The hourly limit of an account. The message that exceeds it is put on hold, and so is the account's further mail,
+//! until an administrator has released or cancelled all these messages.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use serde::{Deserialize, Serialize};
+use sterna_storage_kv::record::Record;
+use sterna_storage_kv::table::presets;
+use sterna_storage_kv::{RangeOptions, Transaction, tables};
+use sterna_storage_types::{AccountId, QueueId, Result, Timestamp, boxed};
+
+use super::entry::{self, EntryHeader, LIMITED_ENTRIES, LimitHold, QUEUE_ENTRIES};
+use super::sent::{DAY, HOUR, HOURLY_PERIODS, RecipientCounter, RecipientLimit, SentRecord};
+use super::store::Queue;
+
+/// How many colleagues an account may reach for each outsider of its hourly limit.
+///
+/// Past the limit: as for `smtp.recipients_per_hour`.
+const HOURLY_COLLEAGUES_FACTOR: u32 = 10;
+/// Addresses to which an account's scripts can pass on further mail within the hour without being counted again.
+///
+/// Past the limit: each message to a further address counts.
+const HOURLY_SCRIPT_TARGETS: usize = 150;
+/// Keys that are read at once from the tables of holds.
+const HOLD_BATCH: usize = 100;
+/// Delay of the notice of a hold, so that the entries that begin it together cause one notice.
+const NOTICE_DELAY: Duration = Duration::from_secs(2);
+/// Time after which a notice is sent again, unless the node that has claimed it has finished.
+const NOTICE_RETRY: Duration = Duration::from_secs(30);
+
+// The kinds of hourly counts. They are part of stored keys.
+const OUTSIDERS: u8 = 0;
+const COLLEAGUES: u8 = 1;
+const SCRIPTS: u8 = 2;
+/// Has only the time of the last notice about the scripts.
+const SCRIPT_NOTICE: u8 = 3;
+
+tables! {
+    /// The accounts that have exceeded their limit, until the administrators are told.
+    pub(super) LIMIT_NOTICES: LimitNotice {
+        key: [b"s\xff\xff\xff\xff\xff\xff\xff\xffn", account: AccountId],
+        reserved: "no account has the highest id",
+        database: Mail, stripe: Offset(8), owner: Account,
+        ..presets::TASK
+    }
+}
+
+/// A notice to send.
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) struct LimitNotice {
+    /// By the store clock.
+    due: Timestamp,
+    /// Whether a hold has begun. Otherwise the scripts have used up their share.
+    is_held: bool,
+}
+
+impl Record for LimitNotice {
+    const VERSION: u8 = 1;
+}
+
+/// What a submitted message counts for. This struct is stored with queued mail, so it must never change.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct HourlyCount {
+    /// The account that sends the message.
+    pub account: AccountId,
+    /// Recipients at other systems.
+    pub remote: u32,
+    /// Addresses of other companies in this system.
+    pub hosted: u32,
+    /// Addresses of the account's company.
+    pub colleagues: u32,
+    /// Maximum number of recipients outside the company within an hour.
+    pub max: u32,
+}
+
+/// The recipients at other systems to which an account's scripts send one message.
+#[derive(Debug, Clone, Copy)]
+pub struct ScriptCount<'a> {
+    /// The account.
+    pub account: AccountId,
+    /// A hash of each address.
+    pub targets: &'a [u64],
+    /// As in [`HourlyCount`].
+    pub max: u32,
+}
+
+impl HourlyCount {
+    /// Counts the recipients. Returns `false`, and counts none, if they exceed a limit.
+    async fn add(self, tx: &mut Transaction) -> Result<bool> {
+        let limit = |kind, max| RecipientLimit { counter: RecipientCounter::Hourly(self.account, kind), max };
+        let mut wanted = vec![
+            (limit(OUTSIDERS, self.max), self.remote + self.hosted),
+            (limit(COLLEAGUES, self.max.saturating_mul(HOURLY_COLLEAGUES_FACTOR)), self.colleagues),
+        ];
+        wanted.retain(|(_, recipients)| *recipients > 0);
+        for (limit, recipients) in &wanted {
+            if limit.left(tx).await? < u64::from(*recipients) {
+                return Ok(false);
+            }
+        }
+        for (limit, recipients) in &wanted {
+            limit.count_in(tx, *recipients).await?;
+        }
+        Ok(true)
+    }
+}
+
+#[boxed]
+impl ScriptCount<'_> {
+    /// Counts recipients of mail that others have sent to the account. Returns how many of the first may have it now.
+    ///
+    /// Anybody can cause such mail, and must not keep the account from sending. So it begins no hold, each address
+    /// counts once, and the scripts may use only half of the limit.
+    pub async fn allow_for_others(&self, tx: &mut Transaction) -> Result<usize> {
+        let Self { account, targets, max } = *self;
+        let now = tx.now().await?;
+        let stored = HOURLY_PERIODS.at(account, SCRIPTS).get(tx).await?;
+        let mut hour = stored.filter(|hour| now.since(hour.since) < HOUR).unwrap_or(SentRecord::new(now, 0));
+        let limit = RecipientLimit { counter: RecipientCounter::Hourly(account, OUTSIDERS), max };
+        let is_held = has_hold(tx, account).await?;
+        let share = if is_held { 0 } else { max.div_ceil(2).saturating_sub(hour.recipients) };
+        let left = limit.left(tx).await?.min(share.into()) as usize;
+        let mut new = Vec::new();
+        let mut allowed = 0;
+        for target in targets {
+            let is_new = !hour.targets.contains(target);
+            if is_new && new.len() == left {
+                break;
+            }
+            new.extend(is_new.then_some(*target));
+            allowed += 1;
+        }
+        if !new.is_empty() {
+            limit.count_in(tx, new.len() as u32).await?;
+            hour.recipients += new.len() as u32;
+            hour.targets.extend(new);
+            hour.targets.truncate(HOURLY_SCRIPT_TARGETS);
+            HOURLY_PERIODS.at(account, SCRIPTS).set(tx, &hour);
+        }
+        if allowed < targets.len() && !is_held {
+            let last = HOURLY_PERIODS.at(account, SCRIPT_NOTICE).get(tx).await?;
+            if last.is_none_or(|last| now.since(last.since) >= DAY) {
+                HOURLY_PERIODS.at(account, SCRIPT_NOTICE).set(tx, &SentRecord::new(now, 0));
+                LIMIT_NOTICES.at(account).set(tx, &LimitNotice { due: now, is_held: false });
+            }
+        }
+        Ok(allowed)
+    }
+}
+
+/// Returns whether the limit holds an entry of the account. Removes the keys that a node of an earlier release has left
+/// behind.
+async fn has_hold(tx: &mut Transaction, account: AccountId) -> Result<bool> {
+    let options = RangeOptions { limit: Some(HOLD_BATCH), ..RangeOptions::SNAPSHOT };
+    for (key, _) in tx.range(LIMITED_ENTRIES.of(account).range(), options).collect().await? {
+        let (_, id) = LIMITED_ENTRIES.parse(&key)?;
+        let head = QUEUE_ENTRIES.at(id).get_snapshot(tx).await?;
+        if head.is_some_and(|head| head.held && head.limit.is_some()) {
+            return Ok(true);
+        }
+        tx.clear(key);
+    }
+    Ok(false)
+}
+
+/// Puts an entry on hold, and asks for a notice if it is the first.
+async fn hold(tx: &mut Transaction, id: QueueId, limit: LimitHold, keeps_claim: bool) -> Result<()> {
+    let account = limit.account;
+    if !has_hold(tx, account).await? {
+        tx.add_read_conflict(LIMITED_ENTRIES.of(account).range());
+        let due = tx.now().await?.plus(NOTICE_DELAY);
+        LIMIT_NOTICES.at(account).set(tx, &LimitNotice { due, is_held: true });
+    }
+    let before = entry::head(tx, id).await?;
+    let claim = before.claim.filter(|_| keeps_claim);
+    // The notice tells of this hold, so no digest has to.
+    EntryHeader { held: true, is_announced: true, limit: Some(limit), claim, ..before.clone() }.replace(
+        tx,
+        id,
+        Some(&before),
+    );
+    Ok(())
+}
+
+#[boxed]
+impl Queue {
+    /// Counts a submitted message. Returns `false`, and counts nothing, if it exceeds a limit, or if the account's mail
+    /// is on hold already.
+    pub async fn count_submitted(&self, tx: &mut Transaction, count: HourlyCount) -> Result<bool> {
+        Ok(!has_hold(tx, count.account).await? && count.add(tx).await?)
+    }
+
+    /// Puts the entry of a message on hold that [`Self::count_submitted`] has not admitted, with this payload. A claim
+    /// on it ends.
+    pub async fn hold_submitted(
+        &self,
+        tx: &mut Transaction,
+        id: QueueId,
+        count: HourlyCount,
+        payload: &Bytes,
+    ) -> Result<()> {
+        let limit = LimitHold { account: count.account, submitted: count.remote, of_scripts: 0 };
+        hold(tx, id, limit, false).await?;
+        entry::set_payload(tx, id, payload, false)
+    }
+
+    /// Counts what an account's scripts send because of a message that it has submitted. Returns `false` if it puts the
+    /// claimed entry on hold instead. The claim stays, so that the worker can try the entry's other recipients.
+    pub async fn count_or_hold(
+        &self,
+        tx: &mut Transaction,
+        id: QueueId,
+        count: ScriptCount<'_>,
+    ) -> Result<bool> {
+        let ScriptCount { account, targets, max } = count;
+        let remote = targets.len() as u32;
+        if self.count_submitted(tx, HourlyCount { account, remote, hosted: 0, colleagues: 0, max }).await? {
+            return Ok(true);
+        }
+        hold(tx, id, LimitHold { account, submitted: remote, of_scripts: remote }, true).await.map(|()| false)
+    }
+
+    /// Returns whether the hourly limit holds mail of the account.
+    pub async fn is_over_limit(&self, account: AccountId) -> Result<bool> {
+        has_hold(&mut self.inner.db.begin(), account).await
+    }
+
+    /// Returns the first accounts for which [`Self::is_over_limit`] holds.
+    pub async fn accounts_over_limit(&self) -> Result<Vec<AccountId>> {
+        let options = RangeOptions { limit: Some(1), ..RangeOptions::SNAPSHOT };
+        let mut accounts = Vec::new();
+        let mut after = None;
+        for _ in 0..HOLD_BATCH {
+            let next = self.inner.db.begin().range(LIMITED_ENTRIES.after(after), options).collect().await?;
+            let Some((account, _)) = LIMITED_ENTRIES.keys(&next)?.pop() else { break };
+            accounts.extend(self.is_over_limit(account).await?.then_some(account));
+            after = Some(account);
+        }
+        Ok(accounts)
+    }
+
+    /// Returns accounts whose notice is due, each with whether it is about a hold. No other call returns them for a while.
+    pub async fn claim_limit_notices(&self) -> Result<Vec<(AccountId, bool)>> {
+        let claim = self.inner.db.run(async |tx| {
+            let pairs = tx.range(LIMIT_NOTICES.all(), RangeOptions::default()).collect().await?;
+            let mut accounts = Vec::new();
+            for (account, notice) in LIMIT_NOTICES.entries(&pairs)? {
+                let now = tx.now().await?;
+                if notice.due <= now && accounts.len() < HOLD_BATCH {
+                    LIMIT_NOTICES.at(account).set(tx, &LimitNotice { due: now.plus(NOTICE_RETRY), ..notice });
+                    accounts.push((account, notice.is_held));
+                }
+            }
+            Ok(accounts)
+        });
+        claim.await
+    }
+
+    /// Removes a notice that is sent, or no longer needed.
+    pub async fn finish_limit_notice(&self, account: AccountId) -> Result<()> {
+        let finish = self.inner.db.run_idempotent(async |tx| {
+            LIMIT_NOTICES.at(account).clear(tx);
+            Ok(())
+        });
+        finish.await
+    }
+}
