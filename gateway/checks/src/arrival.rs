@@ -13,7 +13,7 @@ pub enum Arrival {
     OwnMachine,
     /// Any other user of `sendmail`. From names that user.
     LocalUser,
-    /// An account that has logged in.
+    /// An account that has logged in, or a device that is declared to send as it.
     Account(Login),
     /// This system, which has accepted the message and asks about recipients that it has found since, or about what the
     /// rules do beside a verdict.

@@ -10,6 +10,7 @@ mod arrival;
 mod blocked_senders;
 pub mod blocklist;
 pub mod decision;
+pub mod devices;
 pub mod dmarc;
 mod domain_names;
 mod domain_verdicts;

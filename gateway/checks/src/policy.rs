@@ -10,6 +10,7 @@ use sterna_storage_types::DomainName;
 
 use super::arrival::Arrival;
 use super::blocklist::BlocklistConfig;
+use super::devices::DeviceConfig;
 use super::gateways::GatewayConfig;
 
 /// Loopback, and the private networks (RFC 1918, RFC 4193).
@@ -35,6 +36,8 @@ pub struct PolicyConfig {
     pub rules_for_private_networks: bool,
     /// Servers that pass on the mail of others. Their mail is checked, whatever `unchecked_networks` says.
     pub gateway: Vec<GatewayConfig>,
+    /// Machines that send as an account without a login.
+    pub device: Vec<DeviceConfig>,
     /// Action for mail that fails DMARC, if the domain in From has a policy of quarantine or reject.
     pub dmarc_fail: FailureAction,
     /// Action for mail that claims to come from a domain of this system, if neither SPF nor DKIM confirms it.
@@ -136,6 +139,7 @@ impl Default for PolicyConfig {
             unchecked_networks: None,
             rules_for_private_networks: true,
             gateway: Vec::new(),
+            device: Vec::new(),
             dmarc_fail: FailureAction::Junk,
             own_domain_unauthenticated: FailureAction::Junk,
             resent_mail: ResentAction::Refuse,

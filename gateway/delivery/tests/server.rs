@@ -148,6 +148,7 @@ impl TestServer {
         });
         let signers = Arc::new(dkim::SignerCache::default());
         let submission = Live::new(Submission {
+            devices: Default::default(),
             may_send_meetings: None,
             intake: None,
             judge,

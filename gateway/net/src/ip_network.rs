@@ -22,6 +22,11 @@ impl Network {
         self.0.contains(&address.to_canonical())
     }
 
+    /// Returns whether the network is no larger than an IPv4 /16 or an IPv6 /48.
+    pub fn is_one_site(&self) -> bool {
+        self.0.prefix_len() >= if self.0.addr().is_ipv4() { 16 } else { 48 }
+    }
+
     /// Returns the addresses of the network in ascending order.
     pub fn addresses(self) -> impl Iterator<Item = IpAddr> {
         let next = |address: &IpAddr| match address {

@@ -73,6 +73,7 @@ pub async fn serve<P: Policy>(context: ServerContext, connection: Connection, po
     if let Some(mechanisms) = policy.mechanisms(&connection.stream) {
         session.offer_mechanisms(mechanisms);
     }
+    session.needs_login &= !policy.knows_client(&peer);
     session.offer_future_release(Timestamp::now());
     let input = BytesMut::new();
     let memory = context.budget.empty_reservation();

@@ -32,6 +32,11 @@ pub trait Policy: Send {
         None
     }
 
+    /// Returns whether the client may submit mail without TLS and without a login.
+    fn knows_client(&self, _peer: &Peer) -> bool {
+        false
+    }
+
     /// Verifies the credentials of AUTH. Returns the next challenge if the exchange is not complete.
     fn authenticate(
         &mut self,

@@ -294,6 +294,9 @@ fn check_combinations(config: &Config) -> Vec<InvalidSetting> {
         let score = config.policy.unknown_sender_score;
         wrong.push(("policy.unknown_sender_score", format!("{score} is not between 0 and 100")));
     }
+    for device in &config.policy.device {
+        wrong.extend(device.problems().into_iter().map(|problem| ("policy.device", problem)));
+    }
     for gateway in &config.policy.gateway {
         wrong.extend(gateway.problems().into_iter().map(|problem| ("policy.gateway", problem)));
     }

@@ -3,6 +3,7 @@
 mod customers;
 
 mod crashes;
+mod devices;
 mod final_recipients;
 mod forwarding;
 mod groups;

@@ -1,10 +1,11 @@
-//! Policy for mail submitted by local accounts: requires a login and a sender address of the account,
-//! completes the header, signs with DKIM, and accepts remote recipients.
+//! Policy for mail submitted by local accounts: requires a login or a declared device, and a sender address of the
+//! account, completes the header, signs with DKIM, and accepts remote recipients.
 
 use std::sync::Arc;
 
 use bytes::Bytes;
 use futures::FutureExt;
+use sterna_gateway_checks::devices::Devices;
 use sterna_gateway_checks::filters::milter::{MilterClient, MilterSession, Milters};
 use sterna_gateway_checks::spam::Intake;
 use sterna_gateway_checks::{Arrival, Check, Judge, Login, ResentAction, remove_forged_results};
@@ -12,7 +13,7 @@ use sterna_gateway_login::sasl::{Accepted, Credentials, Mechanisms, NextChalleng
 use sterna_gateway_login::session_validity::{self, SessionValidity};
 use sterna_gateway_login::{Authenticator, LoginError, Protocol};
 use sterna_gateway_message::{authors, cleanup, header, line_length, offload, seven_bit};
-use sterna_gateway_net::budget::Reservation;
+use sterna_gateway_net::budget::{self, Payer, Reservation};
 use sterna_gateway_net::{Connection, Stream};
 use sterna_gateway_smtp::codec::parameter::MailParameters;
 use sterna_gateway_smtp::codec::{EnhancedCode as E, ForwardPath, Reply, ReversePath, SmtpAddress};
@@ -54,6 +55,8 @@ const QUARANTINED: Reply = Reply::new(550, E(5, 7, 1), "A content filter holds t
 const NOT_DELEGATE: Reply =
     Reply::new(550, E(5, 7, 1), "Only a delegate for the calendar may send this meeting");
 const REVOKED: Reply = Reply::new(421, E(4, 7, 0), "The account has changed, log in again");
+const NO_DEVICE_ACCOUNT: Reply =
+    Reply::new(550, E(5, 7, 1), "The account of this device is suspended or does not exist");
 const LOGIN_FIRST: Reply = Reply::new(530, E(5, 7, 0), "Authentication required");
 
 /// State shared by the connections of this role.
@@ -61,6 +64,8 @@ const LOGIN_FIRST: Reply = Reply::new(530, E(5, 7, 0), "Authentication required"
 pub struct Submission {
     /// Verifies logins.
     pub authenticator: Authenticator,
+    /// The clients that need no login.
+    pub devices: Devices,
     /// Resolves and checks recipients.
     pub recipients: RecipientResolver,
     /// Stores or queues accepted messages.
@@ -82,7 +87,7 @@ pub struct Submission {
     pub may_send_meetings: Option<MaySendMeetings>,
 }
 
-/// Serves one connection to port 587 or 465.
+/// Serves one connection to port 587 or 465, or a device's connection to port 25.
 #[boxed]
 pub async fn serve(service: ServerContext, latest: Live<Submission>, connection: Connection) {
     let host = service.config.load().host_name.clone();
@@ -206,7 +211,7 @@ pub(super) struct SubmissionPolicy {
     has_session: bool,
     /// The owner of the calendar for which the account sends as a delegate. The addresses are then that one's.
     pub(super) represented: Option<Arc<Account>>,
-    /// The kind of login, for milters.
+    /// The kind of login, for milters; `None` without one.
     mechanism: Option<&'static str>,
     milters: MilterSession,
 }
@@ -216,6 +221,10 @@ impl Policy for SubmissionPolicy {
 
     fn mechanisms(&self, stream: &Stream) -> Option<Mechanisms> {
         Some(self.shared.authenticator.mechanisms(stream.tls_exporter()))
+    }
+
+    fn knows_client(&self, peer: &Peer) -> bool {
+        self.shared.devices.account(peer.address.ip()).is_some()
     }
 
     async fn authenticate(
@@ -260,10 +269,18 @@ impl Policy for SubmissionPolicy {
             self.milters = latest.milters.session();
             self.shared = latest;
         }
+        let is_device = self.mechanism.is_none();
+        if is_device {
+            self.account = None;
+            let found = self.device_account(peer).await;
+            self.account =
+                Some(found.inspect_err(|refusal| self.record_refusal(peer, transaction, None, refusal))?);
+        }
         let directory = self.shared.recipients.directory();
         let known = self.account.as_ref().ok_or(LOGIN_FIRST)?;
         let account = match self.validity(known).await {
             SessionValidity::Valid(current) => self.account.insert(current),
+            SessionValidity::Revoked if is_device => return Err(NO_DEVICE_ACCOUNT),
             SessionValidity::Revoked => return Err(REVOKED),
             SessionValidity::Unknown => return Err(TRY_AGAIN),
         };
@@ -359,6 +376,15 @@ impl SubmissionPolicy {
             mechanism: Some("HTTP"),
             milters,
         }
+    }
+
+    /// Returns the account as which a client without a login sends.
+    async fn device_account(&self, peer: &Peer) -> Result<Arc<Account>, Reply> {
+        let address = self.shared.devices.account(peer.address.ip()).ok_or(LOGIN_FIRST)?;
+        let found = self.shared.recipients.directory().account_by_address(address).await;
+        let account = found.map_err(|_| TRY_AGAIN)?.ok_or(NO_DEVICE_ACCOUNT)?;
+        budget::charge_to(Payer::Account(account.id));
+        Ok(account)
     }
 
     async fn validity(&self, account: &Arc<Account>) -> SessionValidity {

@@ -6,7 +6,7 @@
 
 use super::super::codec::parameter::MailParameters;
 use super::super::codec::{Reply, ReversePath};
-use super::super::session::{ChannelSecurity, Helo, Role, Session, State, Step, Transaction, replies};
+use super::super::session::{ChannelSecurity, Helo, Session, State, Step, Transaction, replies};
 
 impl<A> Session<A> {
     pub(super) fn mail(
@@ -38,11 +38,9 @@ impl<A> Session<A> {
         let hello = self.client_helo.as_ref().ok_or(replies::HELLO_FIRST)?;
         let refusal = match () {
             // TLS is required for submission (RFC 6409 §4.3, RFC 8314 §3.3).
-            () if self.config.role == Role::Submission && self.channel == ChannelSecurity::Plain => {
-                Some(replies::TLS_FIRST)
-            }
+            () if self.needs_login && self.channel == ChannelSecurity::Plain => Some(replies::TLS_FIRST),
             () if parameters.requires_tls && self.channel != ChannelSecurity::Tls => Some(replies::TLS_FIRST),
-            () if self.config.role == Role::Submission && !self.logged_in => Some(replies::LOGIN_FIRST),
+            () if self.needs_login && !self.logged_in => Some(replies::LOGIN_FIRST),
             () if self.transaction.is_some() => Some(replies::NESTED_MAIL),
             () if !hello.is_ehlo && *parameters != MailParameters::default() => Some(replies::NO_EXTENSIONS),
             () if !ascii && !parameters.smtp_utf8 => Some(replies::NEEDS_SMTPUTF8),

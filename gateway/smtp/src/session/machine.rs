@@ -112,6 +112,8 @@ pub struct Session<A> {
     pub(crate) state: State,
     pub(crate) channel: ChannelSecurity,
     pub(crate) logged_in: bool,
+    /// Whether MAIL needs a protected channel and a login.
+    pub(crate) needs_login: bool,
     /// SASL mechanisms to offer on this connection.
     pub(crate) mechanisms: Mechanisms,
     /// The time from which the limits of FUTURERELEASE count; `None` if the extension is not offered.
@@ -138,6 +140,7 @@ impl<A> Session<A> {
         let deadline = now + config.command_timeout;
         let mut session = Self {
             mechanisms: config.mechanisms,
+            needs_login: config.role == Role::Submission,
             config,
             state: State::Commands,
             channel,

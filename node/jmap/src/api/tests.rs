@@ -65,6 +65,7 @@ async fn start(database: Database, folder: &TempDir) -> JmapContext {
         Vec::new(),
     );
     let submission = sterna_storage_types::Live::new(Submission {
+        devices: Default::default(),
         authenticator: authenticator.clone(),
         recipients: RecipientResolver::new(directory.clone(), store.clone(), HOST.parse().expect("a name")),
         acceptor: deliverer.into(),

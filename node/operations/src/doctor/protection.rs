@@ -117,7 +117,7 @@ fn undeclared_machines(policy: &PolicyConfig, steps: &[Step]) -> Option<Finding>
     (!clients.is_empty()).then(|| {
         let text = text!("mail from {clients} names one of your domains as its author, and counts as forged", clients);
         Finding::new(SERVER, &text!("private addresses"), State::Optional, text).with_cure(text!(
-            "add your own devices to policy.unchecked_networks, and a mail server to [[policy.gateway]]; a load balancer needs [proxy_protocol] instead: see docs/admin/spam-filtering.md"
+            "add your own devices to [[policy.device]] or policy.unchecked_networks, and a mail server to [[policy.gateway]]; a load balancer needs [proxy_protocol] instead: see docs/admin/spam-filtering.md"
         ))
     })
 }

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::BoxFuture;
+use sterna_gateway_checks::devices::Devices;
 use sterna_gateway_checks::filters::milter::Milters;
 use sterna_gateway_checks::spam::Advisor;
 use sterna_gateway_delivery::dkim;
@@ -60,7 +61,7 @@ pub(super) fn bind(
     let users = submission(context, parts.clone())?;
     let inbound = inbound(&context.config, parts)?;
     if has_mx {
-        add_mx(config, &sessions, inbound.clone(), ports)?;
+        add_mx(config, &sessions, inbound.clone(), Some(users.clone()), ports)?;
     }
     let lmtp = serve_inbound(&sessions, inbound, Role::Lmtp);
     ports.add(&smtp.lmtp, smtp_options(&sessions, "lmtp", TlsMode::Plain), lmtp)?;
@@ -104,11 +105,12 @@ fn submission(context: &NodeContext, parts: InboundParts) -> anyhow::Result<Live
     let NodeContext { authenticator, intake, groupware, .. } = context.clone();
     let signers = Arc::new(dkim::SignerCache::default());
     let may_send_meetings = groupware::may_send_meetings(&groupware);
-    let input = |config: &Config| (judge_settings(config), config.smtp.recipients_per_day);
+    let input = |config: &Config| (judge_settings(config), config.smtp.recipients_per_day, devices(config));
     context.config.derive(input, move |config| {
         let filters = &config.filters;
         Ok(Submission {
             authenticator: authenticator.clone(),
+            devices: devices(config),
             recipients: parts.recipients.clone(),
             acceptor: parts.acceptor.clone(),
             signers: signers.clone(),
@@ -122,6 +124,12 @@ fn submission(context: &NodeContext, parts: InboundParts) -> anyhow::Result<Live
     })
 }
 
+fn devices(config: &Config) -> Devices {
+    let gateways = config.policy.gateway.iter().flat_map(|gateway| &gateway.networks);
+    let intermediaries = gateways.chain(&config.proxy_protocol.networks).copied().collect();
+    Devices { declared: config.policy.device.clone(), intermediaries }
+}
+
 /// Binds only port 25.
 pub(crate) fn bind_mx(
     config: &Config,
@@ -130,7 +138,7 @@ pub(crate) fn bind_mx(
     inbound: Live<Mx>,
 ) -> anyhow::Result<Vec<BoundListener>> {
     let mut ports = Ports::new(sessions, clients);
-    add_mx(config, sessions, inbound, &mut ports)?;
+    add_mx(config, sessions, inbound, None, &mut ports)?;
     Ok(ports.into_bound())
 }
 
@@ -146,11 +154,12 @@ fn smtp_options(sessions: &SessionResources, name: &'static str, mode: TlsMode) 
     }
 }
 
-/// Adds port 25, which is closed while mail cannot be stored.
+/// Adds port 25, which is closed while mail cannot be stored. `users` is the policy for declared devices.
 fn add_mx(
     config: &Config,
     sessions: &SessionResources,
     inbound: Live<Mx>,
+    users: Option<Live<Submission>>,
     ports: &mut Ports,
 ) -> anyhow::Result<()> {
     let options = smtp_options(sessions, "mx", TlsMode::Plain);
@@ -162,7 +171,14 @@ fn add_mx(
             watched.load().judge.retest_lists().await;
         }
     });
-    let handler = serve_inbound(sessions, inbound, Role::Mx);
+    let of_servers = serve_inbound(sessions, inbound, Role::Mx);
+    let service = smtp_service(sessions, Role::Mx);
+    let handler = move |connection: Connection| -> BoxFuture<'static, ()> {
+        match users.as_ref().filter(|users| users.load().devices.account(connection.peer.ip()).is_some()) {
+            Some(users) => submission::serve(service.clone(), users.clone(), connection),
+            None => of_servers(connection),
+        }
+    };
     ports.add_closable(&config.smtp.mx, &options, &is_open, handler)
 }
 

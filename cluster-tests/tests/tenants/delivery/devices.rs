@@ -1,0 +1,80 @@
+//! Declared devices, which send as an account without a login.
+
+use sterna_cluster_tests::cluster::refused;
+use sterna_cluster_tests::host::wait_for;
+use sterna_cluster_tests::line_client::LineClient;
+use sterna_cluster_tests::server::{Service, TestServer, address};
+use sterna_cluster_tests::{needs, require};
+
+use super::customers::{Customers, entries};
+use crate::support::mail;
+
+/// 127.0.0.8 to 127.0.0.11 are devices, except a gateway at 9 and a load balancer at 10.
+const SETTINGS: &str = "recipients_per_hour = 3\n\
+    [[policy.device]]\nnetworks = [\"127.0.0.8/30\"]\naccount = \"scanner@example.test\"\n\
+    [[policy.gateway]]\nnetworks = [\"127.0.0.9\"]\n[proxy_protocol]\nnetworks = [\"127.0.0.10\"]\n";
+
+fn connect(server: &TestServer, host: u8, service: Service) -> LineClient {
+    LineClient::connect_from([127, 0, 0, host].into(), server.port(service))
+}
+
+/// Writes to an outsider. Returns the code of the first refusal, or `250`.
+fn send(wire: LineClient, sender: &str, author: &str) -> String {
+    let mut wire = mail::greet_over(wire);
+    let lines = [
+        format!("MAIL FROM:<{}>", address(sender)),
+        "RCPT TO:<customer@away.test>".to_owned(),
+        "DATA".to_owned(),
+        format!("From: {}\r\nSubject: scan\r\n\r\nHello.\r\n.", address(author)),
+    ];
+    let mut codes = lines.iter().map(|line| {
+        wire.send_line(line);
+        wire.line().expect("a reply")[..3].to_owned()
+    });
+    codes.find(|code| code.as_str() >= "400").unwrap_or_else(|| "250".to_owned())
+}
+
+#[test]
+fn device_sends_as_account_within_its_limits() {
+    require!(needs::program("smtp-sink"));
+    let customers = Customers::start(&["scanner", "boss"], SETTINGS);
+    let server = &customers.server;
+    let scan = |service| send(connect(server, 8, service), "scanner", "scanner");
+    for (sender, author) in [("boss", "scanner"), ("scanner", "boss")] {
+        assert!(send(connect(server, 8, Service::Mx), sender, author).starts_with("55"), "{sender}");
+    }
+    assert_eq!([Service::Mx, Service::Submission, Service::Mx, Service::Mx].map(scan), ["250"; 4]);
+    let is_one_held = || matches!(&entries(server)[..], [only] if only["state"] == "held");
+    wait_for("the hold", || is_one_held().then_some(()));
+    assert_eq!(customers.reached(), 3);
+    assert!(customers.sink.each_message().all(|message| message.contains("DKIM-Signature:")));
+
+    let scanner = address("scanner");
+    server.cli(&["account", "set", &scanner, "--disable"]);
+    assert_eq!([Service::Mx, Service::Submission].map(scan), ["550"; 2]);
+    server.cli(&["account", "set", &scanner, "--enable"]);
+    assert_eq!(scan(Service::Mx), "250");
+    server.cli(&["account", "delete", &scanner, "--yes"]);
+    assert_eq!(scan(Service::Mx), "550");
+}
+
+#[test]
+fn gateway_and_balancer_are_no_devices() {
+    require!(needs::program("smtp-sink"));
+    let customers = Customers::start(&["scanner"], SETTINGS);
+    let server = &customers.server;
+    for (service, refusal) in [(Service::Mx, "550"), (Service::Submission, "530")] {
+        let scan = |wire| send(wire, "scanner", "scanner");
+        let balanced = |header: &str| {
+            let mut wire = connect(server, 10, service);
+            wire.send_line(header);
+            scan(wire)
+        };
+        assert_eq!([9, 12].map(|host| scan(connect(server, host, service))), [refusal; 2]);
+        assert_eq!(["PROXY UNKNOWN", "PROXY TCP4 127.0.0.12 127.0.0.1 1 25"].map(balanced), [refusal; 2]);
+        assert_eq!(balanced("PROXY TCP4 127.0.0.8 127.0.0.1 1 25"), "250");
+    }
+    let wide = "[{ networks = ['10.0.0.0/8'], account = 'scanner@example.test' }]";
+    let refusal = refused(server, &["config", "set", "policy.device", wide]);
+    assert!(refusal.contains("open relay"), "{refusal}");
+}
