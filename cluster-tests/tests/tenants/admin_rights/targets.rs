@@ -58,6 +58,8 @@ fn targets_follow_deleted_and_restored_account() {
     let purge = || server.cli(&["account", "purge", ANN, "--yes"]);
     delete();
     assert_newcomer_gets_nothing(&server, &token);
+    mail::deliver(&server, "bob", "kept, since its forwarding leads nowhere");
+    mail::wait_for_messages(&server, "bob", 1);
     let mut wire = mail::greet(&server);
     wire.ask("MAIL FROM:<>", "250");
     wire.ask(&format!("RCPT TO:<{PAYROLL}>"), "550");
@@ -119,6 +121,8 @@ fn only_sole_or_named_targets_send() {
     assert_eq!(senders(), [false, false]);
     server.cli(&["alias", "set", PAYROLL, ANN]);
     assert_eq!(senders(), [true, false]);
+    server.cli(&["alias", "set", PAYROLL, ANN, BOSS]);
+    assert_eq!(senders(), [true, false], "a further target changes no right");
 }
 
 #[test]

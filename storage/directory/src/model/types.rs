@@ -265,8 +265,8 @@ impl Alias {
     /// Replaces the targets. Those that stay keep their right to send, and new ones get none.
     pub fn set_targets(&mut self, targets: Vec<Address>) {
         let has = |list: &[Address], one: &Address| list.iter().any(|it| it.lookup_key() == one.lookup_key());
-        if self.send_as.is_none() && !targets.iter().all(|target| has(&self.targets, target)) {
-            self.send_as = Some(self.targets.clone());
+        if !targets.iter().all(|target| has(&self.targets, target)) {
+            self.send_as = Some(self.senders().to_vec());
         }
         self.send_as.iter_mut().for_each(|named| named.retain(|sender| has(&targets, sender)));
         self.targets = targets;
