@@ -51,8 +51,7 @@ pub(crate) fn addresses_in(key: &[u8], value: &[u8]) -> Result<Vec<Address>> {
     Ok(if ACCOUNTS.has(key) {
         Account::from(AccountRecord::decode(value)?).forward
     } else if DOMAINS.has(key) {
-        let Domain { catch_all, contact, journal, .. } = DomainRecord::decode(value)?.into();
-        [catch_all, contact, journal].into_iter().flatten().collect()
+        Domain::from(DomainRecord::decode(value)?).targets_mut().map(|target| target.clone()).collect()
     } else if GROUPS.has(key) {
         let GroupRecord { owners, named_senders, .. } = GroupRecord::decode(value)?;
         [owners, named_senders].concat()

@@ -53,11 +53,14 @@ fn targets_follow_deleted_and_restored_account() {
     let token = ApiCaller::token(&server);
     refer_to_ann(&server);
     server.cli(&["alias", "add", &address("sales"), ANN]);
+    server.cli(&["domain", "set", DOMAIN, "--add-rule", &format!("copy {ANN} sender bank.test")]);
+    let copies_to_ann = || token.get(&format!("/domains/{DOMAIN}"))["rules"].to_string().contains(ANN);
     server.cli(&["backup", "run"]);
     let delete = || server.cli(&["account", "delete", ANN, "--yes"]);
     let purge = || server.cli(&["account", "purge", ANN, "--yes"]);
     delete();
     assert_newcomer_gets_nothing(&server, &token);
+    assert!(!copies_to_ann());
     mail::deliver(&server, "bob", "kept, since its forwarding leads nowhere");
     mail::wait_for_messages(&server, "bob", 1);
     let mut wire = mail::greet(&server);
@@ -76,7 +79,7 @@ fn targets_follow_deleted_and_restored_account() {
     purge();
     server.cli(&["backup", "restore", "--account", ANN]);
     assert_all_lead_to(&token, ANN);
-    assert!(sends_as(&server, "ann", PAYROLL));
+    assert!(sends_as(&server, "ann", PAYROLL) && copies_to_ann());
 }
 
 #[test]

@@ -180,17 +180,18 @@ impl Retargeting<'_> {
         }
     }
 
-    async fn in_domain(&self, directory: &Directory, domain: Domain) -> Result<()> {
-        let Domain { name, catch_all, contact, journal, .. } = domain;
-        let targets: Vec<Address> = [catch_all, contact, journal].into_iter().flatten().collect();
+    async fn in_domain(&self, directory: &Directory, mut domain: Domain) -> Result<()> {
+        let targets: Vec<Address> = domain.targets_mut().map(|target| target.clone()).collect();
         let new = self.replacement(&targets).await?;
         let update = |domain: &mut Domain| {
-            for target in [&mut domain.catch_all, &mut domain.contact, &mut domain.journal] {
-                *target = target.as_ref().map(|old| new.of(old));
-            }
+            domain.targets_mut().for_each(|target| *target = new.of(target));
             Ok(())
         };
-        if new.is_empty() { Ok(()) } else { unless_deleted(directory.update_domain(&name, update).await) }
+        if new.is_empty() {
+            Ok(())
+        } else {
+            unless_deleted(directory.update_domain(&domain.name, update).await)
+        }
     }
 }
 

@@ -1,6 +1,6 @@
 //! A domain, and the declarations of its settings. [`setting`](super::setting) explains the rows.
 
-use sterna_storage_types::{DomainId, DomainName, Error, Result, Timestamp};
+use sterna_storage_types::{Address, DomainId, DomainName, Error, Result, Timestamp};
 
 use super::account::check_detail;
 use super::setting::{Items, check_range, describe_settings, struct_with_settings};
@@ -441,6 +441,12 @@ macro_rules! declare_domain {
 domain_settings!(declare_domain);
 
 impl Domain {
+    /// Returns the addresses to which its settings and rules send mail.
+    pub(crate) fn targets_mut(&mut self) -> impl Iterator<Item = &mut Address> {
+        let of_rules = self.rules.iter_mut().map(|rule| &mut rule.target);
+        [&mut self.catch_all, &mut self.contact, &mut self.journal].into_iter().chain(of_rules).flatten()
+    }
+
     /// Returns its display name, or its name if it has none.
     pub fn brand_name(&self) -> &str {
         self.display_name.as_deref().filter(|name| !name.trim().is_empty()).unwrap_or(self.name.as_str())
