@@ -74,6 +74,12 @@ fn guesses_lock_account_except_for_known_networks() {
         ["200", "201"]
     );
 
+    let next_door = LineClient::connect_from(Ipv4Addr::new(127, 1, HOME, 2), server.port(Service::Imaps));
+    let mut next_door = next_door.start_tls(server.authority());
+    next_door.send_line(&format!("t LOGIN {} \"{PASSWORD}\"", address("ann")));
+    next_door.expect("* OK");
+    next_door.expect("t OK");
+
     let path = format!("/accounts/{}/app-passwords", address("ann"));
     let made = ApiCaller::token(&server).ok("POST", &path, &json!({ "name": "phone" }));
     assert!(

@@ -21,7 +21,7 @@ use parking_lot::Mutex;
 use sterna_gateway_message::date;
 use sterna_gateway_net::TlsError;
 use sterna_gateway_net::budget::{self, Payer};
-use sterna_gateway_net::ip_network::{Network, source_key, source_networks};
+use sterna_gateway_net::ip_network::{Network, network_key, source_key, source_networks};
 use sterna_storage_directory::{Account, Directory, Rehash};
 use sterna_storage_types::{AccountId, Cache, Credential, DomainName, Login, Secret, Timestamp, boxed};
 use tokio::sync::watch;
@@ -34,7 +34,7 @@ use super::error::LoginError;
 use super::external::{GivenPassword, Source, WatchedUser};
 use super::password::{CheckPriority, Hashing, PasswordError, PasswordPool, normalize};
 use super::protocol::Protocol;
-use super::recent_logins::{RecentLogins, has_source};
+use super::recent_logins::{RecentLogins, has_network, has_source};
 use super::sasl::{Accepted, Credentials, Mechanisms, Proof};
 use super::session_validity::SessionKind;
 use super::shared_cache::SharedLoginCache;
@@ -455,10 +455,14 @@ impl Shared {
             // A name without an account costs the same read, so that the time does not reveal it.
             let id = account.map_or(AccountId(u64::MAX), |account| account.id);
             let history = Box::pin(self.recent_logins.history(id, LOGIN_HISTORY_TIMEOUT)).await;
-            if history.is_some_and(|history| has_source(&history, source)) {
+            if let Some(history) = history.filter(|history| has_network(history, source)) {
+                // Strangers may share the network, so its other addresses have a count of their own.
+                let login = short(self.keyed_hash(&[&id.to_string(), &network_key(source).to_string()]));
                 let mut throttle = self.throttle.lock();
-                throttle.add_known(keys, Instant::now());
-                decision = throttle.begin(keys, Instant::now());
+                if has_source(&history, source) {
+                    throttle.add_known(keys, Instant::now());
+                }
+                decision = throttle.begin(AttemptKeys { login, ..keys }, Instant::now());
             }
         }
         match decision {

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use parking_lot::Mutex;
-use sterna_gateway_net::ip_network::source_key;
+use sterna_gateway_net::ip_network::{network_key, source_key};
 use sterna_storage_kv::shards::{FailureLog, Outcome, Shards, Work, Worker};
 use sterna_storage_mail::mailstore::{LoginHistory, MailStore, RECENT_LOGINS, RecentLogin};
 use sterna_storage_types::{AccountId, Credential, Result, Timestamp, boxed};
@@ -78,8 +78,17 @@ impl State {
 
 /// Returns whether the history has a recent login from this source.
 pub(super) fn has_source(history: &LoginHistory, source: IpAddr) -> bool {
+    has_login(history, source, source_key)
+}
+
+/// Like [`has_source`], for the source's IPv4 /24 or IPv6 /48.
+pub(super) fn has_network(history: &LoginHistory, source: IpAddr) -> bool {
+    has_login(history, source, network_key)
+}
+
+fn has_login(history: &LoginHistory, source: IpAddr, key: fn(IpAddr) -> IpAddr) -> bool {
     let since = Timestamp::now().minus(SOURCE_KNOWN);
-    history.logins.iter().any(|login| login.at > since && source_key(login.source) == source_key(source))
+    history.logins.iter().any(|login| login.at > since && key(login.source) == key(source))
 }
 
 /// Removes all stored password hints. Each node does this once after its start, because a node with another

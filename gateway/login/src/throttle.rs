@@ -32,7 +32,7 @@ const SOURCE_FAILURES: usize = 50;
 /// Number of wrong passwords for one login name from all sources from which it has not logged in before. The
 /// limit stops guessing from many networks.
 ///
-/// Past the limit: on this node, the password of this login works only from its known sources.
+/// Past the limit: on this node, the password of this login works only from its known networks.
 const ACCOUNT_FAILURES: usize = 30;
 /// Time in which [`ACCOUNT_FAILURES`] are counted, and the duration of their lock.
 ///
@@ -95,8 +95,8 @@ pub(super) enum Decision {
     RepeatedFailure,
     /// Reject every password for this long.
     Locked(Duration),
-    /// Likewise, unless the stored logins show that the source is known. Then call [`Throttle::add_known`], and
-    /// begin again.
+    /// Likewise, unless the stored logins show that the source or its network is known. The caller then begins
+    /// again.
     LockedIfUnknown(Duration),
 }
 
@@ -122,8 +122,8 @@ struct TriedPassword {
     wrong: bool,
     /// Whether the attempt is counted in [`Throttle::unsuccessful`].
     is_counted: bool,
-    /// Whether it is counted in [`Throttle::logins`].
-    is_from_unknown_source: bool,
+    /// The key under which it is counted in [`Throttle::logins`], unless its source is known.
+    login: Option<Key>,
 }
 
 #[derive(Debug, Default)]
@@ -202,7 +202,7 @@ impl Throttle {
             at: now,
             wrong: false,
             is_counted: false,
-            is_from_unknown_source: !known,
+            login: (!known).then_some(attempt.login),
         });
         Decision::Verify
     }
@@ -323,8 +323,9 @@ impl Throttle {
 
     /// Removes the provisional failure that [`Throttle::begin`] counted.
     fn uncount(&mut self, attempt: AttemptKeys, now: Instant) {
-        if self.tried(attempt, now).is_some_and(|tried| tried.is_from_unknown_source && !tried.wrong)
-            && let Some(count) = self.logins.live(&attempt.login, now)
+        if let Some(login) =
+            self.tried(attempt, now).filter(|tried| !tried.wrong).and_then(|tried| tried.login)
+            && let Some(count) = self.logins.live(&login, now)
         {
             *count = count.saturating_sub(1);
         }
