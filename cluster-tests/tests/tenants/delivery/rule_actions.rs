@@ -61,6 +61,7 @@ fn outgoing_rule_stops_every_forward() {
     let [ann, bob, cid, away, club] = ["ann", "bob", "cid", "away", "club"].map(address);
     server.cli(&["account", "set", &bob, "--forward", FRIEND, "--no-copy"]);
     put_script(server, &cid, &format!("redirect \"{FRIEND}\";"));
+    ["bob", "cid"].iter().for_each(|account| mail::remove_forward_notice(server, account));
     server.cli(&["alias", "add", &away, FRIEND]);
     customers.add_group(&club, &[FRIEND.to_owned()], &[]);
     set_rules(server, DOMAIN, &["outgoing refuse header Subject: secret"]);
