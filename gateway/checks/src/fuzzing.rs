@@ -1,6 +1,8 @@
 //! Invariants that the checks must keep for any message. This module is built only for tests and fuzzing.
 
 use sterna_gateway_message::header::{self, HEADER_FIELDS};
+use sterna_storage_directory::RuleDirection;
+use sterna_storage_types::DomainId;
 use sterna_storage_types::{DomainName, Timestamp};
 
 use super::gateways::{GatewayConfig, Passage};
@@ -18,7 +20,8 @@ pub fn assert_sound(message: &[u8]) {
         dmarc::parse_any(field.value);
     }
     let rules = ["junk sender a.test", "junk header Subject: grün", "junk attachment .exe video/*"];
-    RuleView::new(message, &Senders::default()).first_match(&rules.map(|rule| rule.parse().expect("a rule")));
+    let rules = rules.map(|rule| rule.parse().expect("a rule"));
+    RuleView::new(message, &Senders::default()).matching(DomainId(1), &rules, RuleDirection::Incoming, &[]);
     let networks = vec!["192.0.2.1".parse().expect("a network")];
     let gateways = [GatewayConfig { trust_results: true, ..GatewayConfig::new(networks) }];
     assert!(Passage::read(&gateways, |_| crate::Arrival::Server, [192, 0, 2, 1].into(), message).is_some());
