@@ -49,6 +49,8 @@ enum Way {
     Sendmail,
     Submission,
     Jmap,
+    /// Port 25, from a device that sends as Eve.
+    Device,
 }
 
 /// Each of these leads to Bob's INBOX, or to the sink.
@@ -112,6 +114,7 @@ impl Site {
             Way::Mx | Way::Private => mail::greet_over(from(9)),
             Way::Gateway => mail::greet_over(from(7)),
             Way::Listed => mail::greet_over(from(8)),
+            Way::Device => mail::greet_over(from(6)),
             Way::Lmtp => {
                 let mut wire = LineClient::connect(server.port(Service::Lmtp));
                 wire.expect_reply("220");
@@ -161,7 +164,7 @@ fn every_way_in_meets_its_checks() {
         OwnMachine => (&[Way::Listed, Way::Lmtp, Way::TrustedSendmail], "Viruses"),
         // For these two, the user's name or the login takes the place of the signature.
         LocalUser => (&[Way::Sendmail], "Signatures Viruses Rules BlockedSenders"),
-        Account => (&[Way::Submission, Way::Jmap], "Signatures Viruses SpamFilters Rules Phishing BlockedSenders"),
+        Account => (&[Way::Submission, Way::Jmap, Way::Device], "Signatures Viruses SpamFilters Rules Phishing BlockedSenders"),
         // No client can choose this way. `RECIPIENTS` has those that are found later.
         Accepted => (&[], ""),
     );
@@ -198,7 +201,8 @@ fn every_way_in_meets_its_checks() {
     let user = run(Command::new("id").arg("-un")).succeeded().stdout.trim().to_owned();
     let machines =
         "[policy]\nunchecked_networks = [\"127.0.0.8\"]\n[[policy.gateway]]\nnetworks = [\"127.0.0.7\"]\n";
-    let usual = Site::start(&names, sink_port, &filters, &[]);
+    let device = format!("[[policy.device]]\nnetworks = [\"127.0.0.6\"]\naccount = {EVE:?}\n");
+    let usual = Site::start(&names, sink_port, &format!("{filters}{device}"), &[]);
     let declared = Site::start(&names, sink_port, &format!("{filters}{machines}"), &[&user]);
 
     let mut expected = BTreeSet::new();
@@ -216,7 +220,7 @@ fn every_way_in_meets_its_checks() {
             let site = if is_declared { &declared } else { &usual };
             let sender = match way {
                 // The SPF record of Eve's domain names no address.
-                Way::Submission | Way::Jmap => EVE,
+                Way::Submission | Way::Jmap | Way::Device => EVE,
                 _ => author.filter(|_| check == "Address").unwrap_or(OUTSIDER),
             };
             let author = author.filter(|_| check == "Signatures").unwrap_or(sender);

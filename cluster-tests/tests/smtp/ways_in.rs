@@ -81,8 +81,7 @@ fn sender_decides_between_refusal_and_hold() {
     names.add_text("far.test", "v=spf1 ip4:127.0.0.0/8 -all");
     let clamd = MailFilter::clamd();
     let scanner = format!("[filters.clamd]\naddress = \"{}\"\n", clamd.address());
-    let device = format!("[[policy.device]]\nnetworks = [\"127.0.0.7\"]\naccount = \"ann@{DOMAIN}\"\n");
-    let usual = start(&names, &format!("{scanner}{device}"));
+    let usual = start(&names, &scanner);
     let declared = start(&names, &format!("{scanner}[policy]\nunchecked_networks = [\"127.0.0.8\"]\n"));
     let [ann, bob, team] = ["ann", "bob", "team"].map(address);
     for server in [&usual, &declared] {
@@ -100,7 +99,6 @@ fn sender_decides_between_refusal_and_hold() {
         (&usual, Way::Lmtp, far, vouched),
         (&usual, Way::Submission, ann.as_str(), account),
         (&usual, Way::Submission, EVE, account),
-        (&usual, Way::Mx(7), ann.as_str(), account),
     ];
     let mut wrong = Vec::new();
     let mut expect = |(server, way, sender, expected): (&TestServer, Way, &str, [&str; 5]), column: usize| {

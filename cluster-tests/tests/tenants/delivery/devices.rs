@@ -9,7 +9,7 @@ use sterna_cluster_tests::{needs, require};
 use super::customers::{Customers, entries};
 use crate::support::mail;
 
-/// 127.0.0.8 to 127.0.0.11 are devices, except a gateway at 9 and a load balancer at 10.
+/// 127.0.0.8 to 127.0.0.11 are devices, except a gateway at 9, and load balancers at 10 and 11.
 const SETTINGS: &str = "recipients_per_hour = 3\n\
     [[policy.device]]\nnetworks = [\"127.0.0.8/30\"]\naccount = \"scanner@example.test\"\n\
     [[policy.gateway]]\nnetworks = [\"127.0.0.9\"]\n[proxy_protocol]\nnetworks = [\"127.0.0.10\"]\n";
@@ -63,6 +63,7 @@ fn gateway_and_balancer_are_no_devices() {
     require!(needs::program("smtp-sink"));
     let customers = Customers::start(&["scanner"], SETTINGS);
     let server = &customers.server;
+    server.cli(&["config", "set", "login.shared_sources", "127.0.0.11"]);
     for (service, refusal) in [(Service::Mx, "550"), (Service::Submission, "530")] {
         let scan = |wire| send(wire, "scanner", "scanner");
         let balanced = |header: &str| {
@@ -70,7 +71,7 @@ fn gateway_and_balancer_are_no_devices() {
             wire.send_line(header);
             scan(wire)
         };
-        assert_eq!([9, 12].map(|host| scan(connect(server, host, service))), [refusal; 2]);
+        assert_eq!([9, 11, 12].map(|host| scan(connect(server, host, service))), [refusal; 3]);
         assert_eq!(["PROXY UNKNOWN", "PROXY TCP4 127.0.0.12 127.0.0.1 1 25"].map(balanced), [refusal; 2]);
         assert_eq!(balanced("PROXY TCP4 127.0.0.8 127.0.0.1 1 25"), "250");
     }

@@ -834,6 +834,8 @@ mod tests {
             sender_kind: SenderKind::Account,
             ruled: 0,
             rule_copies: Vec::new(),
+            hourly: None,
+            is_over_limit: false,
         }
     }
 

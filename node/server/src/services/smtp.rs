@@ -126,7 +126,8 @@ fn submission(context: &NodeContext, parts: InboundParts) -> anyhow::Result<Live
 
 fn devices(config: &Config) -> Devices {
     let gateways = config.policy.gateway.iter().flat_map(|gateway| &gateway.networks);
-    let intermediaries = gateways.chain(&config.proxy_protocol.networks).copied().collect();
+    let balancers = config.proxy_protocol.networks.iter().chain(&config.login.shared_sources);
+    let intermediaries = gateways.chain(balancers).copied().collect();
     Devices { declared: config.policy.device.clone(), intermediaries }
 }
 
