@@ -127,7 +127,8 @@ pub struct NewAccountView {
     /// Whether to create a shared mailbox, which has members and no password.
     #[serde(default)]
     pub shared: bool,
-    /// Whether its mail is relayed to the domain's old server. Default: the domain's `new_accounts_on_old_server`.
+    /// Whether its mail is relayed to the domain's old server. By default it is if the domain has
+    /// `new_accounts_on_old_server`, or if the address is relayed now and the domain lacks `new_accounts_here`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub on_old_server: Option<bool>,
 }

@@ -45,7 +45,8 @@ pub struct ImportedAccountView {
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub department: String,
     /// Whether its mail is relayed to the domain's old server. By default it is if the domain has
-    /// `new_accounts_on_old_server`, or if the account has no password and its address is relayed now.
+    /// `new_accounts_on_old_server`, or if its address is relayed now. With `new_accounts_here`, that
+    /// holds only for an account without a password.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub on_old_server: Option<bool>,
 }

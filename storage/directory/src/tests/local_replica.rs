@@ -130,7 +130,7 @@ async fn stale_replica_never_reports_absence() {
     assert_unavailable(here.domain(&name("else.example")).await);
     assert!(!is_current_elsewhere(here).await);
     let ann = here.account_by_address(&address("ann@a.example")).await.expect("reads").expect("exists");
-    assert!(here.may_send_as(ann.id, &address("sales@a.example")).await.expect("reads"));
+    assert!(here.is_address_of(ann.id, &address("sales@a.example")).await.expect("reads"));
     assert_unavailable(here.may_send_as(ann.id, &address("bob@a.example")).await);
     assert_unavailable(
         here.create_account(NewAccount::at(address("c@a.example")), async |_, _| Ok(())).await,

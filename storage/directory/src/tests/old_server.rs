@@ -56,11 +56,13 @@ async fn every_address_of_account_is_relayed() {
 #[tokio::test]
 async fn placement_follows_request_domain_and_recipients() {
     let directory = relaying().await;
-    let listed = addresses(&["ann@a.example", "bob@a.example"]);
+    let listed = addresses(&["ann@a.example", "bob@a.example", "gus@a.example"]);
     directory.add_relay_recipients(&name("a.example"), &listed).await.expect("added");
     let stays = async |at: &str, placement: Placement| {
         create(&directory, at, placement).await.expect("created").on_old_server
     };
+    assert!(stays("gus@a.example", Placement::ByDomain).await);
+    change_domain(&directory, |domain| domain.new_accounts_here = true).await;
     assert!(stays("ann@a.example", Placement::Imported).await);
     assert!(!stays("bob@a.example", Placement::ByDomain).await);
     assert!(!stays("cai@a.example", Placement::Imported).await);
