@@ -2,8 +2,7 @@
 
 use sterna_gateway_message::header::{self, HEADER_FIELDS};
 use sterna_storage_directory::RuleDirection;
-use sterna_storage_types::DomainId;
-use sterna_storage_types::{DomainName, Timestamp};
+use sterna_storage_types::{DomainId, DomainName, Timestamp};
 
 use super::gateways::{GatewayConfig, Passage};
 use super::rules::{RuleView, Senders};
