@@ -296,7 +296,7 @@ impl Doctor {
 
     /// Reports the changes, and stores their findings. Alerts must not depend on mail, so a failed report ends no run.
     async fn report(&self, installation: &dyn Installation, unreported: Unreported) -> Result<()> {
-        let Unreported { changes, results } = unreported;
+        let Unreported { changes, results, .. } = unreported;
         if changes.is_empty() {
             return Ok(());
         }
