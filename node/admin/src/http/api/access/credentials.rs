@@ -71,7 +71,7 @@ async fn reset(
     }
     tracing::info!(account = %account.address, "all credentials revoked");
     // From here on, no node accepts mail from the account's sessions.
-    let in_force = state.changed(Empty {}).await.in_force;
+    let in_force = state.changed(Empty {}).await.0.in_force;
     let secured = load_or_404(state, &account.address).await?;
     if !is_own {
         let renewed = has_password.then(|| Tenure::of(&secured));
