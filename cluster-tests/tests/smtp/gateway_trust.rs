@@ -117,9 +117,16 @@ fn private_address_behind_gateway_is_no_colleague() {
         site.expect("Junk", BOSS, &(guest.clone() + &forged));
     }
     site.expect("Junk", "boss@news.other.test", &(guest.clone() + &hop(TRUE_CLIENT)));
+    site.expect("Junk", BOSS, &(login("10.0.0.8") + &guest));
+    site.expect("INBOX", BOSS, &(login("127.0.0.1") + &received("[10.0.0.7]", "webmail.test with HTTP")));
     // It may be a relay for outside mail.
     site.expect("INBOX", BANK, &(guest + &hop(TRUE_CLIENT)));
     site.expect("INBOX", BOSS, &hop("printer (unknown [10.0.0.8])"));
+    // Nor is its envelope sender confirmed, under another author.
+    let [accept, junk] = [format!("accept sender {DOMAIN}"), "junk header Subject".to_owned()];
+    site.server.cli(&["domain", "set", DOMAIN, "--rule", &accept, "--rule", &junk]);
+    let forged = hop("pc (unknown [10.0.0.7])") + &hop(TRUE_CLIENT);
+    site.expect("Junk", BOSS, &format!("{forged}From: {PLAIN}\r\nSubject: x\r\n\r\n"));
     site.finish();
 }
 

@@ -45,6 +45,9 @@ const CLIENT_NAME_TIMEOUT: Duration = Duration::from_secs(10);
 /// Addresses of this system through which a message is followed back. Each round may use another node.
 const OWN_HOPS: usize = 4;
 
+/// Labels of the longest domain of this system whose subdomains are recognized in the mail of a private address.
+const OWN_LABELS: usize = 8;
+
 /// How long a message waits for its recipients' blocked senders. The spam filter's advice has the same timeout.
 const BLOCKED_SENDERS_TIMEOUT: Duration = Duration::from_secs(1);
 
@@ -341,8 +344,12 @@ impl Judge {
         // A private address can write the fields below its own, but must not pass for a domain of this system.
         let is_private = arrival == Arrival::PrivateAddress
             || message.passage.is_some_and(|passage| passage.is_below_private_address);
-        let claims_own_name =
-            is_private && (is_own_domain || Box::pin(self.has_author_below_own(&authors)).await?);
+        let is_below_own_domain =
+            is_private && !is_own_domain && Box::pin(self.is_in_own_tree(&authors)).await?;
+        let claims_own_name = is_private
+            && (is_own_domain
+                || is_below_own_domain
+                || Box::pin(self.is_in_own_tree(sender_domain(message).as_slice())).await?);
         let is_believed =
             !is_for_others && !claims_own_name && message.passage.is_none_or(Passage::is_reliable);
         let guarded = self.guarded_domains(message).await?;
@@ -360,12 +367,13 @@ impl Judge {
         let inquiry = Inquiry {
             authors: &authors,
             is_believed,
-            is_below_own_domain: claims_own_name && !is_own_domain,
+            is_below_own_domain,
             finds_spam: runs(Check::SpamFilters),
         };
         let (mut facts, signs) = tokio::join!(gather(&self.sources, message, inquiry), inspect);
         let mut signs = signs?;
-        facts.is_own_domain = (facts.is_own_domain || is_own_domain) && self.policy.enabled;
+        let is_protected = is_own_domain || (is_below_own_domain && facts.dmarc.is_protected);
+        facts.is_own_domain = (facts.is_own_domain || is_protected) && self.policy.enabled;
         let is_from_user = match (message.passage, authors.as_slice()) {
             (Some(passage), [author]) => {
                 // A user of this system can choose From by resending or by a script, but not the envelope sender.
@@ -478,11 +486,11 @@ impl Judge {
         Ok(false)
     }
 
-    /// Returns whether an author is in a subdomain of a domain of this system.
-    async fn has_author_below_own(&self, authors: &[DomainName]) -> Result<bool> {
-        for author in authors.iter().take(AUTHOR_DOMAINS).map(DomainName::as_str) {
-            let dots = author.rmatch_indices('.').skip(1).take(AUTHOR_DOMAINS);
-            let parents: Vec<DomainName> = dots.filter_map(|(at, _)| author[at + 1..].parse().ok()).collect();
+    /// Returns whether one of the names is a domain of this system, or a subdomain of one.
+    async fn is_in_own_tree(&self, names: &[DomainName]) -> Result<bool> {
+        for name in names.iter().take(AUTHOR_DOMAINS).map(DomainName::as_str) {
+            let starts = name.rmatch_indices('.').map(|(at, _)| at + 1).take(OWN_LABELS).skip(1).chain([0]);
+            let parents: Vec<DomainName> = starts.filter_map(|at| name[at..].parse().ok()).collect();
             if self.has_own_author(&parents).await? {
                 return Ok(true);
             }
@@ -522,9 +530,7 @@ impl Judge {
     ) -> Result<bool> {
         let Some(passage) = message.passage.filter(|passage| passage.has_domains()) else { return Ok(false) };
         let mut names = authors.to_vec();
-        if let Some(MailDomain::Name(name)) = message.sender.as_ref().map(SmtpAddress::domain) {
-            names.push(name.clone());
-        }
+        names.extend(sender_domain(message));
         for name in &names {
             let mut next = Some(name.clone());
             while let Some(nearest) = next {
@@ -682,6 +688,13 @@ impl Judge {
     pub fn remove_forged_results(&self, message: &mut Vec<u8>) {
         header_fields::remove_forged(message, &self.names);
         spam_fields::rename_foreign(message);
+    }
+}
+
+fn sender_domain(message: MessageToCheck<'_>) -> Option<DomainName> {
+    match message.sender.as_ref()?.domain() {
+        MailDomain::Name(name) => Some(name.clone()),
+        MailDomain::Literal(_) => None,
     }
 }
 

@@ -113,7 +113,6 @@ impl Passage {
                 }
                 None if is_internal(gateway, address) || arrival(address) != Arrival::Server => {
                     is_below_private_address |= !is_user
-                        && !is_below_login
                         && !is_internal(gateway, address)
                         && arrival(address) == Arrival::PrivateAddress;
                     // This login may be that of a relay too.

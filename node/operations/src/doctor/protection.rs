@@ -110,14 +110,19 @@ async fn latest_steps(trace: &TraceStore) -> Result<Vec<Step>> {
 fn undeclared_machines(policy: &PolicyConfig, steps: &[Step]) -> Option<Finding> {
     let is_private =
         |client: &&str| client.parse().is_ok_and(|client| policy.arrival(client) == Arrival::PrivateAddress);
-    let forged = steps.iter().filter(|step| detail(step, "reason") == Some("own-domain"));
-    let clients: BTreeSet<&str> =
-        forged.filter_map(|step| detail(step, "client")).filter(is_private).collect();
+    let is_gateway = |client: &&str| client.parse().is_ok_and(|client| policy.is_gateway(client));
+    let clients_with = |reason: &'static str| {
+        let forged = steps.iter().filter(move |step| detail(step, "reason") == Some(reason));
+        forged.filter_map(|step| detail(step, "client"))
+    };
+    // A private address fails DMARC only in an own subdomain. A gateway is the client of the machines behind it.
+    let mut clients: BTreeSet<&str> = clients_with("dmarc-fail").filter(is_private).collect();
+    clients.extend(clients_with("own-domain").filter(|client| is_private(client) || is_gateway(client)));
     let clients = Vec::from_iter(clients).join(", ");
     (!clients.is_empty()).then(|| {
         let text = text!("mail from {clients} names one of your domains as its author, and counts as forged", clients);
         Finding::new(SERVER, &text!("private addresses"), State::Optional, text).with_cure(text!(
-            "add your own devices to [[policy.device]] or policy.unchecked_networks, and a mail server to [[policy.gateway]]; a load balancer needs [proxy_protocol] instead: see docs/admin/spam-filtering.md"
+            "add your own devices to [[policy.device]] or policy.unchecked_networks, a mail server to [[policy.gateway]], and the machines behind it to its internal_networks; a load balancer needs [proxy_protocol] instead: see docs/admin/spam-filtering.md"
         ))
     })
 }
