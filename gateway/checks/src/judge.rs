@@ -488,11 +488,13 @@ impl Judge {
 
     /// Returns whether one of the names is a domain of this system, or a subdomain of one.
     async fn is_in_own_tree(&self, names: &[DomainName]) -> Result<bool> {
-        for name in names.iter().take(AUTHOR_DOMAINS).map(DomainName::as_str) {
-            let starts = name.rmatch_indices('.').map(|(at, _)| at + 1).take(OWN_LABELS).skip(1).chain([0]);
-            let parents: Vec<DomainName> = starts.filter_map(|at| name[at..].parse().ok()).collect();
-            if self.has_own_author(&parents).await? {
-                return Ok(true);
+        for name in names.iter().take(AUTHOR_DOMAINS) {
+            let name = name.as_str();
+            let dots: Vec<usize> = name.rmatch_indices('.').map(|(at, _)| at + 1).take(OWN_LABELS).collect();
+            for start in dots.into_iter().skip(1).chain([0]) {
+                if self.has_own_author(name[start..].parse().ok().as_slice()).await? {
+                    return Ok(true);
+                }
             }
         }
         Ok(false)
