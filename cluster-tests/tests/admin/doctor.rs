@@ -219,6 +219,7 @@ fn only_its_node_ends_problem_of_node() {
     let host = "closed.test";
     let port = free_port();
     names.add_address(host, Ipv4Addr::LOCALHOST);
+    names.add_mx(host, 10, host);
     let bodies = tempfile::tempdir().expect("a temporary folder");
     let cluster = TestCluster::start_each(&["root"], |place| {
         let own = if place == 1 { format!("outbound_domain = {host:?}\n") } else { String::new() };
