@@ -2,13 +2,12 @@
 
 use sterna_storage_kv::table::Tables;
 
-use super::{entry, heartbeat, hourly_limit, known_ids, node_settings, sent};
+use super::{entry, heartbeat, known_ids, node_settings, sent};
 
 /// The tables of this folder.
 pub(crate) static TABLES: Tables = Tables::Joined(&[
     &entry::TABLES,
     &heartbeat::TABLES,
-    &hourly_limit::TABLES,
     &known_ids::TABLES,
     &node_settings::TABLES,
     &sent::TABLES,
@@ -52,7 +51,7 @@ mod tests {
                 sent::HOURLY_COUNTS.key(ann, 1, time),
                 b"s\xff\xff\xff\xff\xff\xff\xff\xffhaccount1\x01the_time",
             ),
-            (hourly_limit::LIMIT_NOTICES.key(ann), b"s\xff\xff\xff\xff\xff\xff\xff\xffnaccount1"),
+            (sent::LIMIT_NOTICES.key(ann), b"s\xff\xff\xff\xff\xff\xff\xff\xffnaccount1"),
         ];
         assert_keys(&TABLES, keys);
     }

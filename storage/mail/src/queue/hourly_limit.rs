@@ -5,13 +5,13 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
-use sterna_storage_kv::record::Record;
-use sterna_storage_kv::table::presets;
-use sterna_storage_kv::{RangeOptions, Transaction, tables};
-use sterna_storage_types::{AccountId, QueueId, Result, Timestamp, boxed};
+use sterna_storage_kv::{RangeOptions, Transaction};
+use sterna_storage_types::{AccountId, QueueId, Result, boxed};
 
 use super::entry::{self, EntryHeader, LIMITED_ENTRIES, LimitHold, QUEUE_ENTRIES};
-use super::sent::{DAY, HOUR, HOURLY_PERIODS, RecipientCounter, RecipientLimit, SentRecord};
+use super::sent::{
+    DAY, HOUR, HOURLY_PERIODS, LIMIT_NOTICES, LimitNotice, RecipientCounter, RecipientLimit, SentRecord,
+};
 use super::store::Queue;
 
 /// How many colleagues an account may reach for each outsider of its hourly limit.
@@ -35,29 +35,6 @@ const COLLEAGUES: u8 = 1;
 const SCRIPTS: u8 = 2;
 /// Has only the time of the last notice about the scripts.
 const SCRIPT_NOTICE: u8 = 3;
-
-tables! {
-    /// The accounts that have exceeded their limit, until the administrators are told.
-    pub(super) LIMIT_NOTICES: LimitNotice {
-        key: [b"s\xff\xff\xff\xff\xff\xff\xff\xffn", account: AccountId],
-        reserved: "no account has the highest id",
-        database: Mail, stripe: Offset(8), owner: Account,
-        ..presets::TASK
-    }
-}
-
-/// A notice to send.
-#[derive(Debug, Serialize, Deserialize)]
-pub(super) struct LimitNotice {
-    /// By the store clock.
-    due: Timestamp,
-    /// Whether a hold has begun. Otherwise the scripts have used up their share.
-    is_held: bool,
-}
-
-impl Record for LimitNotice {
-    const VERSION: u8 = 1;
-}
 
 /// What a submitted message counts for. This struct is stored with queued mail, so it must never change.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]

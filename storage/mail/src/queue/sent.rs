@@ -88,6 +88,26 @@ tables! {
         database: Mail, stripe: Offset(8), owner: Account,
         ..DAILY_COUNT
     }
+    /// The accounts that have exceeded their limit, until the administrators are told.
+    pub(super) LIMIT_NOTICES: LimitNotice {
+        key: [b"s\xff\xff\xff\xff\xff\xff\xff\xffn", account: AccountId],
+        reserved: "no account has the highest id",
+        database: Mail, stripe: Offset(8), owner: Account,
+        ..presets::TASK
+    }
+}
+
+/// A notice to send.
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) struct LimitNotice {
+    /// By the store clock.
+    pub(super) due: Timestamp,
+    /// Whether a hold has begun. Otherwise the scripts have used up their share.
+    pub(super) is_held: bool,
+}
+
+impl Record for LimitNotice {
+    const VERSION: u8 = 1;
 }
 
 /// What external recipients are counted against. This enum is stored with queued mail, so only append
