@@ -12,7 +12,7 @@ import { reloadPage } from '../location.js';
 import { generatePassword } from '../password.js';
 import { attempt, button, card, changed, checkbox, field, notice } from '../ui.js';
 
-/** @param {Schema<'SecuredView'>} found */
+/** @param {Schema<'ChangedSecuredView'>} found */
 function showFindings({ app_passwords: passwords = [], tokens = [], recovery_address: recovery, second_factor: hadFactor, held_messages: held = 0, paused = [] }) {
   const deleted = [...passwords, ...tokens, recovery, hadFactor && t('Second factor')].filter(Boolean).join(', ');
   const text = t('Messages on hold in the queue: {held}. Paused forwards, filters and shares: {paused}.', { held, paused: paused.length });
