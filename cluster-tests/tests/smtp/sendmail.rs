@@ -114,9 +114,9 @@ fn trusted_user_meets_rules_of_its_domain() {
     call(&server, &format!("sendmail {}", address("bob")), "Subject: report\n\nx\n").succeeded();
     assert!(wait_for_messages(&server, "ann", 1)[0].contains("X-Rule-Copy"));
     call(&server, "sendmail x@far.test", "Subject: secret\n\nx\n").succeeded();
-    wait_for_empty_spool(&server);
+    let returned = wait_for_messages(&server, "ann", 2).remove(1);
+    assert!(returned.contains("X-Sterna-Undelivered") && returned.contains("header-rule-2"), "{returned}");
     wait_for_empty_queue(&server);
-    assert_eq!(flags(&server, "ann", "Junk").len(), 1, "it returns to the postmaster");
 }
 
 #[test]

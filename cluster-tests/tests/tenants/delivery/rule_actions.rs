@@ -131,13 +131,13 @@ fn copies_do_not_loop() {
     set_rules(server, DOMAIN, &[&format!("incoming redirect {FRIEND}"), "outgoing refuse"]);
     let forged =
         format!("X-Rule-Copy: {}\r\nFrom: x@away.test\r\nMessage-ID: <1@away.test>\r\n", "0".repeat(32));
-    send(server, "x@away.test", &[&ann], &format!("{forged}\r\nHello.\r\n"));
+    send(server, "x@away.test", &[&ann], &format!("{forged}Subject: one\r\n\r\nHello.\r\n"));
     let copy = customers.sink.wait_for(1).concat();
     assert!(copy.contains(&format!("X-Mail-Args: <postmaster@{DOMAIN}>")), "{copy}");
     assert_eq!(mail::count(server, "ann"), 0);
     send(server, FRIEND, &[&ann], &copy.lines().map(|line| format!("{line}\r\n")).collect::<String>());
     mail::wait_for_messages(server, "ann", 1);
-    send(server, "", &[&ann], "From: x@away.test\r\n\r\nA bounce.\r\n");
+    send(server, "", &[&ann], "From: x@away.test\r\nSubject: two\r\n\r\nA bounce.\r\n");
     assert!(customers.sink.wait_for(2).concat().contains("X-Mail-Args: <>"));
 
     // Two customers copy all mail to each other. The second one's rules hold for the copy.

@@ -55,7 +55,7 @@ impl PendingMessage {
         if !judge.has_checks(arrival) && sending_domain.is_none() {
             return Ok(());
         }
-        let legs = legs(directory, &self.transaction).await.map_err(failed)?;
+        let legs = legs(directory, &self.transaction, arrival).await.map_err(failed)?;
         let host = resolver.host().as_str();
         let client = self.client_address(peer);
         let is_direct = client == peer.address.ip();
@@ -136,14 +136,19 @@ impl PendingMessage {
 
 /// Returns a leg for each entry of [`recipient_accounts`], and for each recipient at another system. Forwards are judged
 /// after the acceptance.
-async fn legs(directory: &Directory, transaction: &Transaction<Admission>) -> Result<Vec<Leg>, Error> {
+async fn legs(
+    directory: &Directory,
+    transaction: &Transaction<Admission>,
+    arrival: Arrival,
+) -> Result<Vec<Leg>, Error> {
     let mut legs = Vec::new();
     for Admission { wanted, domain } in transaction.recipients.iter().map(|recipient| &recipient.admission) {
         let address = wanted.address.address();
         let passer = local_domain(directory, address.as_ref().filter(|_| domain.is_some())).await?;
         let named = Leg {
             addresses: Vec::from_iter(address),
-            domain: *domain,
+            // `sendmail` admits a recipient at another system for the default domain.
+            domain: domain.filter(|_| passer.is_some() || arrival != Arrival::OwnMachine),
             account: None,
             passer,
             is_added: false,
