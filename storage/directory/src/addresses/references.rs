@@ -78,9 +78,9 @@ impl Directory {
         self.remember_places(deleted.id, &in_groups).await?;
         self.replace_places(&in_groups, None).await?;
         self.delete_all_indexed(PERSONAL_ALIASES_BY_OWNER.of(deleted.id).range()).await?;
-        let references = self.with_other_references(in_groups, deleted.domain, &deleted.address).await;
-        self.vacate_targets(deleted).await?;
-        references
+        // The cleanup may already have put the placeholder in some places.
+        let named = self.vacate_targets(deleted).await?;
+        self.with_other_references(in_groups, deleted.domain, &named).await
     }
 
     async fn with_other_references(

@@ -56,13 +56,15 @@ impl Directory {
 
     /// Puts the placeholder in the places of an account that has just been deleted. An account on an old server keeps
     /// them, because its mailbox there still gets its mail.
-    pub(crate) async fn vacate_targets(&self, deleted: &Account) -> Result<()> {
-        if self.is_on_old_server(deleted).await? {
-            return Ok(());
-        }
-        let to = &self.placeholder(deleted, &deleted.address).await?;
+    /// Returns the address that these places have now.
+    pub(crate) async fn vacate_targets(&self, deleted: &Account) -> Result<Address> {
         let Account { id, domain, address: from, .. } = deleted;
-        Retargeting { directory: self, account: *id, domain: *domain, from, to }.run().await
+        if self.is_on_old_server(deleted).await? {
+            return Ok(from.clone());
+        }
+        let to = self.placeholder(deleted, from).await?;
+        Retargeting { directory: self, account: *id, domain: *domain, from, to: &to }.run().await?;
+        Ok(to)
     }
 
     /// Makes what reaches a renamed account through this address name the account itself, before the alias there

@@ -248,6 +248,11 @@ async fn relaying_domain_accepts_listed_recipients_only() {
     assert_eq!(directory.add_relay_recipients(&domain, &listed).await.expect("added"), 3);
     assert_eq!(directory.add_relay_recipients(&domain, &listed).await.expect("repeated"), 0);
     // Creating an account replaces the relay recipient with the same address.
+    let here = |domain: &mut Domain| {
+        domain.new_accounts_here = true;
+        Ok(())
+    };
+    directory.update_domain(&domain, here).await.expect("updated");
     account(&directory, "moved@a.example").await;
     alias(&directory, "team@a.example", &["bob@a.example", "ann@b.example"]).await;
     assert_eq!(directory.delete_relay_recipients(&domain, &listed[1..]).await.expect("removed"), 1);
