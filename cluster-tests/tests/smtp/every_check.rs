@@ -7,6 +7,7 @@ use std::os::unix::process::CommandExt as _;
 use std::process::Command;
 
 use serde_json::{Value, json};
+use sterna_cluster_tests::admin_api::ApiCaller;
 use sterna_cluster_tests::dns::NameServer;
 use sterna_cluster_tests::host::{free_port, wait_for};
 use sterna_cluster_tests::jmap_client::JmapClient;
@@ -23,8 +24,8 @@ use super::untrained::SCAM;
 use crate::support::many_accounts::QUICK_LOGINS;
 use crate::support::{jmap_objects, mail};
 
-/// An account of another customer.
-const EVE: &str = "eve@other.test";
+/// Accounts of another customer. They take turns, because one that sends five viruses or spam messages is blocked.
+const EVES: u8 = 12;
 /// An outsider whose SPF record names all of loopback.
 const OUTSIDER: &str = "x@far.test";
 
@@ -49,7 +50,7 @@ enum Way {
     Sendmail,
     Submission,
     Jmap,
-    /// Port 25, from a device that sends as Eve.
+    /// Port 25, from a device that sends as an account.
     Device,
 }
 
@@ -63,6 +64,10 @@ const RECIPIENTS: [&str; 6] = [
     "relayed@relay.test",
 ];
 
+fn eve(number: u8) -> String {
+    format!("eve{number}@other.test")
+}
+
 /// A server, with the folder of its spool.
 struct Site(TestServer, TempDir);
 
@@ -74,6 +79,7 @@ impl Site {
             name_server: Some(names.address()),
             outbound_port: Some(sink_port),
             settings: format!("{QUICK_LOGINS}{spool}{settings}"),
+            log_filter: Some("warn".to_owned()),
             ..Options::default()
         };
         let server = TestServer::start_with(&["ann", "bob", "redirect", "forward"], &options);
@@ -95,8 +101,6 @@ impl Site {
         for domain in [DOMAIN, "relay.test"] {
             server.cli(&["domain", "set", domain, "--rule", "junk header X-Kind: offer"]);
         }
-        let mut add = server.command(&["account", "add", EVE, "--password-stdin"]);
-        run_with(&mut add, format!("{PASSWORD}\n").as_bytes()).succeeded();
         Self(server, folder)
     }
 
@@ -114,24 +118,27 @@ impl Site {
             Way::Mx | Way::Private => mail::greet_over(from(9)),
             Way::Gateway => mail::greet_over(from(7)),
             Way::Listed => mail::greet_over(from(8)),
-            Way::Device => mail::greet_over(from(6)),
+            Way::Device => {
+                let number = (0..EVES).find(|number| eve(*number) == sender).expect("an account");
+                mail::greet_over(from(20 + number))
+            }
             Way::Lmtp => {
                 let mut wire = LineClient::connect(server.port(Service::Lmtp));
                 wire.expect_reply("220");
                 wire.ask("LHLO client.example", "250");
                 wire
             }
-            Way::Submission => mail::log_in_to_submit_as(server, EVE),
+            Way::Submission => mail::log_in_to_submit_as(server, sender),
             Way::TrustedSendmail | Way::Sendmail => {
                 self.call("sendmail", &["-f", sender, to], message).succeeded();
                 return;
             }
             Way::Jmap => {
-                let client = JmapClient::log_in_as(server, EVE).expect("logged in");
+                let client = JmapClient::log_in_as(server, sender).expect("logged in");
                 let email = client.import(message.as_bytes()).expect("stored");
                 let identity = jmap_objects::all(&client, "Identity").remove(0);
                 let new = json!({ "identityId": identity["id"], "emailId": email["id"] });
-                let new = jmap_objects::with_envelope(&new, EVE, Value::Null, &[to]);
+                let new = jmap_objects::with_envelope(&new, sender, Value::Null, &[to]);
                 jmap_objects::call(&client, "EmailSubmission/set", json!({ "create": { "new": new } }));
                 return;
             }
@@ -201,8 +208,18 @@ fn every_way_in_meets_its_checks() {
     let user = run(Command::new("id").arg("-un")).succeeded().stdout.trim().to_owned();
     let machines =
         "[policy]\nunchecked_networks = [\"127.0.0.8\"]\n[[policy.gateway]]\nnetworks = [\"127.0.0.7\"]\n";
-    let device = format!("[[policy.device]]\nnetworks = [\"127.0.0.6\"]\naccount = {EVE:?}\n");
-    let usual = Site::start(&names, sink_port, &format!("{filters}{device}"), &[]);
+    let device = |number: u8| {
+        format!("[[policy.device]]\nnetworks = [\"127.0.0.{}\"]\naccount = {:?}\n", 20 + number, eve(number))
+    };
+    let devices: String = (0..EVES).map(device).collect();
+    let usual = Site::start(&names, sink_port, &format!("{filters}{devices}"), &[]);
+    for address in (0..EVES).map(eve) {
+        ApiCaller::token(&usual.0).ok(
+            "POST",
+            "/accounts",
+            &json!({ "address": address, "password": PASSWORD }),
+        );
+    }
     let declared = Site::start(&names, sink_port, &format!("{filters}{machines}"), &[&user]);
 
     let mut expected = BTreeSet::new();
@@ -210,7 +227,14 @@ fn every_way_in_meets_its_checks() {
         for site in [&usual, &declared].into_iter().filter(|_| check == "BlockedSenders") {
             site.wait_until_idle();
             for account in ["bob", "redirect", "forward"].map(address) {
-                site.0.cli(&["spam", "block", &account, OUTSIDER, EVE, &format!("{user}@{HOST_NAME}")]);
+                site.0.cli(&[
+                    "spam",
+                    "block",
+                    &account,
+                    OUTSIDER,
+                    "other.test",
+                    &format!("{user}@{HOST_NAME}"),
+                ]);
             }
         }
         for (way, checks) in
@@ -218,13 +242,14 @@ fn every_way_in_meets_its_checks() {
         {
             let is_declared = matches!(way, Way::Mx | Way::Gateway | Way::Listed | Way::TrustedSendmail);
             let site = if is_declared { &declared } else { &usual };
-            let sender = match way {
-                // The SPF record of Eve's domain names no address.
-                Way::Submission | Way::Jmap | Way::Device => EVE,
-                _ => author.filter(|_| check == "Address").unwrap_or(OUTSIDER),
-            };
-            let author = author.filter(|_| check == "Signatures").unwrap_or(sender);
-            for (position, to) in RECIPIENTS.into_iter().enumerate() {
+            for (position, to) in (0..).zip(RECIPIENTS) {
+                let account = eve(position + if check == "Viruses" { EVES / 2 } else { 0 });
+                let sender = match way {
+                    // The SPF record of that domain names no address.
+                    Way::Submission | Way::Jmap | Way::Device => account.as_str(),
+                    _ => author.filter(|_| check == "Address").unwrap_or(OUTSIDER),
+                };
+                let author = author.filter(|_| check == "Signatures").unwrap_or(sender);
                 let case = format!("{way:?} {check} {to}");
                 site.send(way, sender, to, &format!("From: {author}\r\nSubject: {case}\r\n{rest}"));
                 if position >= protected || !checks.contains(check) {
