@@ -17,6 +17,8 @@ use super::state::ApiState;
 
 /// Interval of the rounds that no change of the directory has caused.
 const INTERVAL: Duration = Duration::from_secs(60);
+/// Delay of the notice of a pause. The reset of a stolen account pauses twice if its password was a given one.
+const PAUSE_NOTICE_DELAY: Duration = Duration::from_secs(1);
 /// Most paused items that a notice names.
 const NAMED_ITEMS: usize = 100;
 
@@ -67,6 +69,11 @@ async fn tell(state: &ApiState, notices: &Notices, id: AccountId) -> ApiResult<(
     }
     let paused = if review.untold_pauses > 0 { paused::views(state, &account).await? } else { Vec::new() };
     if !paused.is_empty() {
+        tokio::time::sleep(PAUSE_NOTICE_DELAY).await;
+        // A further pause has marked the account again, so the next round tells of both.
+        if directory.account(id).await?.is_some_and(|now| now.review.untold_pauses > review.untold_pauses) {
+            return Ok(());
+        }
         let reason = language.translate(
             "Your password was replaced, or your account was secured. Somebody else may have set up the following, so it \
              is paused. Confirm what is yours in the settings of the webmail, or in My account.",

@@ -450,7 +450,7 @@ impl ApiCommands {
         let mut changed = json!(self.client.send(&requests::account(address)).await?);
         changed["secured"] = secured;
         self.with_password(&text, changed, &obtained)?;
-        Ok(self.output.say(found)?)
+        Ok(found.iter().try_for_each(|line| self.output.say(line))?)
     }
 
     async fn set_temporary_password(&self, address: &Address, remove: bool) -> anyhow::Result<()> {

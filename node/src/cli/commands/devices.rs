@@ -71,13 +71,13 @@ impl ApiCommands {
         }
     }
 
-    /// Secures a stolen account, and returns the response and a text with what it has found. Without `password`, the
+    /// Secures a stolen account, and returns the response and lines with what it has found. Without `password`, the
     /// account keeps its second factor.
     pub(super) async fn secure(
         &self,
         address: &Address,
         password: Option<String>,
-    ) -> anyhow::Result<(Value, String)> {
+    ) -> anyhow::Result<(Value, Vec<String>)> {
         let request = match password {
             Some(password) => requests::secure_account(address, &SecureRequest { password }),
             None => requests::revoke_credentials(address),
@@ -100,11 +100,11 @@ impl ApiCommands {
         }
         lines.push(format!("Queued and scheduled messages on hold: {}", found.held_messages));
         if found.held_messages > 0 {
-            lines.push(format!(
-                "Review them with `sterna queue list --sender {address}`, and release or cancel them."
-            ));
+            lines.push(
+                "Review them with `sterna queue list --state held`, and release or cancel them.".to_owned(),
+            );
         }
-        Ok((json!(response), lines.join("\n")))
+        Ok((json!(response), lines))
     }
 
     pub(super) async fn paused(&self, arguments: PausedArgs) -> anyhow::Result<()> {

@@ -48,7 +48,7 @@ impl ApiCommands {
         let (secured, found) = self.secure(address, Some(password::generate().expose().clone())).await?;
         self.with_password_link("The old password no longer works.", json!({ "secured": secured }), address)
             .await?;
-        Ok(self.output.say(found)?)
+        Ok(found.iter().try_for_each(|line| self.output.say(line))?)
     }
 
     /// Like [`ApiCommands::changed`]; also creates and prints a link that sets the password.
