@@ -68,11 +68,11 @@ impl MailStore {
                 if shards.has_account(account) {
                     match directory.settle_targets(account).await {
                         Err(error) if error.is_temporary() => return Err(error),
-                        // Meaning: aliases or forwardings may still name the address of a deleted account, or the
-                        // placeholder of an undeleted one.
-                        // Remedy: run `sterna check --directory`, and correct them.
                         Err(error) => {
-                            tracing::warn!(%account, %error, "cannot update the targets that name an account")
+                            // Meaning: aliases or forwardings may still name the address of a deleted account, or the
+                            // placeholder of an undeleted one.
+                            // Remedy: run `sterna check --directory`, and correct them.
+                            tracing::warn!(%account, %error, "cannot update the targets that name an account");
                         }
                         Ok(()) => {}
                     }
