@@ -101,7 +101,9 @@ impl ApiCommands {
         lines.push(format!("Queued and scheduled messages on hold: {}", found.held_messages));
         if found.held_messages > 0 {
             lines.push(
-                "Review them with `sterna queue list --state held`, and release or cancel them.".to_owned(),
+                "Review them with `sterna queue list --state held`, which also lists the held mail of other accounts. \
+                 Release or cancel each by its id. A held forward may be the only copy of its message."
+                    .to_owned(),
             );
         }
         Ok((json!(response), lines))
