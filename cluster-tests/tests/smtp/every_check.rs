@@ -21,6 +21,7 @@ use sterna_gateway_checks::{Arrival, Check};
 use tempfile::TempDir;
 
 use super::untrained::SCAM;
+use crate::support::incoming::json;
 use crate::support::many_accounts::QUICK_LOGINS;
 use crate::support::{jmap_objects, mail};
 
@@ -156,7 +157,13 @@ impl Site {
     fn wait_until_idle(&self) {
         let is_empty = || self.call("mailq", &[], "").stdout.contains("queue is empty");
         wait_for(&format!("the spool in {:?}", self.1.path()), || is_empty().then_some(()));
-        mail::wait_for_empty_queue(&self.0);
+        // Junk for outside addresses stays on hold.
+        let is_done = || {
+            json(&self.0, &["queue", "list"])
+                .as_array()
+                .map(|all| all.iter().all(|one| one["state"] == "held"))
+        };
+        wait_for("the deliveries", || is_done().filter(|is_done| *is_done));
     }
 }
 
@@ -181,7 +188,7 @@ fn every_way_in_meets_its_checks() {
         Address => (Some("x@strict.test"), "\r\nHello.".to_owned(), 6),
         Signatures => (Some("boss@example.test"), "\r\nHello.".to_owned(), 6),
         Viruses => (None, format!("\r\n{MALWARE}"), 6),
-        SpamFilters => (None, format!("\r\n{SPAM}"), 6),
+        SpamFilters => (None, format!("\r\n{SPAM}\r\nHello."), 6),
         Rules => (None, "X-Kind: offer\r\n\r\nHello.".to_owned(), 6),
         Phishing => (None, image.to_owned(), 6),
         // These two are an account's own.
@@ -252,7 +259,10 @@ fn every_way_in_meets_its_checks() {
                 let author = author.filter(|_| check == "Signatures").unwrap_or(sender);
                 let case = format!("{way:?} {check} {to}");
                 site.send(way, sender, to, &format!("From: {author}\r\nSubject: {case}\r\n{rest}"));
-                if position >= protected || !checks.contains(check) {
+                // The lists of recipients that a group or a script adds apply to all mail from `sendmail`.
+                let is_added =
+                    (way, check) == (Way::TrustedSendmail, "BlockedSenders") && matches!(position, 1 | 2);
+                if position >= protected || !(checks.contains(check) || is_added) {
                     expected.insert(case);
                 }
             }
