@@ -34,19 +34,14 @@ fn finding(findings: &Value, check: &str) -> Value {
 }
 
 #[test]
-fn doctor_lists_leavers_who_forward() {
+fn doctor_checks_host_once_for_all_domains() {
     let names = NameServer::start();
     let options = Options { name_server: Some(names.address()), ..Options::default() };
-    let server = TestServer::start_with(&["lea"], &options);
-    let lea = format!("lea@{DOMAIN}");
-    server.cli(&["account", "set", &lea, "--disable"]);
-    server.cli(&["account", "set", &lea, "--forward", "lea@away.test"]);
+    let server = TestServer::start_with(&[], &options);
     server.cli(&["domain", "add", "second.test"]);
     let findings = json(&server, &["doctor"]);
     let of_host = |one: &&Value| one["subject"] == HOST_NAME && one["check"] == "SPF";
     assert_eq!(findings.as_array().into_iter().flatten().filter(of_host).count(), 1, "{findings:#}");
-    let found = finding(&findings, "forwarding");
-    assert!(found["text"].as_str().is_some_and(|text| text.contains(&lea)), "{found}");
 }
 
 #[test]

@@ -111,6 +111,8 @@ fn message_with_30000_headers_is_delivered() {
 #[test]
 fn deeply_nested_mime_is_accepted_and_searchable() {
     let server = server();
+    // Otherwise the domain refuses what it cannot search for executables.
+    server.cli(&["domain", "set", "example.test", "--no-hold-executables"]);
     let mut body = String::from("Subject: deep\r\nMIME-Version: 1.0\r\n");
     for depth in 0..2_000 {
         body += &format!("Content-Type: multipart/mixed; boundary=b{depth}\r\n\r\n--b{depth}\r\n");

@@ -269,6 +269,7 @@ const DOMAIN: &[&str] = &[
     "DELETE /accounts/{address}/identity",
     "DELETE /accounts/{address}",
     "POST /accounts/{address}/rename",
+    "POST /accounts/{address}/secure",
     "POST /accounts/{address}/password-link",
     "POST /password-links",
     "POST /accounts/{address}/reset-link",
