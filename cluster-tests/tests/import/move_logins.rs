@@ -650,7 +650,7 @@ fn bounce_of_forwarding_leaver_reaches_no_successor() {
 fn bounce_reaches_writer_who_has_left_alias() {
     let server = with_group();
     let [bob, cai, sales] = ["bob", "cai", "sales"].map(address);
-    server.cli(&["alias", "add", &sales, &format!("{bob},{cai}")]);
+    server.cli(&["alias", "add", &sales, &format!("{bob},{cai}"), "--send-as", &cai]);
     let id = send_as_and_hold(&server, "sales", "HOLDFOR=6");
     server.cli(&["alias", "set", &sales, &bob]);
     release_and_count_waiting(&server, &id);

@@ -123,6 +123,7 @@ fn redirect_forwards_changed_header() {
         format!("addheader \"X-Long\" \"{}\";", "a".repeat(900)).repeat(5)
     );
     activate(&server, "ann", &script);
+    mail::remove_forward_notice(&server, "ann");
     activate(&server, "eve", r#"if exists "X-Rule" { addheader "X-Rule" "eve"; }"#);
     let fields = "X-Secret: 1\r\nSubject: redirect\r\nContent-Type: text/plain; charset=utf-8";
     send(&server, "x@far.test", fields).expect("250");
