@@ -152,8 +152,8 @@ fn imported_account_stays_until_it_is_switched() {
         refused.stderr
     );
 
-    // An account with a password takes its mail, as it always did.
-    assert!(new.cli(&["account", "add", &cai, "--generate"]).stderr.contains("delivered here from now on"));
+    // An account with a password stays there too.
+    assert!(new.cli(&["account", "add", &cai, "--generate"]).stderr.contains("still goes to the old server"));
     set(&new, "ann", &["--no-on-old-server", "--no-forward"]);
     mail::deliver(&new, "ann", "switched");
     assert_eq!((stored(), mail::count(&old, "ann")), (Some(1), 4));
