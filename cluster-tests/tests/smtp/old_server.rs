@@ -204,7 +204,9 @@ fn new_account_leaves_relayed_mail_there() {
     let mut relay = server.command(&["domain", "set", DOMAIN, "--relay-to", &target, "--recipients", "-"]);
     run_with(&mut relay, ["bob", "cai"].map(address).join("\n").as_bytes()).succeeded();
     let starts_there = |name: &str| {
-        server.add_account(name);
+        let warnings = server.cli(&["account", "add", &address(name), "--generate"]).stderr;
+        // Only Cai's mail is taken from the old server.
+        assert_eq!(warnings.contains("delivered here from now on"), name == "cai", "{name}: {warnings}");
         ApiCaller::token(&server).get(&format!("/accounts/{}", address(name)))["on_old_server"] == true
     };
     assert!(starts_there("bob"));
