@@ -69,7 +69,7 @@ fn new_server_finishes_all_conversions() {
         "first_email_index",
         "domain_shards",
         "quarantine_by_account",
-        "referrers",
+        "all_referrers",
         "shared_keys",
     ] {
         let line = format!("old data converted conversion={name:?}");
@@ -84,10 +84,10 @@ fn start_finishes_conversions_despite_damaged_record() {
     server.stop();
     // The referrers are half indexed, and the last address cannot be decoded.
     let damaged = [&b"da"[..], &[0x7f; 8], b"x"].concat();
-    write(&server, &[(b"Wcreferrers".to_vec(), b"rda".to_vec()), (damaged, vec![0xff])]);
+    write(&server, &[(b"Wcall_referrers".to_vec(), b"rda".to_vec()), (damaged, vec![0xff])]);
     let earlier = server.log().len();
     server.run();
-    let line = "old data converted conversion=\"referrers\"";
+    let line = "old data converted conversion=\"all_referrers\"";
     let log =
         wait_for("the conversion", || Some(server.log().split_off(earlier)).filter(|log| log.contains(line)));
     let (before, after) = log.split_once(line).expect("logged");

@@ -86,6 +86,7 @@ pub use configuration::{check_configuration_size, former_configuration_history};
 pub use domains::dkim_tasks::DkimWork;
 pub use domains::domain::{DKIM_KEYS, NewDomain};
 pub use domains::relay_recipients::RELAY_RECIPIENTS_BATCH;
+pub use filters::commands::{may_drop_mail, may_send_mail_on};
 pub use filters::script_set::{ScriptId, ScriptSet, StoredScript};
 pub use filters::scripts::{ACCOUNT_SCRIPTS, SCRIPT_NAME_CHARACTERS, check_script_name};
 pub use groups::group::NewGroup;
@@ -106,8 +107,7 @@ pub use model::{
     Account, Alias, AliasDomain, DEFAULT_QUARANTINE_DAYS, DeletedAccount, DkimAlgorithm, DkimKey, DkimOrigin,
     Domain, DomainPolicy, DomainRelay, DomainScripts, ExternalIdentity, FailureAction, FilterScript,
     FilterScriptEntry, ListedAction, MailGroup, Maker, MaybeStale, Page, PasswordOrigin, PauseScope, Review,
-    ScramKeys, ScramVerifier, ScriptOwner, ScriptStage, Settings, StsMode, TemporaryPassword, may_drop_mail,
-    may_send_mail_on,
+    ScramKeys, ScramVerifier, ScriptOwner, ScriptStage, Settings, StsMode, TemporaryPassword,
 };
 pub use model::{
     AddressGroup, AdminRole, GroupSenders, LimitedGrant, LimitedRole, RoleParts, SendAs, SendersOrigin,

@@ -1,6 +1,6 @@
-//! Indexes the records that name an address: aliases, forwarding accounts, domains, groups and their members. The
-//! index gives only candidates, which the reader checks. A backup is read unconverted, so all its records are
-//! candidates.
+//! Indexes the records that name an address: aliases, open and closed accounts that forward, scripts, domains, groups
+//! and their members. The index gives only candidates, which the reader checks. A backup is read unconverted, so all
+//! its records are candidates.
 
 use std::collections::hash_map::Entry;
 use std::collections::{BTreeSet, HashMap};
@@ -8,17 +8,22 @@ use std::collections::{BTreeSet, HashMap};
 use bytes::Bytes;
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::shards::Conversion;
-use sterna_storage_kv::{Database, KeyRange, Pager, Read, Transaction};
+use sterna_storage_kv::{Database, KeyRange, Pager, RangeOptions, Read, Transaction};
 use sterna_storage_types::{Address, DomainId, DomainName, Result};
 
+use crate::filters::commands::targets_in;
 use crate::model::{Account, Domain};
-use crate::records::{AccountRecord, AddressRecord, DomainRecord, GroupMemberRecord, GroupRecord};
+use crate::records::{
+    AccountRecord, AddressRecord, DomainRecord, GroupMemberRecord, GroupRecord, ScriptRecord,
+};
 use crate::store::{DIRECTORY_PAGE, Directory};
 use crate::tables::{
-    ACCOUNTS, ADDRESSES, DOMAINS, GROUP_MEMBERSHIPS, GROUPS, REFERRERS, referrer, referrers_of,
+    ACCOUNTS, ADDRESSES, DOMAINS, GROUP_MEMBERSHIPS, GROUPS, REFERRERS, RESTORABLE_ACCOUNTS,
+    SCRIPTS_OF_ACCOUNTS, SCRIPTS_OF_DOMAINS, referrer, referrers_of,
 };
 
-pub(crate) const CONVERSION: &str = "referrers";
+/// Differs from the name in Sterna 1.1, which indexes fewer records.
+pub(crate) const CONVERSION: &str = "all_referrers";
 /// Ranges of the index, or records, that one transaction reads. A record can have 64 KiB.
 const READ_BATCH: usize = 64;
 
@@ -31,6 +36,14 @@ pub(crate) async fn write(tx: &mut Transaction, key: Bytes, value: Option<Bytes>
     match value {
         Some(value) => tx.set(key, value),
         None => tx.clear(key),
+    }
+    Ok(())
+}
+
+/// Deletes a short range of records with their entries in the index.
+pub(crate) async fn clear_range(tx: &mut Transaction, range: KeyRange) -> Result<()> {
+    for (key, value) in tx.range(range, RangeOptions::default()).collect().await? {
+        delete_record(tx, &key, &value)?;
     }
     Ok(())
 }
@@ -48,8 +61,10 @@ pub(crate) fn reindex(tx: &mut Transaction, key: &[u8], old: &[Address], new: &[
 
 /// Returns the addresses that a stored record names.
 pub(crate) fn addresses_in(key: &[u8], value: &[u8]) -> Result<Vec<Address>> {
-    Ok(if ACCOUNTS.has(key) {
-        Account::from(AccountRecord::decode(value)?).forward
+    Ok(if ACCOUNTS.has(key) || RESTORABLE_ACCOUNTS.has(key) {
+        Account::from(AccountRecord::decode(value)?).targets()
+    } else if SCRIPTS_OF_ACCOUNTS.has(key) || SCRIPTS_OF_DOMAINS.has(key) {
+        targets_in(&ScriptRecord::decode(value)?.text)
     } else if DOMAINS.has(key) {
         Domain::from(DomainRecord::decode(value)?).targets_mut().map(|target| target.clone()).collect()
     } else if GROUPS.has(key) {
@@ -88,17 +103,22 @@ pub(crate) enum Candidates {
 impl Candidates {
     /// Returns the values of the next records, in the order of their keys, or `None` at the end.
     pub(crate) async fn next(&mut self, database: &Database) -> Result<Option<Vec<Bytes>>> {
+        let pairs = self.next_pairs(database).await?;
+        Ok(pairs.map(|pairs| pairs.into_iter().map(|(_, value)| value).collect()))
+    }
+
+    /// Like [`Self::next`], with the keys.
+    pub(crate) async fn next_pairs(&mut self, database: &Database) -> Result<Option<Vec<(Bytes, Bytes)>>> {
         match self {
             Self::Indexed(keys) if keys.is_empty() => Ok(None),
             Self::Indexed(keys) => {
                 let batch: Vec<Bytes> = (0..READ_BATCH).filter_map(|_| keys.pop_first()).collect();
                 let values = database.begin().get_many(&batch, true).await?;
-                Ok(Some(values.into_iter().flatten().collect()))
+                Ok(Some(
+                    batch.into_iter().zip(values).filter_map(|(key, value)| Some((key, value?))).collect(),
+                ))
             }
-            Self::All(pager) => {
-                let pairs = pager.next(database).await?;
-                Ok(pairs.map(|pairs| pairs.into_iter().map(|(_, value)| value).collect()))
-            }
+            Self::All(pager) => pager.next(database).await,
         }
     }
 }
@@ -165,7 +185,7 @@ impl Directory {
         self.for_all_records(range, delete_record).await
     }
 
-    /// Returns the conversion that indexes the records of data formats before 14.
+    /// Returns the conversion that indexes the records of earlier releases.
     pub fn referrers_conversion(&self) -> Conversion {
         let database = self.shared.database.clone();
         Conversion::new(CONVERSION, database, self.clone(), |directory, cursor| {
@@ -176,7 +196,16 @@ impl Directory {
     /// Indexes a batch of records.
     async fn index_referrers(&self, cursor: Bytes) -> Result<Option<Bytes>> {
         // In the order of their keys.
-        for table in [ACCOUNTS.all(), DOMAINS.all(), GROUP_MEMBERSHIPS.all(), ADDRESSES.all(), GROUPS.all()] {
+        for table in [
+            ACCOUNTS.all(),
+            DOMAINS.all(),
+            GROUP_MEMBERSHIPS.all(),
+            RESTORABLE_ACCOUNTS.all(),
+            ADDRESSES.all(),
+            SCRIPTS_OF_DOMAINS.all(),
+            SCRIPTS_OF_ACCOUNTS.all(),
+            GROUPS.all(),
+        ] {
             let rest = KeyRange::new(table.begin.max(cursor.clone()), table.end);
             if !rest.is_empty()
                 && let Some(next) = self.for_some_records(rest, index_record).await?

@@ -1,7 +1,8 @@
-//! The targets of aliases, forwardings and settings stay with their accounts, and receiving gives no right to send.
+//! The targets of aliases, forwardings, filters and settings stay with their accounts. Receiving gives no right to send.
 
 use serde_json::{Value, json};
 use sterna_cluster_tests::admin_api::ApiCaller;
+use sterna_cluster_tests::host::free_port;
 use sterna_cluster_tests::programs::{run, run_with};
 use sterna_cluster_tests::server::{DOMAIN, Options, TestServer, address};
 use sterna_cluster_tests::{binary, needs, require};
@@ -44,12 +45,29 @@ fn assert_newcomer_gets_nothing(server: &TestServer, token: &ApiCaller) {
     assert!(!sends_as(server, "ann", PAYROLL));
 }
 
-#[test]
-fn targets_follow_deleted_and_restored_account() {
+fn start_with_backups(accounts: &[&str]) -> (tempfile::TempDir, TestServer) {
     let folder = tempfile::tempdir().expect("a temporary folder");
     let settings =
         format!("[backup]\nstore = \"folder\"\nfolder = {:?}\ninterval_seconds = 0\n", folder.path());
-    let server = TestServer::start_with(&["bob", "ann"], &Options { settings, ..Options::default() });
+    (folder, TestServer::start_with(accounts, &Options { settings, ..Options::default() }))
+}
+
+fn put_script(server: &TestServer, owner: &str, text: &str) {
+    let file = tempfile::NamedTempFile::new().expect("a temporary file");
+    std::fs::write(file.path(), text).expect("written");
+    server.cli(&["sieve", "put", owner, "main", file.path().to_str().expect("a path"), "--activate"]);
+}
+
+/// Delivers a message to each of these accounts, and returns the number of messages that `reader` then has.
+fn after_mail_to(server: &TestServer, accounts: &[&str], reader: &str) -> usize {
+    accounts.iter().for_each(|account| mail::deliver(server, account, "hello"));
+    mail::wait_for_empty_queue(server);
+    mail::count(server, reader)
+}
+
+#[test]
+fn targets_follow_deleted_and_restored_account() {
+    let (_folder, server) = start_with_backups(&["bob", "ann"]);
     let token = ApiCaller::token(&server);
     refer_to_ann(&server);
     server.cli(&["alias", "add", &address("sales"), ANN]);
@@ -101,6 +119,95 @@ fn targets_follow_renamed_account() {
         assert_all_lead_to(&token, &anna);
         assert!(sends_as(&server, "anna", PAYROLL));
     }
+}
+
+#[test]
+fn redirects_follow_their_account() {
+    let server = TestServer::start(&["ann", "bob", "cid", "dan"]);
+    let token = ApiCaller::token(&server);
+    let reply = format!("vacation \"Please notify {ANN} instead.\";");
+    put_script(
+        &server,
+        &address("bob"),
+        &format!("require \"vacation\"; if false {{ {reply} }}\nredirect \"Ann+b@{DOMAIN}\";"),
+    );
+    let filter = format!("/accounts/{}/filter", address("cid"));
+    token.ok("PATCH", &filter, &json!({ "forwarding": { "to": [ANN], "keep_copy": true } }));
+    let of_dan = format!("if envelope \"to\" \"dan@{DOMAIN}\" {{ redirect \"{ANN}\"; }}");
+    put_script(&server, DOMAIN, &format!("require \"envelope\"; {of_dan}"));
+    let senders = ["bob", "cid", "dan"];
+
+    server.cli(&["account", "delete", ANN, "--yes"]);
+    server.add_account("ann");
+    assert_eq!(after_mail_to(&server, &senders, "ann"), 0);
+    assert_eq!(senders.map(|name| mail::count(&server, name)), [1; 3], "the mail is kept");
+    assert!(server.cli(&["sieve", "get", &address("bob"), "main"]).stdout.contains(&reply));
+
+    server.cli(&["account", "rename", ANN, &address("new")]);
+    server.cli(&["alias", "delete", ANN]);
+    server.cli(&["account", "undelete", ANN]);
+    server.cli(&["account", "rename", ANN, &address("anna")]);
+    server.cli(&["alias", "delete", ANN]);
+    server.add_account("ann");
+    assert_eq!(after_mail_to(&server, &senders, "anna"), 3);
+    assert_eq!(token.get(&filter)["forwarding"]["to"], json!([address("anna")]));
+}
+
+#[test]
+fn dormant_forwards_reach_no_newcomer() {
+    let names = ["ann", "paused", "closed", "purged", "scripted"];
+    let (_folder, server) = start_with_backups(&names);
+    let token = ApiCaller::token(&server);
+    let [_, paused, closed, purged, scripted] = names.map(address);
+    for account in [&paused, &closed, &purged] {
+        server.cli(&["account", "set", account, "--forward", ANN, "--no-copy"]);
+    }
+    put_script(&server, &scripted, &format!("redirect \"{ANN}\";"));
+    server.cli(&["backup", "run"]);
+    server.cli(&["account", "password", &paused, "--generate", "--revoke-all"]);
+    server.cli(&["account", "delete", &closed, "--yes"]);
+    for account in [&purged, &scripted] {
+        server.cli(&["account", "delete", account, "--yes"]);
+        server.cli(&["account", "purge", account, "--yes"]);
+    }
+    server.cli(&["account", "rename", ANN, &address("anna")]);
+    server.cli(&["alias", "delete", ANN]);
+    server.add_account("ann");
+
+    let list = format!("/accounts/{paused}/paused");
+    token.ok("POST", &list, &json!({ "id": token.get(&list)["items"][0]["id"], "confirm": true }));
+    server.cli(&["account", "undelete", &closed]);
+    for account in [&purged, &scripted] {
+        server.cli(&["backup", "restore", "--account", account]);
+    }
+    for name in ["paused", "closed", "purged"] {
+        assert_eq!(recipients(&token, name), json!([address("anna")]), "{name}");
+    }
+    let script = server.cli(&["sieve", "get", &scripted, "main"]).stdout;
+    assert!(script.contains(&address("anna")), "{script}");
+}
+
+#[test]
+fn targets_leave_deleted_domain_and_old_server() {
+    let (server, token) = customers::start();
+    let old = format!("127.0.0.1:{}", free_port());
+    server.cli(&["domain", "set", DOMAIN, "--relay-to", &old]);
+    server.cli(&["account", "set", ANN, "--on-old-server"]);
+    server.cli(&["alias", "add", PAYROLL, ANN, EVE, BOSS]);
+    let reached = || {
+        let found = token.get(&format!("/resolve/{PAYROLL}"));
+        [ANN, EVE, BOSS].map(|one| found.to_string().contains(one))
+    };
+    assert_eq!(reached(), [true; 3]);
+    server.cli(&["account", "delete", ANN, "--yes"]);
+    assert_eq!(token.send("DELETE", "/domains/other.test?accounts=true", "").0, 200);
+    assert_eq!(token.get(&format!("/resolve/{PAYROLL}"))["forwards"], json!([]), "no placeholder leaves");
+
+    server.add_account("ann");
+    server.cli(&["account", "set", ANN, "--no-on-old-server"]);
+    token.ok("POST", "/domains", &json!({ "name": "other.test" }));
+    token.ok("POST", "/accounts", &json!({ "address": EVE }));
+    assert_eq!(reached(), [false, false, true]);
 }
 
 #[test]

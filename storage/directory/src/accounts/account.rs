@@ -278,7 +278,7 @@ impl Directory {
         account.drop_old_scram_keys();
         check(&account)?;
         old_server::check_change(tx, before.on_old_server, &account).await?;
-        referrers::reindex(tx, &ACCOUNTS.key(id), &before.forward, &account.forward);
+        referrers::reindex(tx, &ACCOUNTS.key(id), &before.targets(), &account.targets());
         tx.set(ACCOUNTS.key(id), encode_bounded(&AccountRecord::from(&account))?);
         Ok(account)
     }
@@ -386,7 +386,7 @@ pub(crate) async fn insert_account(tx: &mut Transaction, account: &Account) -> R
     let value = encode_bounded(&AccountRecord::from(account))?;
     let touched = claim_address(tx, domain, &account.address, &AddressRecord::Account(id.0)).await?;
     tx.set(ACCOUNTS.key(id), value);
-    referrers::reindex(tx, &ACCOUNTS.key(id), &[], &account.forward);
+    referrers::reindex(tx, &ACCOUNTS.key(id), &[], &account.targets());
     DOMAIN_ACCOUNTS.at(domain, id).set(tx, &());
     Ok([touched, CacheKey::Account(id)])
 }

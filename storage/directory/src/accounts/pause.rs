@@ -12,7 +12,6 @@ use sterna_storage_types::{AccountId, Error, Result, boxed};
 use super::revocation;
 use crate::model::{Account, PauseScope};
 use crate::records::{AccountRecord, ScriptRecord};
-use crate::referrers;
 use crate::store::Directory;
 use crate::tables::{
     ACCOUNTS, ACTIVE_ACCOUNT_SCRIPTS, UNSETTLED_ACCOUNTS, UNTOLD_ACCOUNTS, script_name, scripts_of,
@@ -79,7 +78,6 @@ pub(crate) async fn revoke_and_pause(
 pub(crate) async fn pause(tx: &mut Transaction, account: &mut Account, scope: PauseScope) -> Result<()> {
     let id = account.id;
     if scope == PauseScope::All {
-        referrers::reindex(tx, &ACCOUNTS.key(id), &account.forward, &[]);
         account.review.forward.append(&mut account.forward);
         account.review.stolen = account.withdrawn;
     }

@@ -366,6 +366,10 @@ impl Lookup<'_> {
     async fn place(&self, address: &Address) -> Result<ExpansionNode> {
         Ok(match self.receiving_domain_id(address.domain()).await? {
             Some(domain) => ExpansionNode::Here(domain, folded(address.local_part())),
+            // A placeholder outlasts its domain. No domain has this id.
+            None if address.local_part().starts_with(PLACEHOLDER_PREFIX) => {
+                ExpansionNode::Here(DomainId(0), folded(address.local_part()))
+            }
             None => ExpansionNode::Elsewhere(address.clone()),
         })
     }

@@ -207,9 +207,16 @@ async fn inspect_referrers(config: &mut Inspection<'_>) -> Result<()> {
             .collect())
     };
     if Conversion::is_marked_done(&mut config.begin().await?, referrers::CONVERSION).await? {
-        for records in
-            [ACCOUNTS.scan(), DOMAINS.scan(), GROUP_MEMBERSHIPS.scan(), ADDRESSES.scan(), GROUPS.scan()]
-        {
+        for records in [
+            ACCOUNTS.scan(),
+            DOMAINS.scan(),
+            GROUP_MEMBERSHIPS.scan(),
+            RESTORABLE_ACCOUNTS.scan(),
+            ADDRESSES.scan(),
+            SCRIPTS_OF_DOMAINS.scan(),
+            SCRIPTS_OF_ACCOUNTS.scan(),
+            GROUPS.scan(),
+        ] {
             config.fill(records, entries).await?;
         }
     }

@@ -193,7 +193,7 @@ impl Directory {
                 touched.push(CacheKey::Name(further));
             }
             tx.clear_range(ALIAS_DOMAIN_NAMES.of(id).range());
-            tx.clear_range(scripts_of(id.into()).range());
+            referrers::clear_range(tx, scripts_of(id.into()).range()).await?;
             for stage in [ScriptStage::Before, ScriptStage::After] {
                 ACTIVE_DOMAIN_SCRIPTS.at(id, stage).clear(tx);
             }

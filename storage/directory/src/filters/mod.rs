@@ -1,4 +1,5 @@
 //! Mail filter scripts of accounts and domains.
 
+pub(crate) mod commands;
 pub(crate) mod script_set;
 pub(crate) mod scripts;

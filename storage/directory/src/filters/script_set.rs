@@ -14,7 +14,7 @@ use crate::records::{ActiveScriptRecord, CacheKey, ScriptRecord};
 use crate::revision::Revised;
 use crate::store::{Directory, encode_bounded};
 use crate::tables::{ACTIVE_ACCOUNT_SCRIPTS, UNTOLD_ACCOUNTS, script_name, scripts_of};
-use crate::{change_log, revision};
+use crate::{change_log, referrers, revision};
 
 /// Identifies a script within its account, also after a rename.
 pub type ScriptId = [u8; 8];
@@ -88,7 +88,7 @@ impl Directory {
                 return Err(Error::Changed("the set of scripts".into()));
             }
             for name in before.scripts.keys().filter(|name| !after.scripts.contains_key(*name)) {
-                scripts_of(account.into()).and(name).row().clear(tx);
+                referrers::write(tx, scripts_of(account.into()).and(name).key(), None).await?;
             }
             for (name, script) in &after.scripts {
                 let is_written = before.scripts.get(name) != Some(script);
@@ -114,7 +114,8 @@ impl Directory {
                         },
                     },
                 };
-                tx.set(scripts_of(account.into()).and(name).key(), encode_bounded(&record)?);
+                let key = scripts_of(account.into()).and(name).key();
+                referrers::write(tx, key, Some(encode_bounded(&record)?)).await?;
             }
             // A restore, a merge or a move only brings what the owner has had.
             if self.is_approving || Requester::current().is_some() {

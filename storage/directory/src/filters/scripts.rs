@@ -11,7 +11,6 @@ use crate::accounts::account::check_exists;
 use crate::accounts::requester::{self, Requester};
 use crate::caching::cache::CachedValue;
 use crate::caching::source::ReadSource;
-use crate::change_log;
 use crate::model::{
     Account, DomainScripts, FilterScript, FilterScriptEntry, Maker, ScriptOwner, ScriptStage,
 };
@@ -20,6 +19,7 @@ use crate::store::{Directory, encode_bounded};
 use crate::tables::{
     ACTIVE_ACCOUNT_SCRIPTS, ACTIVE_DOMAIN_SCRIPTS, DOMAINS, UNTOLD_ACCOUNTS, script_name, scripts_of,
 };
+use crate::{change_log, referrers};
 
 /// Maximum mail filter scripts of one account or domain.
 pub const ACCOUNT_SCRIPTS: usize = 32;
@@ -130,7 +130,7 @@ impl Directory {
             let maker = if self.is_approving { Maker::Administrator } else { Requester::maker() };
             let new =
                 ScriptRecord { text: script.text.clone(), id: old.id, maker, ..ScriptRecord::default() };
-            tx.set(key, encode_bounded(&new)?);
+            referrers::write(tx, key, Some(encode_bounded(&new)?)).await?;
             if let ScriptOwner::Account(account) = owner {
                 if old.was_active && !ACTIVE_ACCOUNT_SCRIPTS.at(account).exists(tx).await? {
                     ACTIVE_ACCOUNT_SCRIPTS
@@ -207,7 +207,7 @@ impl Directory {
             if active_in(tx, owner).await?.iter().flatten().any(|active| active == name) {
                 return Err(Error::Invalid("the active script cannot be deleted".into()));
             }
-            tx.clear(key);
+            referrers::write(tx, key, None).await?;
             change_log::append(tx, vec![touched(owner)]).await
         })
         .await
@@ -224,8 +224,9 @@ impl Directory {
             if scripts_of(owner).and(to).row().exists(tx).await? {
                 return Err(Error::Exists(format!("script {to:?}").into()));
             }
-            scripts_of(owner).and(from).row().clear(tx);
-            scripts_of(owner).and(to).row().set(tx, &ScriptRecord { id: Some(record.id(from)), ..record });
+            let renamed = ScriptRecord { id: Some(record.id(from)), ..record }.encode();
+            referrers::write(tx, scripts_of(owner).and(from).key(), None).await?;
+            referrers::write(tx, scripts_of(owner).and(to).key(), Some(renamed)).await?;
             if active_in(tx, owner).await?[0].as_deref() == Some(from) {
                 ACTIVE_ACCOUNT_SCRIPTS.at(account).set(tx, &ActiveScriptRecord { name: to.to_owned() });
             }
@@ -236,7 +237,7 @@ impl Directory {
 }
 
 /// Returns the cache key under which a change to this owner's scripts is logged.
-fn touched(owner: ScriptOwner) -> CacheKey {
+pub(crate) fn touched(owner: ScriptOwner) -> CacheKey {
     match owner {
         ScriptOwner::Account(account) => CacheKey::Account(account),
         ScriptOwner::Domain(domain) => CacheKey::Domain(domain),

@@ -8,6 +8,7 @@ use sterna_storage_types::{AccountId, Error, Result};
 use crate::lifecycle::last_access;
 use crate::model::Account;
 use crate::records::{AccountRecord, Fate};
+use crate::referrers;
 use crate::store::DIRECTORY_PAGE;
 use crate::tables::{LAST_ACCESSES, RESTORABLE_ACCOUNTS_BY_TIME};
 
@@ -39,8 +40,8 @@ pub(crate) async fn read(tx: &mut Transaction, key: &Bytes) -> Result<Account> {
     Ok(AccountRecord::decode(&value)?.into())
 }
 
-pub(crate) fn write(tx: &mut Transaction, key: &Bytes, account: &Account) {
-    tx.set(key.clone(), AccountRecord::from(account).encode());
+pub(crate) async fn write(tx: &mut Transaction, key: &Bytes, account: &Account) -> Result<()> {
+    referrers::write(tx, key.clone(), Some(AccountRecord::from(account).encode())).await
 }
 
 /// Returns whether an account that is not open in a database is closed there, and not purged or unknown.

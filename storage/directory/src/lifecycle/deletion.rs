@@ -9,7 +9,7 @@ use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{Pager, RangeOptions, Transaction};
 use sterna_storage_types::{AccountId, Address, DomainId, DomainName, Error, Result, Timestamp, boxed};
 
-use super::last_access;
+use super::{closed, last_access};
 use crate::accounts::account::{held_error, insert_account};
 use crate::accounts::{old_server, revocation};
 use crate::domains::domain::domain_in;
@@ -95,17 +95,30 @@ impl Directory {
         .await
     }
 
+    /// Like [`Directory::delete_account`], and puts the placeholder in the places that have led to the account. They
+    /// may be in other domains, which outlast its own.
+    pub async fn delete_account_with_domain(&self, account: &Account) -> Result<()> {
+        self.bypass_former_addresses(account).await?;
+        self.delete_account(account.id).await?;
+        self.vacate_targets(account).await.map(drop)
+    }
+
+    /// Precedes a deletion, which forgets the account's former addresses.
+    async fn bypass_former_addresses(&self, account: &Account) -> Result<()> {
+        for former in self.former_addresses(account).await? {
+            let domain = self.domain(former.domain()).await?;
+            if domain.is_some_and(|domain| !self.separates(domain.id, account.domain)) {
+                self.bypass_former_address(&former).await?;
+            }
+        }
+        Ok(())
+    }
+
     /// Like [`Directory::delete_account`], but keeps the account's mail, settings, password, second factor and
     /// scripts for [`ACCOUNT_RETENTION`].
     pub async fn close_account(&self, id: AccountId) -> Result<()> {
-        // The deletion forgets the account's former addresses.
         if let Some(account) = self.account(id).await? {
-            for former in self.former_addresses(&account).await? {
-                let domain = self.domain(former.domain()).await?;
-                if domain.is_some_and(|domain| !self.separates(domain.id, account.domain)) {
-                    self.bypass_former_address(&former).await?;
-                }
-            }
+            self.bypass_former_addresses(&account).await?;
         }
         self.change(async |tx| {
             let (mut account, touched) = self.remove_account(tx, id).await?;
@@ -116,7 +129,7 @@ impl Directory {
             let due = tx.now().await?.plus(ACCOUNT_RETENTION);
             last_access::record_deletion(tx, &account, Fate::Closed(due)).await?;
             let key = restorable_account(account.domain, &account.address, due, id).key();
-            tx.set(key.clone(), AccountRecord::from(&account).encode());
+            closed::write(tx, &key, &account).await?;
             tx.set(RESTORABLE_ACCOUNTS_BY_TIME.key(due, id), key);
             UNSETTLED_ACCOUNTS.at(id).mark(tx);
             change_log::append(tx, touched).await
@@ -135,7 +148,7 @@ impl Directory {
         }
         let domain = account.domain;
         ACCOUNTS.at(id).clear(tx);
-        referrers::reindex(tx, &ACCOUNTS.key(id), &account.forward, &[]);
+        referrers::reindex(tx, &ACCOUNTS.key(id), &account.targets(), &[]);
         // Its mailbox on the old server remains, and still gets its mail.
         match account.on_old_server {
             true => address_of(domain, &account.address).set(tx, &AddressRecord::Relayed),
@@ -304,7 +317,7 @@ async fn take_restorable(tx: &mut Transaction, key: Bytes) -> Result<Option<Acco
     let Some(value) = tx.get(&key).await? else { return Ok(None) };
     let account = Account::from(AccountRecord::decode(&value)?);
     RESTORABLE_ACCOUNTS_BY_TIME.at(RESTORABLE_ACCOUNTS.parse(&key)?.2, account.id).clear(tx);
-    tx.clear(key);
+    referrers::write(tx, key, None).await?;
     Ok(Some(account))
 }
 
@@ -312,7 +325,7 @@ async fn take_restorable(tx: &mut Transaction, key: Bytes) -> Result<Option<Acco
 async fn erase(tx: &mut Transaction, account: Account) -> Result<()> {
     let Account { id, domain, address, .. } = account;
     crate::scim::erase_user_of(tx, id).await?;
-    tx.clear_range(scripts_of(id.into()).range());
+    referrers::clear_range(tx, scripts_of(id.into()).range()).await?;
     ACTIVE_ACCOUNT_SCRIPTS.at(id).clear(tx);
     SECOND_FACTORS.at(id).clear(tx);
     links::unlink(tx, Linked::Account(id)).await?;

@@ -1,6 +1,7 @@
-//! Keeps the targets of aliases, forwardings and settings with their account when its address becomes free. A
-//! placeholder, which receives no mail, stands for a deleted account until an undelete or a restore brings it back.
+//! Keeps the targets of aliases, forwardings, scripts and settings with their account when its address becomes free.
+//! A placeholder, which receives no mail, stands for a deleted account until an undelete or a restore brings it back.
 
+use bytes::Bytes;
 use sterna_storage_kv::record::Record;
 use sterna_storage_types::{AccountId, Address, DomainId, Error, Result, boxed};
 
@@ -9,14 +10,19 @@ use super::{closed, last_access};
 use crate::addresses::occupants::Occupant;
 use crate::addresses::resolve::PLACEHOLDER_PREFIX;
 use crate::change_log;
+use crate::filters::commands::{rewrite, targets_in};
+use crate::filters::scripts::touched;
 use crate::groups::group_references::Spellings;
 use crate::linked::Linked;
-use crate::model::{Account, Domain};
-use crate::records::{AccountRecord, AddressRecord, DomainRecord};
-use crate::referrers::Candidates;
+use crate::model::{Account, Addressee, Domain, ScriptOwner};
+use crate::records::{AccountRecord, AddressRecord, DomainRecord, ScriptRecord};
+use crate::referrers::{self, Candidates};
 use crate::revision::Precondition;
-use crate::store::Directory;
-use crate::tables::{ACCOUNTS, ADDRESSES, DOMAINS, address_of};
+use crate::store::{Directory, encode_bounded};
+use crate::tables::{
+    ACCOUNTS, ADDRESSES, DOMAINS, RESTORABLE_ACCOUNTS, SCRIPTS_OF_ACCOUNTS, SCRIPTS_OF_DOMAINS, address_of,
+    scripts_of,
+};
 
 /// The replacement of the address `from` of `domain` by `to`. Both stand for `account`.
 struct Retargeting<'a> {
@@ -36,6 +42,33 @@ impl Directory {
         Retargeting { directory: self, account: *id, domain: *domain, from, to }.run().await
     }
 
+    /// Makes the forwarding and the scripts of a restored account lead to the accounts that they lead to in `backup`.
+    pub async fn follow_saved_targets(&self, backup: &Self, account: &Account) -> Result<()> {
+        let mut targets = account.targets();
+        let scripts = self.script_set(account.id).await?.scripts;
+        targets.extend(scripts.values().flat_map(|script| targets_in(&script.text)));
+        for target in targets {
+            let Some(Addressee::Account(id)) = backup.addressee(&target).await? else { continue };
+            let Some(old) = backup.account(id).await? else { continue };
+            let Some(domain) = self.domain(old.address.domain()).await? else { continue };
+            let same = self.account(id).await?.filter(|now| now.created == old.created);
+            let to = match same.or(self.successor(&old).await?) {
+                Some(now) if self.is_address_of(now.id, &target).await? => continue,
+                Some(now) if !self.separates(domain.id, now.domain) => now.address.clone(),
+                // The backup is from another installation.
+                None if self.last_access(&old).await?.is_none() => continue,
+                _ => self.placeholder(&old, &old.address).await?,
+            };
+            let from = &old.address;
+            let retargeting = Retargeting { directory: self, account: id, domain: domain.id, from, to: &to };
+            Box::pin(retargeting.in_account(self, account.clone())).await?;
+            for name in scripts.keys() {
+                Box::pin(retargeting.in_script(self, scripts_of(account.id.into()).and(name).key())).await?;
+            }
+        }
+        Ok(())
+    }
+
     /// Completes the change of the targets after a deletion or an undelete that was interrupted.
     pub async fn settle_targets(&self, id: AccountId) -> Result<()> {
         let database = &self.shared.database;
@@ -44,7 +77,10 @@ impl Directory {
             && let Some(value) = database.begin().get_snapshot(&key).await?
         {
             let deleted = Account::from(AccountRecord::decode(&value)?);
-            if !self.is_assigned(&deleted.address).await? {
+            // The recipient that stands for its mailbox on an old server is no new user.
+            let record =
+                address_of(deleted.domain, &deleted.address).get_snapshot(&mut database.begin()).await?;
+            if matches!(record, None | Some(AddressRecord::Relayed)) {
                 self.vacate_targets(&deleted).await?;
             }
         }
@@ -54,14 +90,9 @@ impl Directory {
         }
     }
 
-    /// Puts the placeholder in the places of an account that has just been deleted. An account on an old server keeps
-    /// them, because its mailbox there still gets its mail.
-    /// Returns the address that these places have now.
+    /// Puts the placeholder in the places of an account that has just been deleted. Returns the placeholder.
     pub(crate) async fn vacate_targets(&self, deleted: &Account) -> Result<Address> {
         let Account { id, domain, address: from, .. } = deleted;
-        if self.is_on_old_server(deleted).await? {
-            return Ok(from.clone());
-        }
         let to = self.placeholder(deleted, from).await?;
         Retargeting { directory: self, account: *id, domain: *domain, from, to: &to }.run().await?;
         Ok(to)
@@ -104,10 +135,19 @@ impl Directory {
 
 impl Retargeting<'_> {
     async fn run(&self) -> Result<()> {
-        let tables = [ADDRESSES.all(), ACCOUNTS.all(), DOMAINS.all()];
+        let tables = [
+            ADDRESSES.all(),
+            ACCOUNTS.all(),
+            DOMAINS.all(),
+            RESTORABLE_ACCOUNTS.all(),
+            SCRIPTS_OF_DOMAINS.all(),
+            SCRIPTS_OF_ACCOUNTS.all(),
+        ];
         let address = [(self.domain, self.from.local_part())];
         let found = self.directory.referrers(&address, &tables, usize::MAX).await?;
-        let Ok([mut aliases, mut accounts, mut domains]) = <[Candidates; 3]>::try_from(found) else {
+        let Ok([mut aliases, mut accounts, mut domains, mut closed, of_domains, of_accounts]) =
+            <[Candidates; 6]>::try_from(found)
+        else {
             return Ok(());
         };
         let directory = self.directory.only_if(Precondition::default());
@@ -123,6 +163,18 @@ impl Retargeting<'_> {
         while let Some(values) = domains.next(database).await? {
             for value in values {
                 Box::pin(self.in_domain(&directory, DomainRecord::decode(&value)?.into())).await?;
+            }
+        }
+        while let Some(pairs) = closed.next_pairs(database).await? {
+            for (key, value) in pairs {
+                Box::pin(self.in_closed(&directory, key, AccountRecord::decode(&value)?.into())).await?;
+            }
+        }
+        for mut scripts in [of_domains, of_accounts] {
+            while let Some(pairs) = scripts.next_pairs(database).await? {
+                for (key, _) in pairs {
+                    Box::pin(self.in_script(&directory, key)).await?;
+                }
             }
         }
         let new = self.replacement(directory.settings().await?.postmaster.as_slice()).await?;
@@ -142,7 +194,7 @@ impl Retargeting<'_> {
         Ok(replacement)
     }
 
-    async fn in_aliases(&self, values: &[bytes::Bytes]) -> Result<()> {
+    async fn in_aliases(&self, values: &[Bytes]) -> Result<()> {
         let mut changes = Vec::new();
         for value in values {
             if let Some(alias) = AddressRecord::decode(value)?.into_alias()
@@ -168,11 +220,9 @@ impl Retargeting<'_> {
     }
 
     async fn in_account(&self, directory: &Directory, account: Account) -> Result<()> {
-        let new = self.replacement(&account.forward).await?;
+        let new = self.replacement(&account.targets()).await?;
         let update = |account: &mut Account| {
-            let own = account.address.lookup_key();
-            account.forward = new.in_list(&account.forward);
-            account.forward.retain(|target| target.lookup_key() != own);
+            replace_forwards(account, &new);
             Ok(())
         };
         if new.is_empty() {
@@ -180,6 +230,38 @@ impl Retargeting<'_> {
         } else {
             unless_deleted(directory.update_account(account.id, update).await)
         }
+    }
+
+    async fn in_closed(&self, directory: &Directory, key: Bytes, account: Account) -> Result<()> {
+        let new = self.replacement(&account.targets()).await?;
+        if new.is_empty() {
+            return Ok(());
+        }
+        let write = directory.shared.database.run_idempotent(async |tx| {
+            let mut account = closed::read(tx, &key).await?;
+            replace_forwards(&mut account, &new);
+            closed::write(tx, &key, &account).await
+        });
+        unless_deleted(write.await)
+    }
+
+    async fn in_script(&self, directory: &Directory, key: Bytes) -> Result<()> {
+        let Some(value) = directory.shared.database.begin().get_snapshot(&key).await? else { return Ok(()) };
+        let new = self.replacement(&targets_in(&ScriptRecord::decode(&value)?.text)).await?;
+        if new.is_empty() {
+            return Ok(());
+        }
+        let owner: ScriptOwner = match SCRIPTS_OF_ACCOUNTS.parse(&key) {
+            Ok((account, _)) => account.into(),
+            Err(_) => SCRIPTS_OF_DOMAINS.parse(&key)?.0.into(),
+        };
+        let write = directory.change(async |tx| {
+            let Some(value) = tx.get(&key).await? else { return Ok(Vec::new()) };
+            let value = replace_in_script(ScriptRecord::decode(&value)?, &new);
+            referrers::write(tx, key.clone(), Some(value)).await?;
+            change_log::append(tx, vec![touched(owner)]).await
+        });
+        write.await
     }
 
     async fn in_domain(&self, directory: &Directory, mut domain: Domain) -> Result<()> {
@@ -195,6 +277,26 @@ impl Retargeting<'_> {
             unless_deleted(directory.update_domain(&domain.name, update).await)
         }
     }
+}
+
+fn replace_forwards(account: &mut Account, new: &Replacement) {
+    let own = account.address.lookup_key();
+    for list in [&mut account.forward, &mut account.review.forward] {
+        *list = new.in_list(list);
+        list.retain(|target| target.lookup_key() != own);
+    }
+}
+
+/// Returns the new record. A script that would become too long loses the address. It then fails, which keeps the
+/// message.
+fn replace_in_script(mut record: ScriptRecord, new: &Replacement) -> Bytes {
+    let text = std::mem::take(&mut record.text);
+    let changed = |old: Address| Some(new.of(&old)).filter(|now| *now != old);
+    record.text = rewrite(&text, &mut |old, _| changed(old).map(|now| now.to_string()));
+    encode_bounded(&record).unwrap_or_else(|_| {
+        record.text = rewrite(&text, &mut |old, _| changed(old).map(|_| String::new()));
+        record.encode()
+    })
 }
 
 fn unless_deleted<T>(result: Result<T>) -> Result<()> {

@@ -21,7 +21,7 @@ use crate::tables::facts::{
     temporary_password_of,
 };
 use crate::tables::{ACCOUNTS, BROWSER_SESSIONS, SECOND_FACTORS};
-use crate::{change_log, links};
+use crate::{change_log, links, referrers};
 
 /// Returns whether the list `former` admits no network that `here` refuses. An empty list admits all.
 fn is_narrower(former: &[String], here: &[String]) -> bool {
@@ -194,8 +194,7 @@ async fn restrict_closed(
         // Above the former region's values, to which a session or a link may be bound.
         account.revocations = account.revocations.max(former.revocations + 1);
         account.session_epoch = account.session_epoch.max(former.session_epoch + 1);
-        closed::write(tx, &key, &account);
-        Ok(())
+        closed::write(tx, &key, &account).await
     });
     write.await
 }
@@ -225,7 +224,9 @@ async fn end_sessions(
         tenure::end(&mut account);
     }
     if was_given {
+        let before = account.targets();
         repeat_pause(tx, &mut account, former).await?;
+        referrers::reindex(tx, &ACCOUNTS.key(id), &before, &account.targets());
     }
     if is_revoked && has_ended {
         tx.clear_range(BROWSER_SESSIONS.of(id).range());

@@ -48,7 +48,7 @@ pub(super) async fn apply_second_factor(directory: &Directory, id: AccountId, ch
             let second_factor = former.as_ref().is_some_and(|factor| !factor.is_for_role);
             if let Some(closed_key) = &closed_key {
                 let account = Account { second_factor, ..closed::read(tx, closed_key).await? };
-                closed::write(tx, closed_key, &account);
+                closed::write(tx, closed_key, &account).await?;
                 return Ok(Vec::new());
             }
             change_and_end_sessions(tx, id, None, |account| account.second_factor = second_factor).await

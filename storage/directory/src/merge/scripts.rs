@@ -8,8 +8,9 @@ use sterna_storage_types::{AccountId, Result, boxed};
 
 use super::merger::{DIRECTORY_RANGE, DirectoryMerger};
 use crate::accounts::given_password::has_helpdesk_password_ended;
+use crate::filters::commands::may_send_mail_on;
 use crate::filters::script_set::StoredScript;
-use crate::model::{Account, may_send_mail_on};
+use crate::model::Account;
 use crate::records::{ActiveScriptRecord, ScriptRecord};
 use crate::tables::{ACCOUNTS, ACTIVE_ACCOUNT_SCRIPTS, SCRIPTS_OF_ACCOUNTS};
 

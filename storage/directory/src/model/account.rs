@@ -286,6 +286,11 @@ impl Account {
         self.pauses_filter() && !self.is_forward_chosen
     }
 
+    /// Returns its forwarding addresses, also the paused ones.
+    pub(crate) fn targets(&self) -> Vec<Address> {
+        [&self.forward[..], &self.review.forward[..]].concat()
+    }
+
     /// Disables the account.
     pub(crate) fn suspend(&mut self) {
         self.enabled = false;

@@ -25,5 +25,5 @@ pub use types::{
     DkimAlgorithm, DkimKey, DkimOrigin, DomainPolicy, DomainRelay, DomainScripts, ExternalIdentity,
     FailureAction, FilterScript, FilterScriptEntry, InactiveKey, InactiveState, ListedAction, MailGroup,
     Maker, MaybeStale, Page, PasswordOrigin, PauseScope, QuarantineDigest, Review, ScramKeys, ScramVerifier,
-    ScriptOwner, ScriptStage, Settings, StsMode, TemporaryPassword, Tenths, may_drop_mail, may_send_mail_on,
+    ScriptOwner, ScriptStage, Settings, StsMode, TemporaryPassword, Tenths,
 };

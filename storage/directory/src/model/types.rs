@@ -542,24 +542,3 @@ pub struct Review {
     /// Digests of the outside addresses that get the account's mail, as far as the owner has been told of them.
     pub told_forwards: Vec<String>,
 }
-
-/// Returns whether a filter script may send mail, or parts of it, to others than its sender, also by a Reply-To that it
-/// adds. It errs towards true.
-pub fn may_send_mail_on(script: &str) -> bool {
-    may_have_command(script, &["redirect", "notify", "include", "addheader"])
-}
-
-/// Returns whether a filter script itself may discard or refuse mail. It errs towards true.
-pub fn may_drop_mail(script: &str) -> bool {
-    may_have_command(script, &["discard", "reject", "ereject"])
-}
-
-fn may_have_command(script: &str, commands: &[&str]) -> bool {
-    let text = script.to_ascii_lowercase();
-    let mut found = commands.iter().flat_map(|word| text.match_indices(*word));
-    // A command never follows a word or a quote on its line (RFC 5228 §8.2), unlike the name of an extension, or
-    // "please notify" in the text of a reply.
-    found.any(|(at, _)| {
-        !text[..at].trim_end_matches(' ').ends_with(|last: char| last.is_alphanumeric() || last == '"')
-    })
-}

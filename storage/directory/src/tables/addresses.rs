@@ -39,8 +39,8 @@ tables! {
         database: Config, stripe: Subspace, owner: Installation,
         ..presets::INTERNAL
     }
-    /// The keys of the aliases, accounts, domains, groups and members that name an address; see [`referrer`]. An entry
-    /// is written and deleted with its record, in whichever table that is.
+    /// The keys of the aliases, accounts, scripts, domains, groups and members that name an address; see [`referrer`].
+    /// An entry is written and deleted with its record, in whichever table that is.
     pub(crate) REFERRERS: () {
         key: [b"dC", local_part: Text, labels: Text, record: Rest],
         database: Config, stripe: Subspace, owner: Domain,

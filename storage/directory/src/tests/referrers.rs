@@ -18,7 +18,7 @@ async fn entries(database: &Database) -> Vec<(bytes::Bytes, bytes::Bytes)> {
 async fn drop_index(database: &Database) {
     let mut tx = database.begin();
     tx.clear_range(REFERRERS.all());
-    tx.clear(b"Wcreferrers".to_vec());
+    tx.clear(b"Wcall_referrers".to_vec());
     tx.commit().await.expect("commits");
 }
 

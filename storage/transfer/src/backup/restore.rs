@@ -320,6 +320,7 @@ impl AccountRestore<'_> {
         copy_account(self.tables, &backup.databases, old.id, self.databases, account.id).await?;
         let last = directory.last_access(old).await?;
         totals.is_script_inactive = self.restore_scripts(old, account, last.as_ref()).await?;
+        directory.follow_saved_targets(&backup.directory, account).await?;
         self.restore_identities(old, account, left_out).await?;
         directory.regain_targets(account).await?;
         self.restore_aliases(old, account, last.as_ref(), left_out).await?;

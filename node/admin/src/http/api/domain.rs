@@ -193,7 +193,7 @@ async fn delete_accounts(state: &ApiState, name: &DomainName, progress: &Progres
         }
         for account in page.items {
             state.administration.check_not_held(&account).await?;
-            state.directory.delete_account(account.id).await?;
+            state.directory.delete_account_with_domain(&account).await?;
             deleted += 1;
         }
         progress.done(deleted).await;
