@@ -19,6 +19,7 @@ mod early_service;
 mod first_tasks;
 mod group_trace;
 mod lasting_mail;
+mod legal_holds;
 mod mail_backup;
 mod manual_setup;
 mod migrate;

@@ -110,6 +110,22 @@ fn released_password_stays_the_same_after_its_rehash() {
 }
 
 #[test]
+fn released_hold_gets_name_and_outlasts_another() {
+    let (_folder, mut server, _) = unpack(&samples().join("ad36ba2f"), "local", |_| String::new());
+    server.run();
+    let hold = |options: &[&str]| {
+        let printed =
+            server.cli(&[&["account", "hold", "bob@example.org", "--json"], options].concat()).stdout;
+        serde_json::from_str::<Value>(&printed).expect("JSON")
+    };
+    let stored = hold(&[]);
+    assert_eq!(hold(&["--reason", "later"])["reason"], "later; sample");
+    let left = hold(&["--release", "--name", "later"]);
+    assert_eq!((&left["reason"], &left["created"]), (&json!("sample"), &stored["created"]));
+    assert_eq!(left["holds"][0], stored["holds"][0]);
+}
+
+#[test]
 fn released_backups_are_verified_and_continued() {
     let mut found = 0;
     for version in versions("local") {

@@ -84,6 +84,7 @@ fn grant_access(south: &TestServer) -> String {
         "group add board@ --owner ann@ --owner maiden@ --member boss@ --member maiden@",
         "alias add sales@ ann@ bob@ maiden@",
         "domain set example.test --company acme",
+        "account hold ann@ --reason old",
     ] {
         cli(south, line);
     }
@@ -124,6 +125,7 @@ fn take_access_away(south: &TestServer, leaver: &str) {
         "alias set sales@ ann@",
         "domain set example.test --no-company",
         "account hold boss@ --reason lawsuit",
+        "account hold ann@ --reason south",
         "account delete gone@ --yes",
     ] {
         cli(south, line);
@@ -162,6 +164,8 @@ fn access_taken_away_in_gap_stays_away() {
         "account app-password ann@ --add later",
         "account share ann@ --with boss@",
         "account rename maiden@ married@",
+        "account hold ann@ --reason north",
+        "account hold ann@ --release --name old",
     ] {
         cli(&north, line);
     }
@@ -198,6 +202,7 @@ fn access_taken_away_in_gap_stays_away() {
     assert!(!rights.contains("bob@") && cli(&north, "account shares boss@").contains("bob@"), "{rights}");
     assert!(get(&north, "bob", "/senders").to_string().contains("bore.test"));
     assert_eq!(get(&north, "boss", "/hold")["reason"], "lawsuit");
+    assert_eq!(get(&north, "ann", "/hold")["reason"], "north; south");
     assert_eq!(ApiCaller::token(&north).get("/domains/example.test")["company"], Value::Null);
     assert!(cli(&north, "audit --json --object gone@").contains("DELETE"));
 

@@ -2,8 +2,8 @@
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sterna_storage_mail::mailstore::{DeletedMail, LegalHold, MailboxName};
-use sterna_storage_types::Timestamp;
+use sterna_storage_mail::mailstore::{DeletedMail, LegalHold, LegalHolds, MailboxName};
+use sterna_storage_types::{Address, Timestamp};
 
 use super::text_schemas::AddressText;
 use super::typed_address::TypedAddress;
@@ -78,31 +78,96 @@ pub struct UndeletedView {
     pub next: Option<u32>,
 }
 
-/// State of an account's legal hold, which keeps all mail that the account deletes.
+/// The legal holds of an account. They keep all mail that the account deletes.
 #[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
 pub struct HoldView {
-    /// Whether the account is under a legal hold.
+    /// Whether any hold is in force.
     pub held: bool,
-    /// When the hold began, in milliseconds since 1970.
+    /// When the oldest hold in force began, in milliseconds since 1970.
     pub created: Option<Timestamp>,
-    /// The administrator's note on the hold.
+    /// The names of the holds in force, newest first, separated by `; `.
     pub reason: Option<String>,
+    /// All holds, also the released ones, oldest first.
+    #[serde(default)]
+    pub holds: Vec<NamedHoldView>,
 }
 
-impl From<Option<LegalHold>> for HoldView {
-    fn from(hold: Option<LegalHold>) -> Self {
-        let view =
-            |LegalHold { since, reason }| Self { held: true, created: Some(since), reason: Some(reason) };
-        hold.map(view).unwrap_or_default()
+impl From<LegalHolds> for HoldView {
+    fn from(holds: LegalHolds) -> Self {
+        let (created, reason) = holds.summary().map(|summary| (summary.since, summary.reason)).unzip();
+        Self {
+            held: holds.is_held(),
+            created,
+            reason,
+            holds: holds.list.into_iter().map(Into::into).collect(),
+        }
     }
+}
+
+/// One legal hold.
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
+pub struct NamedHoldView {
+    /// Its name.
+    pub name: String,
+    /// When it began, in milliseconds since 1970.
+    pub created: Timestamp,
+    /// The account that began it, or `admin token`. Sterna 1.1 did not store that.
+    pub created_by: Option<String>,
+    /// When it was released; absent while it is in force.
+    pub released: Option<Timestamp>,
+    /// The account that released it, or `admin token`.
+    pub released_by: Option<String>,
+}
+
+impl From<LegalHold> for NamedHoldView {
+    fn from(hold: LegalHold) -> Self {
+        let (released, released_by) = hold.release.unzip();
+        Self { name: hold.name, created: hold.since, created_by: hold.begun_by, released, released_by }
+    }
+}
+
+/// A legal hold with its account.
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
+pub struct AccountHoldView {
+    /// Address of the account.
+    pub address: Address,
+    /// The hold.
+    #[serde(flatten)]
+    pub hold: NamedHoldView,
 }
 
 /// A legal hold to begin.
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct NewHoldView {
-    /// A note, such as the name of a case.
+    /// Its name, such as that of a case.
     pub reason: String,
+}
+
+/// Selects one of an account's legal holds.
+#[derive(Debug, Default, Deserialize, JsonSchema)]
+#[serde(default, deny_unknown_fields)]
+pub struct HoldQuery {
+    /// Name of the hold. Default: the only one.
+    pub name: Option<String>,
+}
+
+/// Selects legal holds of all accounts.
+#[derive(Debug, Default, Serialize, Deserialize, JsonSchema, clap::Args)]
+#[serde(default, deny_unknown_fields)]
+pub struct HoldsQuery {
+    /// Only the holds with this name.
+    #[arg(long)]
+    pub name: Option<String>,
+    /// Also the released holds.
+    #[arg(long)]
+    pub released: bool,
+    /// Cursor: the `next` value returned with the previous page.
+    #[arg(skip)]
+    pub after: Option<String>,
+    /// Number of accounts to read, up to 500.
+    #[arg(skip)]
+    pub limit: Option<usize>,
 }
 
 /// Selects one of the deleted accounts that had an address.

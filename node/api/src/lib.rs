@@ -125,8 +125,8 @@ pub use configuration::{
 pub use console_fields::console_fields;
 pub use damage::{DamageAcceptance, DamageView, ScrubView, ScrubsView};
 pub use deleted::{
-    AccountRestoreQuery, DeletedAccountQuery, DeletedMailView, DeletedMessageView, HoldView, NewHoldView,
-    UndeleteRequest, UndeletedView,
+    AccountHoldView, AccountRestoreQuery, DeletedAccountQuery, DeletedMailView, DeletedMessageView,
+    HoldQuery, HoldView, HoldsQuery, NamedHoldView, NewHoldView, UndeleteRequest, UndeletedView,
 };
 pub use device::{BrowserSessionView, ClientSetupView, CredentialView, RecentLoginView};
 pub use dkim::{DkimKeyView, DkimKeysView, DkimState};

@@ -259,6 +259,7 @@ fn is_time(name: &str) -> bool {
             | "next_attempt"
             | "at"
             | "joined"
+            | "released"
             | "certified_until"
             | "expires"
             | "temporary_password_expires"

@@ -18,6 +18,8 @@ use super::state::ApiState;
 pub(in crate::http) enum Access {
     /// Administrators of the server.
     Server,
+    /// Administrators of the server, and the limited roles of the route. The handler keeps these to their domains.
+    Limited,
     /// Administrators of the server or of any domain. The handler checks which objects they may see and
     /// change.
     Admins,
@@ -81,6 +83,7 @@ impl Access {
                 return caller.check_domain(state, address.domain()).await.map(|()| None);
             }
             Self::Server => caller.is_server_admin(),
+            Self::Limited => caller.is_server_admin() || caller.is_limited(),
             Self::Admins => caller.is_admin(),
             Self::Domain => {
                 let name = parameter::<DomainName>(path, "name")?;

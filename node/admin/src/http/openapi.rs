@@ -165,7 +165,7 @@ fn mail_access(route: &Route) -> String {
 
 fn callers(access: Access) -> &'static str {
     match access {
-        Access::Server => "administrators of the server",
+        Access::Server | Access::Limited => "administrators of the server",
         Access::Admins => "all administrators, who see and change what belongs to their domains",
         Access::Domain | Access::Address => "administrators of the domain",
         Access::Account => "administrators of the domain, and the account itself",

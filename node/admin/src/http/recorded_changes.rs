@@ -22,8 +22,8 @@ use super::reply::{AuditObjects, AuditSummary};
 use super::state::ApiState;
 use super::views::{ObjectView, SECRETS};
 
-/// Fields that change without a request, and are therefore not compared.
-const VOLATILE: [&str; 3] = ["used_octets", "messages", "last_used"];
+/// Fields that are not compared: they change without a request, or are a history.
+const VOLATILE: [&str; 4] = ["used_octets", "messages", "last_used", "holds"];
 
 /// What the audit log records of a route's requests. These are columns of the route table.
 #[derive(Debug, Clone, Copy, Default)]

@@ -126,18 +126,25 @@ macro_rules! mail_routes {
                     = POST "/accounts/{address}/deleted/{mailbox}/restore"
                     => mail::deleted::restore, Unattended, ForOthers;
 
+                /// Lists legal holds with their accounts.
+                /// Pages may be short or empty.
+                holds() filter(HoldsQuery) -> Page<AccountHoldView> = GET "/holds"
+                    => mail::hold::list, Limited, Free, also(&[Legal]);
+
                 /// Shows the legal hold of an account.
                 hold(address: &Address) -> HoldView = GET "/accounts/{address}/hold"
                     => mail::hold::show, Server, Free, shows_object, also(&[Legal]);
 
                 /// Puts an account under a legal hold.
-                /// The account and its domain then cannot be deleted.
+                /// Its other holds stay. The account and its domain then cannot be deleted.
                 begin_hold(address: &Address) body(NewHoldView) -> HoldView = PUT "/accounts/{address}/hold"
                     => mail::hold::begin, Server, Always, also(&[Legal]);
 
                 /// Releases a legal hold.
-                release_hold(address: &Address) -> HoldView = DELETE "/accounts/{address}/hold"
-                    => mail::hold::end, Server, Always, also(&[Legal]);
+                /// Errors: 400 without `name` if the account has several holds, and for a name that it never had.
+                release_hold(address: &Address) query(HoldQuery { name: Option<String> }) -> HoldView
+                    = DELETE "/accounts/{address}/hold"
+                    => mail::hold::end, Server, Always, records_query(&["name"]), also(&[Legal]);
             }
 
             /// A collection is a calendar or an address book. None of these routes sends an invitation.

@@ -222,9 +222,9 @@ impl Administration {
     /// Fails if the account is under a legal hold. The directory also marks held accounts and refuses to delete
     /// them. This function is still needed, because older releases set holds without marking the account.
     pub async fn check_not_held(&self, account: &Account) -> Result<()> {
-        match self.mail.hold(account.id).await? {
-            Some(_) => Err(held_error(&account.address)),
-            None => Ok(()),
+        match self.mail.holds(account.id).await?.is_held() {
+            true => Err(held_error(&account.address)),
+            false => Ok(()),
         }
     }
 

@@ -7,8 +7,8 @@ use sterna_node_api::byte_size::quota_octets;
 use sterna_node_api::client::{Refusal, requests};
 use sterna_node_api::setting_flags::SettingFlags;
 use sterna_node_api::{
-    AccountChange, AccountDetails, AccountQuery, AccountRename, AccountView, ForwardingView, NewAccountView,
-    TypedAddress,
+    AccountChange, AccountDetails, AccountQuery, AccountRename, AccountView, ForwardingView, HoldsQuery,
+    NewAccountView, TypedAddress,
 };
 use sterna_node_config::Config;
 use sterna_storage_mail::mailstore::MailboxName;
@@ -16,8 +16,9 @@ use sterna_storage_types::{Address, DomainName};
 
 use super::account_list::AccountListArgs;
 use super::app_passwords::AppPasswordArgs;
-use super::deleted::{HoldArgs, UndeleteArgs};
+use super::deleted::UndeleteArgs;
 use super::devices::{PausedArgs, SessionsArgs};
+use super::hold::HoldArgs;
 use super::import::AccountImportArgs;
 use super::many_accounts::ManyAccounts;
 use super::roles::{RoleArguments, TokenArgs};
@@ -197,6 +198,8 @@ pub enum AccountCommand {
     /// Show, begin or release a legal hold. A hold keeps all mail that the account deletes, and prevents the
     /// deletion of the account
     Hold(HoldArgs),
+    /// List the legal holds of all accounts
+    Holds(HoldsQuery),
     /// Delete an account and its mail. `sterna account undelete` restores it within 14 days
     Delete {
         /// Address of the account
@@ -327,6 +330,7 @@ impl ApiCommands {
             AccountCommand::Deleted { address, mailbox } => self.deleted(&address, mailbox).await,
             AccountCommand::Undelete(arguments) => self.undelete(arguments).await,
             AccountCommand::Hold(arguments) => self.hold(arguments).await,
+            AccountCommand::Holds(query) => self.holds(&query).await,
             AccountCommand::Delete { address, yes } => self.delete_account(&address, yes).await,
             AccountCommand::Purge { address, id, yes } => self.purge_account(&address, id, yes).await,
         }

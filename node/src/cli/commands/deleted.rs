@@ -1,17 +1,15 @@
-//! `sterna account deleted`, `undelete` and `hold`
+//! `sterna account deleted` and `undelete`
 
 use anyhow::bail;
 use clap::Args;
 use serde_json::json;
 use sterna_node_api::client::requests;
-use sterna_node_api::{DeletedMailView, DeletedMessageView, NewHoldView, UndeleteRequest, moment};
+use sterna_node_api::{DeletedMailView, DeletedMessageView, UndeleteRequest, moment};
 use sterna_storage_mail::mailstore::MailboxName;
 use sterna_storage_types::{Address, Timestamp};
 
-use super::many_accounts::ManyAccounts;
-use super::setting_change::Outcome;
 use crate::cli::api_commands::ApiCommands;
-use crate::cli::output::{Column, columns, time};
+use crate::cli::output::{Column, columns};
 
 /// `sterna account undelete`
 #[derive(Debug, Args)]
@@ -35,20 +33,6 @@ pub struct UndeleteArgs {
     /// Id of the deleted account, from `sterna account list --deleted`. Default: the one deleted last
     #[arg(long, conflicts_with = "messages")]
     pub id: Option<u64>,
-}
-
-/// `sterna account hold`
-#[derive(Debug, Args)]
-pub struct HoldArgs {
-    /// The accounts.
-    #[command(flatten)]
-    pub accounts: ManyAccounts,
-    /// Begin the hold, with a note such as the name of a case
-    #[arg(long, value_name = "TEXT", conflicts_with = "release")]
-    pub reason: Option<String>,
-    /// End the hold. The mail that the hold has kept is deleted permanently within 16 days
-    #[arg(long)]
-    pub release: bool,
 }
 
 const MAILBOX_COLUMNS: &[Column<DeletedMailView>] = columns![
@@ -124,34 +108,5 @@ impl ApiCommands {
             }
         }
         self.changed(&format!("Messages restored: {restored}."), &json!({ "restored": restored }))
-    }
-
-    pub(super) async fn hold(&self, arguments: HoldArgs) -> anyhow::Result<()> {
-        let HoldArgs { accounts, reason, release } = arguments;
-        if let Some(address) = accounts.single().filter(|_| reason.is_none() && !release) {
-            return self.show(&requests::hold(address)).await;
-        }
-        let each = async |address: &Address| -> anyhow::Result<Outcome> {
-            if let Some(reason) = reason.clone() {
-                let hold = self.client.send(&requests::begin_hold(address, &NewHoldView { reason })).await?;
-                return Ok(Outcome::new(
-                    format!("{address} is under a legal hold: its deleted mail is kept."),
-                    &hold,
-                ));
-            }
-            if release {
-                let hold = self.client.send(&requests::release_hold(address)).await?;
-                return Ok(Outcome::new(format!("The legal hold of {address} is released."), &hold));
-            }
-            let hold = self.client.send(&requests::hold(address)).await?;
-            let text = match hold.created.zip(hold.reason.as_ref()) {
-                Some((since, reason)) => {
-                    format!("{address} is under a legal hold since {}: {reason}", time(since))
-                }
-                None => format!("{address} is under no legal hold."),
-            };
-            Ok(Outcome::new(text, &hold))
-        };
-        self.for_accounts(&accounts, each).await
     }
 }

@@ -22,6 +22,7 @@ pub(super) mod doctor;
 pub(super) mod domain;
 pub(super) mod domain_move;
 pub(super) mod group;
+mod hold;
 pub(super) mod import;
 mod import_aliases;
 pub(super) mod import_hmailserver;

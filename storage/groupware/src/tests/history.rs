@@ -44,7 +44,7 @@ async fn endless_rewrites_keep_oldest_and_newest_versions() {
     for is_held in [false, true] {
         let region = Region::new().await;
         if is_held {
-            region.mail.begin_hold(region.ann, "case").await.unwrap();
+            region.mail.begin_hold(region.ann, "case", "legal").await.unwrap();
         }
         for number in 0..=30 {
             region.put("a", &number.to_string()).await;
@@ -74,9 +74,9 @@ async fn large_history_counts_against_quota() {
     assert!(matches!(put().await, Err(Error::OverQuota(_))));
     change!(region, ann, |home| home.undelete_collection(other, limits).await).unwrap();
     change!(region, ann, |home| home.delete_collection(other).await).unwrap();
-    region.mail.begin_hold(ann, "case").await.unwrap();
+    region.mail.begin_hold(ann, "case", "legal").await.unwrap();
     region.delete(&put().await.unwrap()).await;
-    region.mail.end_hold(ann).await.unwrap();
+    region.mail.release_hold(ann, None, "legal").await.unwrap();
     region.purge_after(16).await;
     assert_eq!(read!(region, ann, |home| home.record.history_octets), FREE_HISTORY_OCTETS);
     put().await.unwrap();
@@ -123,11 +123,11 @@ async fn purge_waits_for_window_and_hold() {
     change!(region, ann, |home| home.remember("uid", &Memory::default()).await).unwrap();
     change!(region, ann, |home| home.delete_collection(calendar).await).unwrap();
     region.purge_after(13).await;
-    region.mail.begin_hold(ann, "case").await.unwrap();
+    region.mail.begin_hold(ann, "case", "legal").await.unwrap();
     region.purge_after(100).await;
     assert_eq!(region.history().await.len(), 21);
     assert!(read!(region, ann, |home| home.deleted_collections(None, 10).await).unwrap()[0].is_complete);
-    region.mail.end_hold(ann).await.unwrap();
+    region.mail.release_hold(ann, None, "legal").await.unwrap();
     region.purge_after(16).await;
     let left = ["GROUPWARE_HOMES", "GROUPWARE_KEYS", "GROUPWARE_PURGES", "MEETING_MEMORIES"];
     assert_eq!(region.filled_tables().await, left);

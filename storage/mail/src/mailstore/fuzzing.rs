@@ -15,7 +15,7 @@ use super::email_records::records::{
 use super::records::change_log;
 use super::records::deferred_task::DeferredTask;
 use super::records::flag_ranges::FlagRanges;
-use super::records::hold::LegalHold;
+use super::records::hold::{HoldSummary, LegalHolds};
 use super::records::import::ImportRecord;
 use super::records::keywords::KeywordTable;
 use super::records::mailbox::{
@@ -79,8 +79,8 @@ pub const EMAIL_CHECKS: &[Check] = &[
 /// Check of the notifications about shares.
 pub const SHARE_CHECKS: &[Check] = &[record::<ShareNotification>];
 
-/// Check of the legal hold.
-pub const HOLD_CHECKS: &[Check] = &[record::<LegalHold>];
+/// Checks of the legal holds.
+pub const HOLD_CHECKS: &[Check] = &[record::<HoldSummary>, record::<LegalHolds>];
 
 /// Check of recalled and quarantined messages.
 pub const WITHHELD_CHECKS: &[Check] = &[record::<super::WithheldMessage>];

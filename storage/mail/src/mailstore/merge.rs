@@ -13,7 +13,7 @@ use sterna_storage_kv::{Database, Transaction};
 use sterna_storage_types::{AccountId, DomainId, MailboxKey, Result, boxed};
 
 use super::commands::push::{PUSH_SUBSCRIPTIONS, PushSubscriptions, SUBSCRIPTION};
-use super::records::hold::{LEGAL_HOLDS, LegalHold};
+use super::records::hold::{LEGAL_HOLDS, LegalHold, LegalHolds, NAMED_HOLDS};
 use super::records::mailbox::{MAIL_ACCOUNTS, MAILBOXES, WHOLE_ACCOUNT, read_account};
 use super::sharing::acl::{Acl, AclChange, AclRecord, Grantee, RightsChange};
 use super::sharing::acl_edit::{effective_acl, own_acl, write_acl};
@@ -49,7 +49,7 @@ enum Kind {
 }
 
 fn kind_of(key: &[u8]) -> Option<Kind> {
-    let hold = LEGAL_HOLDS.parse(key).map(Kind::Hold);
+    let hold = LEGAL_HOLDS.parse(key).or_else(|_| NAMED_HOLDS.parse(key)).map(Kind::Hold);
     hold.or_else(|_| PUSH_SUBSCRIPTIONS.parse(key).map(Kind::Push))
         .or_else(|_| ACLS.parse(key).map(|(account, mailbox)| Kind::Acl(MailboxKey { account, mailbox })))
         .ok()
@@ -144,16 +144,15 @@ pub(super) fn gainers(before: &Acl, after: &Acl) -> Vec<Grantee> {
 }
 
 impl RightsMerger<'_> {
-    async fn begin_hold(&self, account: AccountId, change: &Change) -> Result<()> {
+    async fn merge_holds(&self, account: AccountId) -> Result<()> {
         let directory = self.directory.directory;
+        let former = LegalHolds::read(&mut self.former.begin(), account).await?;
         // A deleted account cannot be held. The report names the hold instead.
-        if change.is_creation() && directory.account(account).await?.is_some() {
-            directory.mark_held(account, true).await?;
-            if change.here.is_none() {
-                self.mail.begin_hold(account, &LegalHold::decode(change.value())?.reason).await?;
-            }
+        if former.list.is_empty() || directory.account(account).await?.is_none() {
+            return Ok(());
         }
-        Ok(())
+        self.mail.merge_holds(account, &former).await?;
+        self.mail.update_hold_mark(directory, account).await
     }
 
     /// Returns the grants of a list that the former region has withdrawn, and the denials that it has added.
@@ -258,7 +257,7 @@ impl RightsMerger<'_> {
 impl Merger for RightsMerger<'_> {
     async fn apply(&self, change: &Change) -> Result<()> {
         match kind_of(&change.key) {
-            Some(Kind::Hold(account)) => self.begin_hold(account, change).await,
+            Some(Kind::Hold(account)) => self.merge_holds(account).await,
             Some(Kind::Push(account)) if change.here.is_some() => {
                 let remove = |subscriptions: &mut PushSubscriptions| {
                     subscriptions.list.retain(|one| !change.removes(SUBSCRIPTION, one.id));
@@ -272,6 +271,16 @@ impl Merger for RightsMerger<'_> {
             }
             Some(Kind::Push(_)) | None => Ok(()),
         }
+    }
+
+    async fn has_equivalent(&self, change: &Change) -> Result<bool> {
+        let Some(Kind::Hold(account)) = kind_of(&change.key) else { return Ok(false) };
+        let former = LegalHolds::read(&mut self.former.begin(), account).await?;
+        let here = self.mail.holds(account).await?;
+        let is_merged = |hold: &LegalHold| {
+            here.find(hold).is_some_and(|known| hold.release.is_none() || known.release.is_some())
+        };
+        Ok(!former.list.is_empty() && former.list.iter().all(is_merged))
     }
 
     async fn describe(&self, change: &Change) -> Result<Option<String>> {

@@ -312,6 +312,7 @@ const SERVER: &[&str] = &[
     "POST /alias-domains",
     "DELETE /alias-domains/{name}",
     "POST /accounts/import",
+    "GET /holds",
     "GET /accounts/{address}/hold",
     "PUT /accounts/{address}/hold",
     "DELETE /accounts/{address}/hold",
@@ -416,6 +417,7 @@ const LIMITED: &[(&str, &str)] = &[
     ("GET /domains/{name}/groups", "auditor"),
     ("GET /groups/{address}", "auditor"),
     ("GET /groups/{address}/members", "auditor"),
+    ("GET /holds", "legal"),
     ("GET /accounts/{address}/hold", "legal"),
     ("PUT /accounts/{address}/hold", "legal"),
     ("DELETE /accounts/{address}/hold", "legal"),
@@ -461,7 +463,7 @@ async fn limited_role_opens_only_its_routes() {
                 let takes_object = route.path.contains("{name}") || route.path.contains("{address}");
                 let is_in_reach = match takes_object {
                     true => is_of_server || domain == "a.example",
-                    false => is_of_server || !SERVER.contains(&&*name),
+                    false => is_of_server || !SERVER.contains(&&*name) || name == "GET /holds",
                 };
                 let changes_administrator = route.method != Method::GET
                     && takes_object

@@ -9,7 +9,7 @@ use sterna_storage_types::{AccountId, DomainId, Error, MailboxKey, Result, boxed
 
 use crate::account_objects::account_changed;
 use crate::mailstore::quota::{QuotaHeadroom, USED_OCTETS, add_usage};
-use crate::mailstore::records::hold::read_hold;
+use crate::mailstore::records::hold;
 use crate::mailstore::records::mailbox::{MAIL_ACCOUNTS, WHOLE_ACCOUNT, read_account};
 use crate::mailstore::sharing::acl::{Acl, AclChange};
 use crate::mailstore::sharing::acl_edit::{own_acl, write_acl};
@@ -51,7 +51,7 @@ impl AccountState {
 
     /// Returns whether the account has a legal hold. The commit conflicts with the beginning of one.
     pub async fn is_held(self, tx: &mut Transaction) -> Result<bool> {
-        Ok(read_hold(tx, self.id).await?.is_some())
+        hold::is_held(tx, self.id).await
     }
 
     /// Completes the watches of [`MailStore::watch_account`] at the commit.

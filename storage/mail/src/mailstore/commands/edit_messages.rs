@@ -15,7 +15,7 @@ use super::drafts;
 use crate::mailstore::locks::MailboxLockGuard;
 use crate::mailstore::message::KEYWORDS_PER_MESSAGE;
 use crate::mailstore::quota::QuotaHeadroom;
-use crate::mailstore::records::hold::read_hold;
+use crate::mailstore::records::hold;
 use crate::mailstore::records::message::{
     MESSAGES, SUMMARIES, StoredMessage, decode_summary, encode_summary,
 };
@@ -261,7 +261,7 @@ impl MailStore {
         let uids = self.add_copies(tx, &mut edits, batch, &records).await?;
         let at = tx.now().await?;
         let may_forget =
-            batch.iter().any(|edit| edit.is_replaced) && read_hold(tx, editor.account).await?.is_none();
+            batch.iter().any(|edit| edit.is_replaced) && !hold::is_held(tx, editor.account).await?;
         for edit in batch {
             let removed: Vec<_> = edit.copies.iter().filter(|copy| copy.is_removed).collect();
             for (position, copy) in removed.into_iter().enumerate() {

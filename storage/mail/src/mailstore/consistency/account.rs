@@ -15,7 +15,7 @@ use crate::account_objects::ACCOUNT_REVISIONS;
 use crate::mailstore::commands::mailboxes::pass_over_mailboxes;
 use crate::mailstore::quota::{ACTIVITY_MARKS, DOMAIN_USAGES, USED_MESSAGES, USED_OCTETS};
 use crate::mailstore::records::deferred_task::ERASE_TASKS;
-use crate::mailstore::records::hold::{LEGAL_HOLDS, LegalHold};
+use crate::mailstore::records::hold::{HoldSummary, LEGAL_HOLDS};
 use crate::mailstore::records::mailbox::{MAIL_ACCOUNTS, MAILBOXES, MailAccountRecord};
 use crate::mailstore::records::message::{EXPUNGED_MESSAGES, MESSAGES, SUMMARIES};
 
@@ -171,7 +171,7 @@ async fn repair_hold(mail: &mut Inspection<'_>, config: &mut Inspection<'_>, id:
         return Roster::require_hold(config, id).await;
     }
     if Roster::is_held(config, id).await? {
-        let hold = LegalHold { since: mail.now().await?, reason: String::new() };
+        let hold = HoldSummary { since: mail.now().await?, reason: String::new() };
         mail.replace(LEGAL_HOLDS.at(id), &hold, Fault::Missing, Lost::Record.of(Subject::Account(id)));
     }
     Ok(())

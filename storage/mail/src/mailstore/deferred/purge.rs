@@ -11,7 +11,7 @@ use crate::mailstore::email_records::schedule::schedule;
 use crate::mailstore::records::change_log::CHANGE_LOG;
 use crate::mailstore::records::deferred_task::DeferredTask;
 use crate::mailstore::records::flag_ranges::{FLAG_RANGES, FlagRanges, KEYWORD_TABLES};
-use crate::mailstore::records::hold::read_hold;
+use crate::mailstore::records::hold;
 use crate::mailstore::records::mailbox::{MAILBOX_COUNTERS, MAILBOXES};
 use crate::mailstore::records::message::{EXPUNGED_MESSAGES, ExpungedMessage, MESSAGES, SUMMARIES, uid_of};
 use crate::mailstore::search_index::records::{COPY_ORIGINS, INDEX_PARTS};
@@ -55,7 +55,7 @@ impl MailStore {
         let mut range = EXPUNGED_MESSAGES.of(mailbox).range();
         while !range.is_empty() {
             let purge = async |tx: &mut Transaction| {
-                let is_held = read_hold(tx, mailbox.account).await?.is_some();
+                let is_held = hold::is_held(tx, mailbox.account).await?;
                 if is_held {
                     schedule_purge(tx, mailbox, now);
                 }

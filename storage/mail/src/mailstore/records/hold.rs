@@ -1,4 +1,4 @@
-//! The legal hold of an account.
+//! The legal holds of an account.
 
 use serde::{Deserialize, Serialize};
 use sterna_storage_kv::record::Record;
@@ -8,9 +8,17 @@ use sterna_storage_kv::{Transaction, tables};
 use sterna_storage_types::{AccountId, Result, Timestamp};
 
 tables! {
-    /// The hold of an account.
-    pub(in crate::mailstore) LEGAL_HOLDS: LegalHold {
+    /// Exists while an account has a hold. Sterna 1.1 knows only this table, and replaces or clears its records.
+    pub(in crate::mailstore) LEGAL_HOLDS: HoldSummary {
         key: [b"A", account: AccountId, b"\x04"],
+        database: Mail, stripe: Part("account"), owner: Account,
+        restore: Dropped("a hold that has ended must not return"), merge: Applied(summary_facts), deletion: Cleared,
+        export: Reported("no file format has holds"),
+        ..presets::INTERNAL
+    }
+    /// The holds of an account by name, also the released ones.
+    pub(in crate::mailstore) NAMED_HOLDS: LegalHolds {
+        key: [b"A", account: AccountId, b"\x18"],
         database: Mail, stripe: Part("account"), owner: Account,
         restore: Dropped("a hold that has ended must not return"), merge: Applied(facts), deletion: Cleared,
         export: Reported("no file format has holds"),
@@ -18,29 +26,125 @@ tables! {
     }
 }
 
-/// While this record exists, the purge keeps the account's expunged messages. The records of
-/// moved or restored messages are still purged, and so are uploads (see `MailStore::retain`).
+/// Size of an account's record of holds, in octets: about 1,000 holds.
+///
+/// Past the limit: the oldest released hold leaves the history. The audit log still has it.
+const HOLD_HISTORY_OCTETS: usize = 90_000;
+
+/// Name of a hold that was given none.
+pub(in crate::mailstore) const UNNAMED: &str = "unnamed";
+
+/// The holds of an account that are in force, taken as one.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct LegalHold {
-    /// When the hold began, by the store clock.
+pub struct HoldSummary {
+    /// When the oldest began, by the store clock.
     pub since: Timestamp,
-    /// The administrator's note, such as the name of a case.
+    /// Their names, newest first, separated by `; `.
     pub reason: String,
 }
 
-impl Record for LegalHold {
+impl Record for HoldSummary {
     const VERSION: u8 = 1;
 }
 
-/// Reads the hold of an account. If a hold begins before this transaction commits, the commit fails with a
-/// conflict.
-pub(in crate::mailstore) async fn read_hold(
-    tx: &mut Transaction,
-    account: AccountId,
-) -> Result<Option<LegalHold>> {
-    LEGAL_HOLDS.at(account).get(tx).await
+/// While an account has a hold that is not released, the purge keeps its expunged messages. The records of
+/// moved or restored messages are still purged, and so are uploads (see `MailStore::retain`).
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LegalHold {
+    /// Its name, such as that of a case.
+    pub name: String,
+    /// When it began, by the store clock.
+    pub since: Timestamp,
+    /// The actor that began it, as the audit log names it. Sterna 1.1 stores none.
+    pub begun_by: Option<String>,
+    /// When it was released, and by which actor.
+    pub release: Option<(Timestamp, String)>,
 }
 
+/// All holds of an account.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LegalHolds {
+    /// The holds, oldest first.
+    pub list: Vec<LegalHold>,
+}
+
+impl Record for LegalHolds {
+    const VERSION: u8 = 1;
+}
+
+impl LegalHolds {
+    /// Reads the holds of an account. A summary that Sterna 1.1 has written counts as one more hold, and one that
+    /// it has cleared ends no named hold.
+    pub(in crate::mailstore) async fn read(tx: &mut Transaction, account: AccountId) -> Result<Self> {
+        tx.read_ahead(|| [LEGAL_HOLDS.key(account), NAMED_HOLDS.key(account)]);
+        let stored = LEGAL_HOLDS.at(account).get(tx).await?;
+        let mut holds = NAMED_HOLDS.at(account).get(tx).await?.unwrap_or_default();
+        let Some(HoldSummary { since, reason }) = stored else { return Ok(holds) };
+        // A repair writes a summary without a reason.
+        let is_known = holds.summary().is_some_and(|known| reason.is_empty() || known.reason == reason);
+        if !is_known && !holds.names().contains(&reason.as_str()) {
+            let name = if reason.is_empty() { UNNAMED.to_owned() } else { reason };
+            holds.list.push(LegalHold { name, since, begun_by: None, release: None });
+        }
+        Ok(holds)
+    }
+
+    pub(in crate::mailstore) fn write(&mut self, tx: &mut Transaction, account: AccountId) {
+        while self.encode().len() > HOLD_HISTORY_OCTETS
+            && let Some(oldest) = self.list.iter().position(|hold| hold.release.is_some())
+        {
+            self.list.remove(oldest);
+        }
+        NAMED_HOLDS.at(account).set(tx, self);
+        match self.summary() {
+            Some(summary) => LEGAL_HOLDS.at(account).set(tx, &summary),
+            None => LEGAL_HOLDS.at(account).clear(tx),
+        }
+    }
+
+    fn in_force(&self) -> impl DoubleEndedIterator<Item = &LegalHold> {
+        self.list.iter().filter(|hold| hold.release.is_none())
+    }
+
+    /// Returns whether any hold is in force.
+    pub fn is_held(&self) -> bool {
+        self.in_force().next().is_some()
+    }
+
+    /// Returns the names of the holds in force, newest first. A name that two regions have begun occurs once.
+    pub fn names(&self) -> Vec<&str> {
+        let mut names = Vec::new();
+        for hold in self.in_force().rev() {
+            if !names.contains(&hold.name.as_str()) {
+                names.push(hold.name.as_str());
+            }
+        }
+        names
+    }
+
+    /// Returns `None` if no hold is in force.
+    pub fn summary(&self) -> Option<HoldSummary> {
+        let since = self.in_force().map(|hold| hold.since).min()?;
+        Some(HoldSummary { since, reason: self.names().join("; ") })
+    }
+
+    /// Returns this account's record of a hold that another region has.
+    pub(in crate::mailstore) fn find(&self, other: &LegalHold) -> Option<&LegalHold> {
+        self.list.iter().find(|hold| hold.name == other.name && hold.since == other.since)
+    }
+}
+
+/// Returns whether an account has a hold in force. If one begins before this transaction commits, the commit fails
+/// with a conflict.
+pub(in crate::mailstore) async fn is_held(tx: &mut Transaction, account: AccountId) -> Result<bool> {
+    Ok(LegalHolds::read(tx, account).await?.is_held())
+}
+
+fn summary_facts(_: &[u8], value: &[u8]) -> Result<Option<Facts>> {
+    Ok(Some(Facts::existing().with("reason", HoldSummary::decode(value)?.reason)))
+}
+
+/// What stays unmerged is reported for the summary.
 fn facts(_: &[u8], value: &[u8]) -> Result<Option<Facts>> {
-    Ok(Some(Facts::existing().with("reason", LegalHold::decode(value)?.reason)))
+    Ok(Some(Facts::whole(value).unreported()))
 }

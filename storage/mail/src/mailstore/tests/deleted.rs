@@ -7,6 +7,7 @@ use sterna_storage_types::Error;
 use super::*;
 use crate::mailstore::commands::copy_move::TRANSFER_STEP_MESSAGES;
 use crate::mailstore::commands::retain::UPLOAD_OCTETS_PER_DAY;
+use crate::mailstore::records::hold::{HoldSummary, LEGAL_HOLDS};
 
 const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 
@@ -86,6 +87,23 @@ async fn deleted_mailbox_can_be_restored_at_once() {
 }
 
 #[tokio::test]
+async fn earlier_release_ends_no_named_hold() {
+    let fixture = Fixture::new().await;
+    let store = &fixture.store;
+    let since = store.begin_hold(ACCOUNT, "case 1", "legal").await.expect("held").list[0].since;
+    let mut tx = fixture.db.begin();
+    LEGAL_HOLDS.at(ACCOUNT).set(&mut tx, &HoldSummary { since, reason: "case 2".to_owned() });
+    tx.commit().await.expect("commits");
+    let holds = store.begin_hold(ACCOUNT, "case 3", "legal").await.expect("held");
+    assert_eq!(holds.names(), ["case 3", "case 2", "case 1"]);
+
+    let mut tx = fixture.db.begin();
+    LEGAL_HOLDS.at(ACCOUNT).clear(&mut tx);
+    tx.commit().await.expect("commits");
+    assert_eq!(store.holds(ACCOUNT).await.expect("read"), holds);
+}
+
+#[tokio::test]
 async fn legal_hold_stops_purge_until_it_ends() {
     let fixture = Fixture::new().await;
     let store = &fixture.store;
@@ -94,8 +112,10 @@ async fn legal_hold_stops_purge_until_it_ends() {
     let in_inbox = fixture.append(inbox, 2, &deleted()).await;
     let in_work = fixture.append(work, 2, &seen()).await;
     store.expunge(ACCOUNT, inbox, None).await.expect("expunged");
-    let since = store.begin_hold(ACCOUNT, "case 1").await.expect("held").since;
-    assert_eq!(store.begin_hold(ACCOUNT, "case 2").await.expect("held").since, since);
+    for name in ["case 1", "case 2"] {
+        store.begin_hold(ACCOUNT, name, "legal").await.expect("held");
+    }
+    store.release_hold(ACCOUNT, Some("case 2"), "legal").await.expect("released");
     store.delete_mailbox(ACCOUNT, &named("Work")).await.expect("deleted");
     store.retain(ACCOUNT, inbox, fixture.message("upload", seen()).await).await.expect("uploaded");
     for days in [0, 20, 40, 400] {
@@ -106,8 +126,8 @@ async fn legal_hold_stops_purge_until_it_ends() {
     assert_eq!(fixture.keys_in(subspace::WORK).await, 2, "one purge for each mailbox");
     assert_eq!(fixture.keys_in(subspace::EXPUNGED).await, 4, "the hold does not keep the upload");
 
-    store.end_hold(ACCOUNT).await.expect("ended");
-    assert_eq!(store.hold(ACCOUNT).await.expect("read"), None);
+    store.release_hold(ACCOUNT, None, "legal").await.expect("ended");
+    assert!(!store.holds(ACCOUNT).await.expect("read").is_held());
     fixture.run_tasks_after(420).await;
     assert_eq!(fixture.keys_in(subspace::EXPUNGED).await, 0);
     fixture.check().await;

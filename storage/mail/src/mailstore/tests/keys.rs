@@ -43,6 +43,7 @@ fn of_accounts() -> Samples {
         (quota::USED_MESSAGES.key(ANN), b"Aaccount1\x02"),
         (mailbox::NAMES_REVISIONS.key(ANN), b"Aaccount1\x03"),
         (hold::LEGAL_HOLDS.key(ANN), b"Aaccount1\x04"),
+        (hold::NAMED_HOLDS.key(ANN), b"Aaccount1\x18"),
         (retain::DAILY_UPLOADS.key(ANN), b"Aaccount1\x05"),
         (logins::LOGIN_HISTORIES.key(ANN), b"Aaccount1\x06"),
         (push::PUSH_SUBSCRIPTIONS.key(ANN), b"Aaccount1\x07"),

@@ -83,12 +83,12 @@ async fn legal_hold_keeps_recalled_message() {
     let fixture = Fixture::new().await;
     let id = QueueId::new(Timestamp::now());
     let body = fixture.arrive(id, None).await;
-    fixture.store.begin_hold(ACCOUNT, "case 1").await.expect("held");
+    fixture.store.begin_hold(ACCOUNT, "case 1", "legal").await.expect("held");
     fixture.store.begin_recall(body.domain, id, "", std::time::Duration::ZERO).await.expect("begun");
     let recalled = fixture.store.recall(body, ALL).await.expect("recalled");
     assert_eq!(recalled, CopyCounts { copies: 1, ..CopyCounts::default() });
     assert!(fixture.is_withheld_after(400, body, WithheldKind::Recalled).await);
-    fixture.store.end_hold(ACCOUNT).await.expect("ended");
+    fixture.store.release_hold(ACCOUNT, None, "legal").await.expect("ended");
     assert!(!fixture.is_withheld_after(420, body, WithheldKind::Recalled).await);
     fixture.check().await;
 }
