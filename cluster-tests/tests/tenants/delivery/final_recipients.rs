@@ -169,6 +169,28 @@ fn archive_gets_mail_that_queued_scripts_redirect() {
 }
 
 #[test]
+fn own_archive_names_redirects_of_queued_scripts() {
+    require!(needs::program("smtp-sink"));
+    let customers = Customers::start(&["ann", "archive", "bob"], "");
+    let server = &customers.server;
+    server.cli(&["domain", "set", DOMAIN, "--journal", &address("archive")]);
+    activate(server, "bob", "redirect \"private@away.test\";");
+    add_group(server, "team", &[address("bob")]);
+
+    customers.deliver("friend@far.test", &address("team"), "order");
+    mail::submit_with(server, "ann", "HOLDFOR=2", &[&address("bob")], "Subject: later\r\n\r\nHello.\r\n");
+    customers.sink.wait_for(2);
+    mail::wait_for_empty_queue(server);
+    let copies = mail::messages(server, "archive");
+    for subject in ["Subject: order", "Subject: later"] {
+        let of_message = copies.iter().filter(|copy| copy.contains(subject));
+        let mut reached: Vec<String> = of_message.flat_map(|copy| named(copy, "X-Envelope-Final-To")).collect();
+        reached.sort();
+        assert_eq!(reached, [&address("bob"), "private@away.test"], "{subject}");
+    }
+}
+
+#[test]
 fn journal_names_large_group_as_unexpanded() {
     let server = TestServer::start(&["ann", "archive", "bob"]);
     add_group(&server, "news", &outsiders(5001));

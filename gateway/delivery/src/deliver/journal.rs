@@ -158,13 +158,15 @@ pub(crate) fn take_redirects(message: &mut Envelope) -> BTreeSet<(DomainId, Addr
     redirects
 }
 
-/// Returns the copies for the archives of further customers that a queued message reaches through `targets`. These are
-/// members of a group or targets of redirects, each with the domain that passes the message to it.
+/// Returns the copies for the archives of further customers that a queued message reaches through `members` of a group
+/// or through `redirects`, each with the domain that passes the message on. The archive of a domain that redirects it
+/// gets a copy too, because its earlier one could not name those targets.
 #[boxed]
 pub(crate) async fn copies_for_targets(
     directory: &Directory,
     message: &Envelope,
-    targets: &BTreeSet<(DomainId, Address)>,
+    members: &BTreeSet<(DomainId, Address)>,
+    redirects: &BTreeSet<(DomainId, Address)>,
     now: Timestamp,
 ) -> Result<Vec<JournalCopy>> {
     // What this server writes is not copied. Two archives that are groups could otherwise copy a message for ever.
@@ -174,11 +176,15 @@ pub(crate) async fn copies_for_targets(
         return Ok(Vec::new());
     }
     let mut entrances = Entrances::default();
-    for (domain, target) in targets {
+    for (domain, target) in members.union(redirects) {
         entrances.add(directory, Some(*domain), target).await?;
     }
-    let participants = Participants::find(directory, None, &[], entrances).await?;
-    make_copies(directory, message, &Journal::default(), &participants, now).await
+    let mut participants = Participants::find(directory, None, &[], entrances).await?;
+    for domain in redirects.iter().map(|(domain, _)| *domain).collect::<BTreeSet<_>>() {
+        participants.redirecting.extend(directory.domain_by_id(domain).await?);
+    }
+    let journal = Journal { redirects: redirects.iter().cloned().collect(), ..Journal::default() };
+    make_copies(directory, message, &journal, &participants, now).await
 }
 
 #[boxed]

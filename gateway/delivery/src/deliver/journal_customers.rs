@@ -69,6 +69,8 @@ pub(super) struct Participants<'a> {
     /// The addresses given in RCPT, each with its domain if that is local.
     recipients: Vec<(&'a SmtpAddress, Option<Arc<Domain>>)>,
     entrances: Entrances,
+    /// The domains whose scripts have redirected it in the queue.
+    pub(super) redirecting: Vec<Arc<Domain>>,
 }
 
 impl<'a> Participants<'a> {
@@ -93,7 +95,7 @@ impl<'a> Participants<'a> {
             };
             recipients.push((recipient, domain));
         }
-        Ok(Self { sender, recipients, entrances })
+        Ok(Self { sender, recipients, entrances, redirecting: Vec::new() })
     }
 
     /// Returns the customers that get a copy, each once for each of its archives. `archives` are those that were found
@@ -109,7 +111,7 @@ impl<'a> Participants<'a> {
             customers.push(Customer { archive: archive.clone(), postmaster: postmaster.clone(), domain });
         }
         let given = self.recipients.iter().filter_map(|(_, domain)| domain.as_ref());
-        for domain in self.sender.iter().chain(given).chain(self.entrances.0.values()) {
+        for domain in self.sender.iter().chain(given).chain(self.entrances.0.values()).chain(&self.redirecting) {
             if let Some(archive) = &domain.journal
                 && !customers.iter().any(|known| known.archive == *archive && known.has(domain))
                 && let Some(postmaster) = postmaster_of(domain)

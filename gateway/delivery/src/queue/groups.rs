@@ -225,11 +225,8 @@ impl Worker {
         entries: &[MemberEntry],
     ) -> Result<Vec<JournalCopy>> {
         let parts = &self.inner.parts;
-        let mut targets = members;
-        for entry in entries {
-            targets.extend(entry.redirects.iter().cloned());
-        }
-        journal::copies_for_targets(&parts.directory, envelope, &targets, parts.queue.now()).await
+        let redirects: BTreeSet<_> = entries.iter().flat_map(|entry| &entry.redirects).cloned().collect();
+        journal::copies_for_targets(&parts.directory, envelope, &members, &redirects, parts.queue.now()).await
     }
 
     /// Takes the recipients out of a page, and returns their queue entries.
