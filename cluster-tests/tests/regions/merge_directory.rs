@@ -472,6 +472,7 @@ fn mail_of_account_created_in_gap_waits_visibly() {
     let (mut south, [mut north]) = places.start();
     begin_gap(&mut north);
     south.add_account("eve");
+    south.cli(&["account", "set", &address("eve"), "--name", "Eve Lee"]);
     mail::deliver(&south, "eve", "for a new account");
     // The absence notice must not answer that message.
     mail::wait_for_messages(&south, "eve", 1);
@@ -514,7 +515,14 @@ fn mail_of_account_created_in_gap_waits_visibly() {
 
     cli(&north, "account rename bob@ robert@");
     cli(&north, "alias delete bob@");
-    ["bob", "eve"].into_iter().for_each(|name| north.add_account(name));
+    let stranger = json!({ "address": address("eve"), "password": PASSWORD, "name": "Eve Kim" });
+    ApiCaller::token(&north).ok("POST", "/accounts", &stranger);
+    let is_refused = |line: &String| line.starts_with("eve@: its name shows that the account here is another");
+    wait_within(2 * TIMEOUT, "the next pass", || report(&north).1.iter().any(is_refused).then_some(()));
+    assert_eq!(mail::count(&north, "eve"), 0);
+
+    north.cli(&["account", "set", &address("eve"), "--name", "Lee, Eve"]);
+    north.add_account("bob");
     await_merge(&south);
     mail::wait_for_messages(&north, "bob", 1);
     mail::wait_for_messages(&north, "eve", 1);

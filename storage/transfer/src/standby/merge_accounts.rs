@@ -1,7 +1,7 @@
 //! Finds the accounts that have received mail in a former primary region, and the account of this installation
 //! that gets the mail of each.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 
 use sterna_storage_directory::{Directory, Linked};
 use sterna_storage_kv::merge::Unmerged;
@@ -148,33 +148,46 @@ impl Counterpart {
         // An older account is someone else's: the former region has renamed or deleted it.
         Ok(if mail.had_account_at(former.loss, account.id).await? {
             Self::Taken(address, "an older account has the address here")
-        } else if are_different_people(former, directory, old, account.id).await? {
-            Self::Taken(address, "a sync or SCIM shows that the account here is another person's")
         } else {
-            Self::Found(address, account.id, account.domain)
+            match are_different_people(former, directory, old, account.id).await? {
+                Some(true) => Self::Taken(address, "a sync or SCIM shows that the account here is another person's"),
+                None if former.directory.account(old).await?.is_some_and(|old| differ(&old.name, &account.name)) => {
+                    Self::Taken(address, "its name shows that the account here is another person's")
+                }
+                _ => Self::Found(address, account.id, account.domain),
+            }
         })
     }
 }
 
 /// Returns whether one source, such as an LDAP directory, has different entries for the former region's account `old` and
-/// for `account`.
+/// for `account`. Returns `None` if no source can tell.
 #[boxed]
 async fn are_different_people(
     former: &FormerPrimary,
     directory: &Directory,
     old: AccountId,
     account: AccountId,
-) -> Result<bool> {
+) -> Result<Option<bool>> {
     let there = former.directory.last_link_of(Linked::Account(old)).await?;
     let here = directory.last_link_of(Linked::Account(account)).await?;
     let Some((there, here)) = there.zip(here).filter(|(there, here)| there.source == here.source) else {
-        return Ok(false);
+        return Ok(None);
     };
     // Each region chooses its own id for a SCIM user. The data of its link stands for the provider's `externalId`.
     Ok(match here.source.starts_with("scim:") {
-        true => !there.data.is_empty() && !here.data.is_empty() && there.data != here.data,
-        false => there.id != here.id,
+        true => (!there.data.is_empty() && !here.data.is_empty()).then(|| there.data != here.data),
+        false => Some(there.id != here.id),
     })
+}
+
+/// Returns whether each of two names has a word that the other lacks, as "Ann Lee" and "Ann Kim" do.
+fn differ(one: &str, other: &str) -> bool {
+    let [one, other] = [one, other].map(|name| {
+        let words = name.split(|character: char| !character.is_alphanumeric()).filter(|word| !word.is_empty());
+        words.map(str::to_lowercase).collect::<HashSet<_>>()
+    });
+    !one.is_subset(&other) && !other.is_subset(&one)
 }
 
 /// Returns the address that a closed account had.
