@@ -29,8 +29,11 @@ const ACTIVE_DIRECTORY_SCHEMA: &str = "attributeoptions range=\n\
     attributetype ( 1.2.840.113556.1.4.159 NAME 'accountExpires' SYNTAX 1.3.6.1.4.1.1466.115.121.1.27 )\n\
     attributetype ( 1.2.840.113556.1.2.210 NAME 'proxyAddresses' SYNTAX 1.3.6.1.4.1.1466.115.121.1.15 )\n\
     objectclass ( 1.2.840.113556.1.5.15 NAME 'contact' SUP top STRUCTURAL )\n";
-/// Attributes of Exchange. The schema has them as texts, with numbers from the arc for examples (RFC 5612).
-const EXCHANGE_ATTRIBUTES: [&str; 8] = [
+/// Further attributes, mostly of Exchange. The schema has them as texts, with numbers from the arc for examples
+/// (RFC 5612).
+const EXCHANGE_ATTRIBUTES: [&str; 10] = [
+    "objectSid",
+    "primaryGroupID",
     "msExchRecipientTypeDetails",
     "msExchRequireAuthToSendTo",
     "msExchHideFromAddressLists",

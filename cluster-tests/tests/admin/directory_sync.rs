@@ -931,6 +931,39 @@ fn doctor_names_open_groups() {
 }
 
 #[test]
+fn synced_group_has_contacts_and_primary_members() {
+    require!(needs::program("slapd"));
+    let entries = |contacts: &[&str]| {
+        // The last four octets of a SID are the number of a group.
+        let primary = format!("objectSid: homeuser\nprimaryGroupID: {}\n", u32::from_le_bytes(*b"team"));
+        let mut ldif = user(1, "ann", "") + &user(2, "bob", &primary);
+        let mut lines = "objectSid: hometeam\n".to_owned();
+        for name in contacts {
+            ldif +=
+                &format!("dn: cn={name},{BASE}\nobjectClass: contact\ncn: {name}\nmail: {name}@far.test\n\n");
+            lines += &format!("member: cn={name},{BASE}\n");
+        }
+        ldif + &mail_group(1, "all", &lines)
+    };
+    let mut ldap = OpenLdap::with_entries(&entries(&["law", "tax"]));
+    let server = start(&ldap, &[], "");
+    let [all, ann, bob] = ["all", "ann", "bob"].map(address);
+    let members = || state(&server)["groups"][&all]["members"].take();
+    assert_eq!(sync(&server), [""; 0]);
+    assert_eq!(members(), json!([ann, bob, "law@far.test", "tax@far.test"]));
+
+    ApiCaller::token(&server).ok(
+        "PATCH",
+        &format!("/groups/{all}/members"),
+        &json!({ "add": ["own@far.test"] }),
+    );
+    ldap.replace_entries(&entries(&["law"]));
+    assert_eq!(sync(&server), [""; 0]);
+    assert_eq!(members(), json!([ann, bob, "law@far.test", "own@far.test"]));
+    assert_eq!(json(&server, &["sync", "run"])["last_run"]["changes"], 0);
+}
+
+#[test]
 fn shared_mailboxes_of_exchange_receive_mail() {
     require!(needs::program("slapd"));
     let disabled = |kind: u64| format!("userAccountControl: 514\nmsExchRecipientTypeDetails: {kind}\n");

@@ -517,7 +517,8 @@ fn mail_of_account_created_in_gap_waits_visibly() {
     cli(&north, "alias delete bob@");
     let stranger = json!({ "address": address("eve"), "password": PASSWORD, "name": "Eve Kim" });
     ApiCaller::token(&north).ok("POST", "/accounts", &stranger);
-    let is_refused = |line: &String| line.starts_with("eve@: its name shows that the account here is another");
+    let is_refused =
+        |line: &String| line.starts_with("eve@: its name shows that the account here is another");
     wait_within(2 * TIMEOUT, "the next pass", || report(&north).1.iter().any(is_refused).then_some(()));
     assert_eq!(mail::count(&north, "eve"), 0);
 

@@ -24,6 +24,7 @@ use crate::source::{Entry, ListedSender, SyncSource, Wanted};
 ///
 /// Past the limit: further aliases of an LDAP or SCIM entry are left out, and reported.
 pub(crate) const ENTRY_ALIASES: usize = 200;
+const CONTACT_DIGEST_OCTETS: usize = 8;
 
 /// What a change does with its account or group, besides its edit.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -35,7 +36,7 @@ pub(crate) enum Fate {
     Deleted,
 }
 
-/// A user that joins or leaves a group.
+/// A user or contact that joins or leaves a group.
 #[derive(Debug, Clone)]
 pub(crate) struct Member {
     pub(crate) id: String,
@@ -276,6 +277,9 @@ impl Planner<'_, '_> {
         }
         let removed = self.set_aliases(matched, address, &mut change.edit);
         self.set_members(matched, &mut change);
+        if kind == LinkKind::Group {
+            self.set_contacts(matched, own.map_or(&[][..], |link| &link.data), &mut change);
+        }
         change.is_shared = entry.is_shared && holder.is_none();
         if entry.is_shared && holder.is_some_and(|holder| !holder.is_shared) {
             self.left_out.push(Omission::PersonalAccount.of(&entry.label, address));
@@ -353,6 +357,29 @@ impl Planner<'_, '_> {
         change.leaving = members.into_iter().filter(|member| !wanted.contains(&member.id)).collect();
     }
 
+    /// Makes contacts join and leave. `known` has a digest of each one that the source manages. One that leaves stays
+    /// in it until the next run, because the link is written before the members.
+    fn set_contacts(&self, matched: &Matched<'_>, known: &[u8], change: &mut Change) {
+        let Some(wanted) = &matched.entry.contacts else {
+            change.edit.link.data = known.to_vec();
+            return;
+        };
+        let known: HashSet<&[u8]> = known.chunks(CONTACT_DIGEST_OCTETS).collect();
+        let member = |address: &Address| Member { id: address.lookup_key(), address: address.clone() };
+        let mut managed: BTreeSet<_> = wanted.iter().map(contact_digest).collect();
+        let mut present = HashSet::new();
+        let members = matched.object().and_then(|group| self.matching.present.members.get(&group));
+        for address in members.into_iter().flatten() {
+            let digest = contact_digest(address);
+            present.insert(digest);
+            if known.contains(&digest[..]) && managed.insert(digest) {
+                change.leaving.push(member(address));
+            }
+        }
+        change.joining.extend(wanted.iter().filter(|one| present.insert(contact_digest(one))).map(member));
+        change.edit.link.data = managed.into_iter().flatten().collect();
+    }
+
     /// Gives a group the senders that its entry or its source asks for, unless they were chosen otherwise.
     fn set_senders(&mut self, matched: &Matched<'_>, address: &Address, change: &mut Change) {
         let Matching { present, source, .. } = self.matching;
@@ -421,6 +448,10 @@ impl Planner<'_, '_> {
         };
         group.and_then(|group| present.members.get(&group)).into_iter().flatten().filter_map(member).collect()
     }
+}
+
+fn contact_digest(address: &Address) -> [u8; CONTACT_DIGEST_OCTETS] {
+    *blake3::hash(address.lookup_key().as_bytes()).as_bytes().first_chunk().expect("32 octets")
 }
 
 impl Change {

@@ -21,6 +21,11 @@ use crate::source::{Entry, Wanted};
 /// Past the limit: the [sync](docs/admin/directory-sync.md) fails, and changes nothing.
 const SYNC_READ_TIMEOUT: Duration = Duration::from_secs(15 * 60);
 
+/// Maximum contacts that an LDAP sync makes members of one group. They are listed in one stored record.
+///
+/// Past the limit: further contacts are left out, and counted.
+const SYNCED_CONTACTS: usize = 2_000;
+
 /// The results of the searches.
 struct Found {
     users: Vec<LdapEntry>,
@@ -116,7 +121,11 @@ fn wanted(sync: &LdapSyncSection, domains: &[DomainName], found: &Found) -> Resu
         if is_own(&entry) {
             let members = membership.of(group)?;
             let foreign = members.users.values().filter(|user| !is_own(user)).count();
-            let others = members.others.len() + foreign;
+            let named = members.others.iter().filter_map(|dn| contacts.get(dn));
+            let outside = named.filter(|address| !domains.contains(address.domain()));
+            let outside: Vec<Address> = outside.take(SYNCED_CONTACTS).cloned().collect();
+            let others = members.others.len() - outside.len() + foreign;
+            entry.contacts = found.others.is_ok().then(|| outside.into_iter().collect());
             left_out.extend((others > 0).then(|| Omission::OtherMembers.of(&group.dn, others)));
             entry.members = Some(members.users.into_keys().map(str::to_owned).collect());
             let restrictions = Restrictions {

@@ -88,7 +88,7 @@ impl<'a> Membership<'a> {
 
     /// Returns the members of a group, and of the groups that it contains.
     pub(crate) fn of(&mut self, group: &'a LdapEntry) -> Result<Members<'a>, String> {
-        Ok(self.walk(Vec::new(), vec![group], Counted::Listed, usize::MAX)?.unwrap_or_default())
+        Ok(self.walk(Vec::new(), vec![group], Counted::WithPrimary, usize::MAX)?.unwrap_or_default())
     }
 
     /// Returns the entries with these DNs, with members in place of groups, or `None` if there are more than `most`.

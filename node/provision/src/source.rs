@@ -95,7 +95,9 @@ pub struct Entry {
     pub keeps_senders: bool,
     /// The ids of the users in the group; `None` leaves the members as they are.
     pub members: Option<BTreeSet<String>>,
-    /// What the source wants to store in the link.
+    /// The addresses of the group's members that are contacts; `None` leaves those as they are.
+    pub contacts: Option<BTreeSet<Address>>,
+    /// What the source wants to store in the link of a user.
     pub data: Vec<u8>,
 }
 

@@ -184,7 +184,8 @@ fn own_archive_names_redirects_of_queued_scripts() {
     let copies = mail::messages(server, "archive");
     for subject in ["Subject: order", "Subject: later"] {
         let of_message = copies.iter().filter(|copy| copy.contains(subject));
-        let mut reached: Vec<String> = of_message.flat_map(|copy| named(copy, "X-Envelope-Final-To")).collect();
+        let mut reached: Vec<String> =
+            of_message.flat_map(|copy| named(copy, "X-Envelope-Final-To")).collect();
         reached.sort();
         assert_eq!(reached, [&address("bob"), "private@away.test"], "{subject}");
     }

@@ -111,7 +111,9 @@ impl<'a> Participants<'a> {
             customers.push(Customer { archive: archive.clone(), postmaster: postmaster.clone(), domain });
         }
         let given = self.recipients.iter().filter_map(|(_, domain)| domain.as_ref());
-        for domain in self.sender.iter().chain(given).chain(self.entrances.0.values()).chain(&self.redirecting) {
+        for domain in
+            self.sender.iter().chain(given).chain(self.entrances.0.values()).chain(&self.redirecting)
+        {
             if let Some(archive) = &domain.journal
                 && !customers.iter().any(|known| known.archive == *archive && known.has(domain))
                 && let Some(postmaster) = postmaster_of(domain)

@@ -106,7 +106,8 @@ impl Worker {
     ) -> Result<()> {
         let parts = &self.inner.parts;
         let now = parts.queue.now();
-        let copies = journal::copies_for_targets(&parts.directory, envelope, &BTreeSet::new(), redirects, now).await?;
+        let copies =
+            journal::copies_for_targets(&parts.directory, envelope, &BTreeSet::new(), redirects, now).await?;
         if copies.is_empty() {
             return Ok(());
         }

@@ -150,8 +150,15 @@ impl Counterpart {
             Self::Taken(address, "an older account has the address here")
         } else {
             match are_different_people(former, directory, old, account.id).await? {
-                Some(true) => Self::Taken(address, "a sync or SCIM shows that the account here is another person's"),
-                None if former.directory.account(old).await?.is_some_and(|old| differ(&old.name, &account.name)) => {
+                Some(true) => {
+                    Self::Taken(address, "a sync or SCIM shows that the account here is another person's")
+                }
+                None if former
+                    .directory
+                    .account(old)
+                    .await?
+                    .is_some_and(|old| differ(&old.name, &account.name)) =>
+                {
                     Self::Taken(address, "its name shows that the account here is another person's")
                 }
                 _ => Self::Found(address, account.id, account.domain),
@@ -184,7 +191,8 @@ async fn are_different_people(
 /// Returns whether each of two names has a word that the other lacks, as "Ann Lee" and "Ann Kim" do.
 fn differ(one: &str, other: &str) -> bool {
     let [one, other] = [one, other].map(|name| {
-        let words = name.split(|character: char| !character.is_alphanumeric()).filter(|word| !word.is_empty());
+        let words =
+            name.split(|character: char| !character.is_alphanumeric()).filter(|word| !word.is_empty());
         words.map(str::to_lowercase).collect::<HashSet<_>>()
     });
     !one.is_subset(&other) && !other.is_subset(&one)
