@@ -155,6 +155,7 @@ def directory() -> None:
         sterna("apply --file", file.name)
     sterna(f"group add team@example.test --list --owner {ANN} --member {ANN} --member {BOB} --member member@far.test")
     sterna("group set team@example.test --senders anyone")
+    sterna("config set policy.device", f"[{{ networks = ['192.0.2.7'], account = '{DORA}' }}]")
     sterna(f"account set {DORA} --forward dora@far.test --keep-copy")
     for address in (ANN, BOB):
         api("POST", f"/accounts/{address}/personal-aliases", {"name": "shop", "days": 3000})

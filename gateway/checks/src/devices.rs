@@ -12,7 +12,7 @@ use sterna_storage_types::Address;
 pub struct DeviceConfig {
     /// The addresses from which they connect.
     pub networks: Vec<Network>,
-    /// The account as which they send.
+    /// The account as which they send. They stay with it after a rename.
     pub account: Address,
 }
 
@@ -41,10 +41,11 @@ pub struct Devices {
 }
 
 impl Devices {
-    /// Returns the account as which this client sends, if it is a device.
-    pub fn account(&self, client: IpAddr) -> Option<&Address> {
-        let is_in = |networks: &[Network]| networks.iter().any(|network| network.contains(client));
-        let device = self.declared.iter().find(|device| is_in(&device.networks))?;
-        (!is_in(&self.intermediaries)).then_some(&device.account)
+    /// Returns the network and the address with which this client is declared, if it is a device.
+    pub fn find(&self, client: IpAddr) -> Option<(Network, &Address)> {
+        let has_client = |network: &&Network| network.contains(client);
+        let mut declared = self.declared.iter();
+        let found = declared.find_map(|one| Some((*one.networks.iter().find(has_client)?, &one.account)));
+        found.filter(|_| !self.intermediaries.iter().any(|network| network.contains(client)))
     }
 }

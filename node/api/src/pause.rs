@@ -43,6 +43,8 @@ pub enum PausedKind {
     Collection,
     /// The Reply-To and Bcc of an identity.
     Identity,
+    /// A declared device, with its network as the name. It can only be confirmed.
+    Device,
 }
 
 /// Something that has no effect until the account's owner confirms it.

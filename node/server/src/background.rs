@@ -1,6 +1,7 @@
 //! The background work of a node: the list of its workers and conversions, and the duties that it takes part in. The
 //! holding store of a backup region has its own list, in `backup_region.rs`, because it opens before the other stores.
 
+mod devices;
 mod following;
 mod mailbox_upkeep;
 mod probes;
@@ -139,7 +140,14 @@ fn following_workers(context: &NodeContext, sharing: &WorkSharing, is_backup: bo
     let repacking = following(config, sharing, settings, move |(age, octets_per_second)| {
         vec![mail.repack_worker(RepackConfig { age, octets_per_second })]
     });
-    [cleanup, dkim, training, sync].into_iter().chain((!is_backup).then_some(repacking)).collect()
+
+    let directory = context.stores.directory.clone();
+    let settings = |config: &Config| config.policy.device.clone();
+    let devices = following(config, sharing, settings, move |declared| {
+        (!declared.is_empty()).then(|| devices::worker(directory.clone(), declared)).into_iter().collect()
+    });
+    let of_primary = [repacking, devices].into_iter().filter(|_| !is_backup);
+    [cleanup, dkim, training, sync].into_iter().chain(of_primary).collect()
 }
 
 /// Returns the workers that store what sessions have collected in memory.

@@ -1,5 +1,7 @@
 //! Declared devices, which send as an account without a login.
 
+use serde_json::json;
+use sterna_cluster_tests::admin_api::ApiCaller;
 use sterna_cluster_tests::cluster::refused;
 use sterna_cluster_tests::host::wait_for;
 use sterna_cluster_tests::line_client::LineClient;
@@ -56,6 +58,37 @@ fn device_sends_as_account_within_its_limits() {
     assert_eq!(scan(Service::Mx), "250");
     server.cli(&["account", "delete", &scanner, "--yes"]);
     assert_eq!(scan(Service::Mx), "550");
+}
+
+#[test]
+fn device_follows_account_and_pauses_when_stolen() {
+    require!(needs::program("smtp-sink"));
+    let customers = Customers::start(&["scanner"], SETTINGS);
+    let server = &customers.server;
+    let admin = ApiCaller::token(server);
+    let scan = |name: &str| send(connect(server, 8, Service::Mx), name, name);
+    let decide = |account: &str, confirm: bool| {
+        let path = format!("/accounts/{account}/paused");
+        admin.call("POST", &path, &json!({ "id": admin.get(&path)["items"][0]["id"], "confirm": confirm })).0
+    };
+    let [scanner, copier] = ["scanner", "copier"].map(address);
+    server.cli(&["account", "rename", &scanner, &copier]);
+    assert_eq!(scan("copier"), "250");
+
+    let shown = server.cli(&["account", "password", &copier, "--generate", "--revoke-all"]).stdout;
+    assert!(shown.contains("127.0.0.8/30"), "{shown}");
+    assert_eq!(decide(&copier, false), 400);
+    assert_eq!(scan("copier"), "550");
+    assert_eq!(decide(&copier, true), 200);
+    assert_eq!(scan("copier"), "250");
+
+    server.cli(&["alias", "delete", &scanner]);
+    admin.ok("POST", "/accounts", &json!({ "address": scanner }));
+    assert!(scan("scanner").starts_with("55"));
+    server.cli(&["account", "delete", &copier, "--yes"]);
+    assert_eq!(["scanner", "copier"].map(scan), ["550"; 2]);
+    assert_eq!(decide(&scanner, true), 200);
+    assert_eq!(scan("scanner"), "250");
 }
 
 #[test]

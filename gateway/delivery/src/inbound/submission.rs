@@ -57,6 +57,7 @@ const NOT_DELEGATE: Reply =
 const REVOKED: Reply = Reply::new(421, E(4, 7, 0), "The account has changed, log in again");
 const NO_DEVICE_ACCOUNT: Reply =
     Reply::new(550, E(5, 7, 1), "The account of this device is suspended or does not exist");
+const DEVICE_PAUSED: Reply = Reply::new(550, E(5, 7, 1), "This device is paused until its account confirms it");
 const LOGIN_FIRST: Reply = Reply::new(530, E(5, 7, 0), "Authentication required");
 
 /// State shared by the connections of this role.
@@ -224,7 +225,7 @@ impl Policy for SubmissionPolicy {
     }
 
     fn knows_client(&self, peer: &Peer) -> bool {
-        self.shared.devices.account(peer.address.ip()).is_some()
+        self.shared.devices.find(peer.address.ip()).is_some()
     }
 
     async fn authenticate(
@@ -380,9 +381,12 @@ impl SubmissionPolicy {
 
     /// Returns the account as which a client without a login sends.
     async fn device_account(&self, peer: &Peer) -> Result<Arc<Account>, Reply> {
-        let address = self.shared.devices.account(peer.address.ip()).ok_or(LOGIN_FIRST)?;
-        let found = self.shared.recipients.directory().account_by_address(address).await;
-        let account = found.map_err(|_| TRY_AGAIN)?.ok_or(NO_DEVICE_ACCOUNT)?;
+        let (network, address) = self.shared.devices.find(peer.address.ip()).ok_or(LOGIN_FIRST)?;
+        let found = self.shared.recipients.directory().device(&network.to_string(), address).await;
+        let (account, is_paused) = found.map_err(|_| TRY_AGAIN)?.ok_or(NO_DEVICE_ACCOUNT)?;
+        if is_paused {
+            return Err(DEVICE_PAUSED);
+        }
         budget::charge_to(Payer::Account(account.id));
         Ok(account)
     }

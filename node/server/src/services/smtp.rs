@@ -175,7 +175,7 @@ fn add_mx(
     let of_servers = serve_inbound(sessions, inbound, Role::Mx);
     let service = smtp_service(sessions, Role::Mx);
     let handler = move |connection: Connection| -> BoxFuture<'static, ()> {
-        match users.as_ref().filter(|users| users.load().devices.account(connection.peer.ip()).is_some()) {
+        match users.as_ref().filter(|users| users.load().devices.find(connection.peer.ip()).is_some()) {
             Some(users) => submission::serve(service.clone(), users.clone(), connection),
             None => of_servers(connection),
         }

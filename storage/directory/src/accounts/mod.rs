@@ -4,6 +4,7 @@ pub(crate) mod account;
 pub(crate) mod account_shards;
 pub(crate) mod changed_accounts;
 pub(crate) mod create_accounts;
+mod devices;
 pub(crate) mod given_password;
 mod identity;
 pub(crate) mod old_server;

@@ -100,6 +100,18 @@ impl AccountRecord {
     }
 }
 
+/// The account as which a declared device sends.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct DeviceRecord {
+    pub(crate) account: AccountId,
+    /// The account's `review.stolen` when it got the device. A later value pauses the device.
+    pub(crate) stolen: Option<Timestamp>,
+}
+
+impl Record for DeviceRecord {
+    const VERSION: u8 = 1;
+}
+
 impl From<&Account> for AccountRecord {
     fn from(account: &Account) -> Self {
         Self {

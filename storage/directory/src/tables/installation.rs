@@ -7,7 +7,7 @@ use sterna_storage_kv::table::{Fates, Sealed, Text, presets};
 use sterna_storage_kv::{Versionstamp, tables};
 use sterna_storage_types::{Result, boxed};
 
-use crate::records::{Change, ConfigRevisionRecord, SettingsRecord};
+use crate::records::{Change, ConfigRevisionRecord, DeviceRecord, SettingsRecord};
 
 /// Only running processes need the change log, and its versionstamps are valid only in one database.
 const LOG: Fates = presets::OF_DATABASE;
@@ -34,6 +34,13 @@ tables! {
         key: [b"d7", set: Text, fingerprint: Text],
         database: Config, stripe: Subspace, owner: Installation,
         merge: Dropped("the next `sterna apply` repeats what only the former region has applied"),
+        ..presets::INTERNAL
+    }
+    /// The account of a declared device, by a digest of its network and of the address in its declaration. It outlasts
+    /// the account, so that no later account at that address gets the device.
+    pub(crate) DEVICE_ACCOUNTS: DeviceRecord {
+        key: [b"dKd", declaration: Text],
+        database: Config, stripe: Subspace, owner: Installation,
         ..presets::INTERNAL
     }
     /// The first id that is not reserved yet.

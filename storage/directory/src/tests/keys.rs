@@ -101,6 +101,7 @@ fn keys_of_installation() -> Vec<(Bytes, &'static [u8])> {
         (APPLIED_FINGERPRINTS.key("set", "print"), b"d7set\0print\0"),
         (CONFIG_REVISIONS.key(u64::from_be_bytes(*b"revision")), b"d5revision"),
         (EXTERNAL_DOMAINS.key("a.example"), b"d2a.example\0"),
+        (DEVICE_ACCOUNTS.key("digest"), b"dKddigest\0"),
         (NEXT_ID.key(), b"di"),
         (MAIL_SECRET.key(), b"dk"),
         (DIRECTORY_LOG.key(Versionstamp(*b"0123456789")), b"dl0123456789"),

@@ -14,6 +14,7 @@ function what({ kind, name }) {
     folder: t('Shared mail'),
     collection: t('Shared calendars or contacts'),
     identity: t('Reply-To and Bcc'),
+    device: t('Device without a login'),
   }[kind];
   return name ? `${label} (${name})` : label;
 }
@@ -34,7 +35,7 @@ export function paused(address, isOwn) {
   });
   const actions = (/** @type {Paused} */ item) => [
     host.button(t('Confirm'), () => host.attempt(() => decide(item, true))),
-    !(isOwn && item.kind === 'forward') && host.button(t('Delete'), () => remove(item), 'plain danger'),
+    !(isOwn && item.kind === 'forward') && item.kind !== 'device' && host.button(t('Delete'), () => remove(item), 'plain danger'),
   ];
   const element = host.table({
     title: t('Paused until confirmed'),

@@ -29,6 +29,8 @@ enum Paused {
     Script(String),
     Share(UnconfirmedShare),
     Identity(IdentityId),
+    /// `is_own` is false if the device belongs to an earlier account at this address.
+    Device { network: String, declared: Address, is_own: bool },
 }
 
 /// Returns all that is paused. Leaves out the shares with deleted accounts and groups.
@@ -70,6 +72,18 @@ async fn find(state: &ApiState, account: &Account, set: &ScriptSet) -> ApiResult
             add(Paused::Identity(id), PausedKind::Identity, email.unwrap_or_default(), to);
         }
     }
+    for device in &state.config.current().policy.device {
+        let named = state.directory.account_by_address(&device.account).await?;
+        for network in device.networks.iter().map(ToString::to_string) {
+            let bound = state.directory.device(&network, &device.account).await?;
+            let own = bound.filter(|(owner, _)| owner.id == account.id).map(|(_, is_paused)| is_paused);
+            if own.unwrap_or(named.as_ref().is_some_and(|named| named.id == account.id)) {
+                let declared = device.account.clone();
+                let paused = Paused::Device { network: network.clone(), declared, is_own: own.is_some() };
+                add(paused, PausedKind::Device, network, Vec::new());
+            }
+        }
+    }
     Ok(found)
 }
 
@@ -106,7 +120,12 @@ pub(crate) async fn decide(
     let found = Box::pin(find(&state, &account, &before)).await?.into_iter().find(|(_, view)| view.id == id);
     let (paused, view) = found.ok_or_else(|| ApiError::not_found("the paused item"))?;
     let is_approving = caller.approves_for(&account);
-    if matches!(paused, Paused::Forward(_)) && !confirm && !is_approving {
+    let is_allowed = match &paused {
+        Paused::Forward(_) => confirm || is_approving,
+        Paused::Device { is_own, .. } => *is_own || is_approving,
+        _ => true,
+    };
+    if !is_allowed {
         return Err(ApiError::forbidden("this needs more rights than your account has"));
     }
     if caller.signed_in().is_some_and(|signed_in| signed_in.is_from_webmail) {
@@ -145,6 +164,11 @@ pub(crate) async fn decide(
             };
             state.mail.change_identity(account.id, id, |stored| Ok(stored.map(decide))).await?;
         }
+        Paused::Device { network, declared, .. } if confirm => {
+            state.directory.check_requester().await?;
+            state.directory.confirm_device(&network, &declared, &account).await?;
+        }
+        Paused::Device { .. } => return Err(ApiError::invalid("remove the device from `policy.device`")),
     }
     tracing::info!(account = %account.address, kind = ?view.kind, confirm, "paused item decided");
     Ok(state.changed(Empty {}).await)
