@@ -155,6 +155,8 @@ def directory() -> None:
         sterna("apply --file", file.name)
     sterna(f"group add team@example.test --list --owner {ANN} --member {ANN} --member {BOB} --member member@far.test")
     sterna("group set team@example.test --senders anyone")
+    session = http("POST", "/v1/session", {"login": ANN, "password": SETUP["password"]})[1]
+    assert http("PATCH", "/v1/groups/team@example.test/members", {"add": [BOB]}, session["token"])[0] == 200
     sterna("config set policy.device", f"[{{ networks = ['192.0.2.7'], account = '{DORA}' }}]")
     sterna(f"account set {DORA} --forward dora@far.test --keep-copy")
     for address in (ANN, BOB):

@@ -45,6 +45,8 @@ pub enum PausedKind {
     Identity,
     /// A declared device, with its network as the name. It can only be confirmed.
     Device,
+    /// Outside members that the account has added to a group.
+    Members,
 }
 
 /// Something that has no effect until the account's owner confirms it.
@@ -54,7 +56,7 @@ pub struct PausedView {
     pub id: String,
     /// Its kind.
     pub kind: PausedKind,
-    /// Name of the script, folder, calendar, address book or identity; may be empty.
+    /// Name of the script, folder, calendar, address book, identity or group; may be empty.
     pub name: String,
     /// Who gets mail or rights by it. That of a script or an identity is shown only with `mail_access`, or to the owner.
     pub to: Vec<String>,

@@ -169,6 +169,52 @@ fn own_limit_raises_and_group_counts_once() {
 }
 
 #[test]
+fn newsletter_reaches_5000_outsiders_by_default() {
+    require!(needs::program("smtp-sink"));
+    let customers = Customers::start(&["ann"], "");
+    let server = &customers.server;
+    let news = address("news");
+    customers.add_group(&news, &outsiders(1), &[]);
+    for members in outsiders(5000).chunks(500) {
+        ApiCaller::token(server).ok("PATCH", &format!("/groups/{news}/members"), &json!({ "add": members }));
+    }
+    customers.submit(&address("ann"), &[&news], "news");
+    assert_eq!((customers.reached(), is_held(server, "ann")), (5000, false));
+}
+
+#[test]
+fn stolen_owner_adds_members_within_its_limit() {
+    require!(needs::program("smtp-sink"));
+    let customers = Customers::start(&["ann", "bob"], "");
+    let server = &customers.server;
+    let [ann, bob, club, news] = ["ann", "bob", "club", "news"].map(address);
+    customers.add_group(&club, &["kept@away.test".to_owned()], &[]);
+    customers.add_group(&news, &outsiders(301), &[]);
+    let thief = ApiCaller::log_in(server, &ann);
+    let group = format!("/groups/{club}");
+    let add = |members: &[String]| thief.call("PATCH", &format!("{group}/members"), &json!({ "add": members })).0;
+    assert_eq!([add(&outsiders(301)), add(&[news]), add(&outsiders(200))], [403, 403, 200]);
+    assert_eq!([add(&outsiders(301)), add(std::slice::from_ref(&bob))], [403, 200]);
+    submit(server, "ann", "", &outsiders(101));
+    wait_for_held(server, 1);
+    assert_eq!(thief.call("PATCH", &group, &json!({ "owners": [ann, "thief@away.test"] })).0, 403);
+    thief.ok("PATCH", &group, &json!({ "owners": [bob] }));
+
+    let shown = server.cli(&["account", "password", &ann, "--generate", "--revoke-all"]).stdout;
+    assert!(shown.contains(&club) && !shown.contains("kept@"), "{shown}");
+    server.cli(&["queue", "cancel", "--state", "held", "--sender", &ann]);
+    customers.deliver("thief@away.test", &club, "paused");
+    assert!(customers.reached() == 1 && customers.subjects("bob").contains(&"paused".to_owned()));
+    let admin = ApiCaller::token(server);
+    let path = format!("/accounts/{ann}/paused");
+    for (item, confirm) in admin.get(&path)["items"].as_array().expect("a list").iter().zip([true, false]) {
+        admin.ok("POST", &path, &json!({ "id": item["id"], "confirm": confirm }));
+    }
+    customers.deliver("x@away.test", &club, "confirmed");
+    assert_eq!((customers.reached(), admin.get(&path)["items"].take()), (1 + 101, json!([])));
+}
+
+#[test]
 fn internal_mail_has_hourly_limit() {
     let customers = Customers::start(&["ann", "bob"], "");
     let server = &customers.server;

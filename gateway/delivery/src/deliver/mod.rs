@@ -19,6 +19,7 @@
 //! and [`storage_reply`] (SMTP replies for storage errors).
 
 mod accept;
+pub mod added_members;
 mod automatic;
 pub(crate) mod blocked_senders;
 mod claim_end;

@@ -2,6 +2,7 @@
 //! which route the message then has to the members.
 
 use sterna_storage_directory::AddressGroup;
+use sterna_storage_mail::queue::RecipientCounter;
 use sterna_storage_types::Result;
 
 use super::worker::Worker;
@@ -59,7 +60,8 @@ impl Worker {
 
     /// Returns the routes for the members of the group at this position. The account that writes to the group
     /// pays for them only if it owns the group or is in its domain: otherwise the owner of a large group
-    /// could use up the limit of anybody who answers to it.
+    /// could use up the limit of anybody who answers to it. Even then it pays only for what its scripts send, or
+    /// under a limit of its own: an administrator has chosen the members, or they were counted when they were added.
     pub(super) async fn member_routes(
         &self,
         envelope: &Envelope,
@@ -74,8 +76,11 @@ impl Worker {
             None => None,
         };
         let route = before.through(DeliveryPath::Members, group);
-        let pays =
-            account.is_some_and(|account| account.domain == group.domain || group.is_owner(&account.address));
+        let is_of_script = before.counters().iter().any(|one| matches!(one, RecipientCounter::Scripts(_)));
+        let pays = account.is_some_and(|account| {
+            (account.domain == group.domain || group.is_owner(&account.address))
+                && (is_of_script || account.recipients_per_day.is_some())
+        });
         let mut routes = Routes::new(if pays { route } else { route.without_account_limits() });
         if let Some(own) = envelope.routes.as_ref().filter(|_| before.path.right() == Right::Author) {
             routes.authors.clone_from(&own.authors);

@@ -135,6 +135,7 @@ fn line(language: Language, item: &PausedView) -> String {
         PausedKind::Collection => translatable("Shared calendars or contacts"),
         PausedKind::Identity => translatable("Reply-To and Bcc"),
         PausedKind::Device => translatable("Device without a login"),
+        PausedKind::Members => translatable("Members of a group"),
     };
     let name =
         if item.name.is_empty() || is_own_script { String::new() } else { format!(" ({})", item.name) };

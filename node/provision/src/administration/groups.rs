@@ -42,11 +42,21 @@ impl Administration {
         let fields = changed_fields(&change);
         change.name.as_deref().map(check_display_name).transpose().in_field("name")?;
         if let Some(owners) = change.owners.clone().map(into_addresses) {
-            let before: HashSet<String> =
-                self.group(address).await?.owners.iter().map(Address::lookup_key).collect();
+            let group = self.group(address).await?;
+            let before: HashSet<String> = group.owners.iter().map(Address::lookup_key).collect();
             let new: Vec<Address> =
                 owners.iter().filter(|owner| !before.contains(&owner.lookup_key())).cloned().collect();
             self.check_receivers(actor, address, &new).await.in_field("owners")?;
+            // Owners get mail that no pause stops, and that counts against no account.
+            for owner in new.iter().filter(|_| !actor.administers(group.domain)) {
+                match self.directory.receiving_domain(owner.domain()).await? {
+                    Some(domain) if self.directory.are_colleagues(group.domain, domain.id).await? => {}
+                    _ => {
+                        let text = "only an administrator can add an owner outside the company";
+                        return Err(Error::Denied(text.into())).in_field("owners");
+                    }
+                }
+            }
         }
         let apply = |group: &mut AddressGroup| apply_change(&change, group);
         let group = match self.directory.only_if(precondition).update_group(address, apply).await {
@@ -83,9 +93,10 @@ impl Administration {
             true => 0,
             false => self.directory.remove_group_members(address, &remove).await?,
         };
+        let owner = actor.acting().filter(|_| !actor.administers(group.domain)).map(|acting| acting.account.id);
         let added = match add.is_empty() {
             true => 0,
-            false => self.directory.add_group_members(address, &add).await?,
+            false => self.directory.add_group_members_as(address, &add, owner).await?,
         };
         tracing::info!(group = %address, added, removed, "members changed");
         Ok(MembersChanged { added, removed })

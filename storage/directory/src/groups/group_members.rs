@@ -9,12 +9,13 @@ use sterna_storage_kv::record::Record;
 use sterna_storage_types::{AccountId, Address, Error, Result, Secret, Timestamp, boxed};
 
 use super::group::{account_at, contains, group_in, set_members};
+use crate::accounts::requester;
 use crate::change_log;
 use crate::model::{Account, AddressGroup, Page};
 use crate::records::{CacheKey, GroupMemberRecord};
 use crate::referrers::reindex;
 use crate::store::{Directory, encode_bounded};
-use crate::tables::{ACCOUNTS, GROUP_MEMBERSHIPS, MEMBER_TOKENS, folded};
+use crate::tables::{ACCOUNTS, FILLED_GROUPS, GROUP_MEMBERSHIPS, MEMBER_TOKENS, folded};
 
 /// Maximum members of a group. A message to the group is sent to a few dozen members at a time.
 ///
@@ -44,7 +45,7 @@ pub struct GroupMember {
     pub bounces: u32,
     /// When a bounce was last counted, by the store clock.
     pub last_bounce: Option<Timestamp>,
-    /// Whether delivery to the member is suspended because of too many bounces.
+    /// Whether delivery to the member is suspended, after too many bounces or by a pause.
     pub is_suspended: bool,
 }
 
@@ -59,7 +60,7 @@ impl GroupMemberRecord {
 impl From<GroupMember> for GroupMemberRecord {
     fn from(member: GroupMember) -> Self {
         let GroupMember { address, added, bounces, last_bounce, is_suspended } = member;
-        Self { address, added, bounces, last_bounce, is_suspended, account: None }
+        Self { address, added, bounces, last_bounce, is_suspended, account: None, added_by: None }
     }
 }
 
@@ -138,6 +139,16 @@ impl Directory {
     /// that a suspension is lifted. Returns the number of new members. Fails with `NotFound` if there is no
     /// such group, and with `TooLarge` if a limit is exceeded.
     pub async fn add_group_members(&self, group: &Address, members: &[Address]) -> Result<usize> {
+        self.add_group_members_as(group, members, None).await
+    }
+
+    /// Like [`Self::add_group_members`]. `added_by` is the group's owner, if that acts and is no administrator.
+    pub async fn add_group_members_as(
+        &self,
+        group: &Address,
+        members: &[Address],
+        added_by: Option<AccountId>,
+    ) -> Result<usize> {
         check_batch(members)?;
         let group = self.existing_group(group).await?;
         if contains(members, &group.address) {
@@ -147,6 +158,10 @@ impl Directory {
         let added = Mutex::new(0);
         let write = self.shared.database.run_idempotent(async |tx| {
             let group = group_in(tx, &group).await?;
+            if let Some(owner) = added_by {
+                requester::check_in(tx).await?;
+                FILLED_GROUPS.at(owner, group.domain, group.id).set(tx, &());
+            }
             let mut count = group.members;
             let mut new = 0;
             let mut accounts = Vec::new();
@@ -165,7 +180,7 @@ impl Directory {
                 let record = match known {
                     Some(known) if !known.is_suspended => continue,
                     Some(known) => {
-                        GroupMemberRecord { bounces: 0, last_bounce: None, is_suspended: false, ..known }
+                        GroupMemberRecord { bounces: 0, last_bounce: None, is_suspended: false, added_by, ..known }
                     }
                     None => {
                         count += 1;
@@ -183,7 +198,7 @@ impl Directory {
                         accounts.extend(account);
                         let address = address.clone();
                         let added = added_at;
-                        GroupMemberRecord { address, added, bounces, last_bounce, is_suspended, account }
+                        GroupMemberRecord { address, added, bounces, last_bounce, is_suspended, account, added_by }
                     }
                 };
                 tx.set(key, encode_bounded(&record)?);

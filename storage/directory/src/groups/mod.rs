@@ -1,5 +1,6 @@
 //! Groups and their members.
 
+mod added_members;
 pub(crate) mod group;
 pub(crate) mod group_members;
 pub(crate) mod group_references;

@@ -92,6 +92,9 @@ pub(crate) struct GroupMemberRecord {
     /// The id of the member's account, if it is one. The membership ends with that account.
     #[serde(default)]
     pub(crate) account: Option<u64>,
+    /// The owner that has added the member, unless that was an administrator.
+    #[serde(default)]
+    pub(crate) added_by: Option<AccountId>,
 }
 
 impl Record for GroupMemberRecord {

@@ -87,6 +87,13 @@ tables! {
         merge: Applied(member_facts),
         ..OF_GROUP
     }
+    /// The groups to which an account has added members as their owner. It may have ceased to be one.
+    pub(crate) FILLED_GROUPS: () {
+        key: [b"dKg", account: AccountId, domain: DomainId, group: u64],
+        database: Config, stripe: Subspace, owner: Account,
+        restore: Dropped("the restored account has added no members"), deletion: Kept("it has only ids"),
+        ..presets::INTERNAL
+    }
     /// The lookup key of a member, by its token.
     pub(crate) MEMBER_TOKENS: Bytes {
         key: [b"dh", domain: DomainId, group: u64, token: Text],

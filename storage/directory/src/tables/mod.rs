@@ -23,7 +23,7 @@ pub(crate) use accounts::{
     restorable_account, restorable_at,
 };
 pub(crate) use addresses::{
-    ADDRESSES, ALIASES_BY_TARGET, ALIASES_INDEXED, GROUP_MEMBERSHIPS, GROUPS, LEFT_ADDRESSES, MEMBER_TOKENS,
+    ADDRESSES, ALIASES_BY_TARGET, ALIASES_INDEXED, FILLED_GROUPS, GROUP_MEMBERSHIPS, GROUPS, LEFT_ADDRESSES, MEMBER_TOKENS,
     PERSONAL_ALIAS_OWNERS, PERSONAL_ALIASES_BY_OWNER, PERSONAL_ALIASES_BY_TIME, REFERRERS, address_of,
     alias_by_target, aliases_of_target, left_address, referrer, referrers_of,
 };

@@ -63,6 +63,7 @@ fn keys_are_those_of_released_versions() {
         (PERSONAL_ALIASES_BY_TIME.key(DUE, HOME, &info), b"dzdue_timedomain_1info\0"),
         (GROUPS.key(HOME, TEAM), b"dgdomain_1group__1"),
         (GROUP_MEMBERSHIPS.key(HOME, TEAM, "ann"), b"dGdomain_1group__1ann\0"),
+        (FILLED_GROUPS.key(ANN, HOME, TEAM), b"dKgaccount1domain_1group__1"),
         (MEMBER_TOKENS.key(HOME, TEAM, "token"), b"dhdomain_1group__1token\0"),
         (ADMIN_ROLES.key(ANN), b"draccount1"),
         (BROWSER_SESSIONS.key(ANN, HASH), b"dwaccount10123456789abcdef"),

@@ -6,7 +6,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use sterna_storage_kv::{RangeOptions, Transaction};
-use sterna_storage_types::{AccountId, QueueId, Result, boxed};
+use sterna_storage_types::{AccountId, OperationId, QueueId, Result, boxed};
 
 use super::entry::{self, EntryHeader, LIMITED_ENTRIES, LimitHold, QUEUE_ENTRIES};
 use super::sent::{
@@ -166,6 +166,19 @@ impl Queue {
     /// is on hold already.
     pub async fn count_submitted(&self, tx: &mut Transaction, count: HourlyCount) -> Result<bool> {
         Ok(!has_hold(tx, count.account).await? && count.add(tx).await?)
+    }
+
+    /// Counts recipients that an account has chosen without a message, also against its daily limit. Returns `false`
+    /// like [`Self::count_submitted`].
+    pub async fn count_chosen(&self, count: HourlyCount, max_per_day: u32) -> Result<bool> {
+        let daily = RecipientLimit { counter: RecipientCounter::Sender(count.account), max: max_per_day };
+        let commit = self.inner.db.run_once(OperationId::random(), async |tx| {
+            if daily.left(tx).await? < u64::from(count.remote) || !self.count_submitted(tx, count).await? {
+                return Ok(false);
+            }
+            daily.count_in(tx, count.remote).await.map(|()| true)
+        });
+        commit.await
     }
 
     /// Puts the entry of a message on hold that [`Self::count_submitted`] has not admitted, with this payload. A claim

@@ -23,7 +23,7 @@
  * @typedef {{address: string, enabled: boolean, forward: string[], keep_copy: boolean}} Account
  * @typedef {{allowed: string[], blocked: string[]}} Senders
  * @typedef {{allow?: string[], block?: string[], remove?: string[]}} SendersChange
- * @typedef {{id: string, kind: 'forward' | 'filter' | 'folder' | 'collection' | 'identity' | 'device', name: string, to: string[]}} Paused
+ * @typedef {{id: string, kind: 'forward' | 'filter' | 'folder' | 'collection' | 'identity' | 'device' | 'members', name: string, to: string[]}} Paused
  * @typedef {{id: string, confirm: boolean}} Decision
  */
 

@@ -15,6 +15,7 @@ function what({ kind, name }) {
     collection: t('Shared calendars or contacts'),
     identity: t('Reply-To and Bcc'),
     device: t('Device without a login'),
+    members: t('Members of a group'),
   }[kind];
   return name ? `${label} (${name})` : label;
 }

@@ -62,6 +62,7 @@ async fn reset(
     let is_own = caller.actor().is_account(account);
     let scope = if is_own { PauseScope::Unapproved } else { PauseScope::All };
     directory.secure_account(id, caller.session().map(|session| session.id), scope).await?;
+    directory.pause_added_members(id).await?;
     // Without a new password, the second factor may be all that keeps the intruder out.
     if has_password {
         found.second_factor = match directory.remove_second_factor(id, None).await {

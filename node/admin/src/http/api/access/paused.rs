@@ -21,6 +21,8 @@ use crate::mail_imports::collections::title;
 ///
 /// Past the limit: the others are listed once these are confirmed or deleted.
 const LISTED_PAUSED_SHARES: usize = 1000;
+/// Paused members of a group that form one item.
+const ITEM_MEMBERS: usize = 100;
 
 /// Something that is paused.
 #[derive(Debug)]
@@ -31,6 +33,7 @@ enum Paused {
     Identity(IdentityId),
     /// `is_own` is false if the device belongs to an earlier account at this address.
     Device { network: String, declared: Address, is_own: bool },
+    Members { group: Address, members: Vec<Address> },
 }
 
 /// Returns all that is paused. Leaves out the shares with deleted accounts and groups.
@@ -70,6 +73,13 @@ async fn find(state: &ApiState, account: &Account, set: &ScriptSet) -> ApiResult
         let to: Vec<String> = unconfirmed.into_iter().flatten().flatten().map(|one| one.email).collect();
         if !to.is_empty() {
             add(Paused::Identity(id), PausedKind::Identity, email.unwrap_or_default(), to);
+        }
+    }
+    for (group, members) in state.directory.added_members(account.id, true).await? {
+        for members in members.chunks(ITEM_MEMBERS) {
+            let paused = Paused::Members { group: group.address.clone(), members: members.to_vec() };
+            let to = members.iter().map(Address::to_string).collect();
+            add(paused, PausedKind::Members, group.address.to_string(), to);
         }
     }
     for device in &state.config.current().policy.device {
@@ -123,6 +133,10 @@ pub(crate) async fn decide(
     let is_allowed = match &paused {
         Paused::Forward(_) => confirm || is_approving,
         Paused::Device { is_own, .. } => *is_own || is_approving,
+        Paused::Members { group, .. } if confirm => {
+            let group = state.administration.group(group).await?;
+            group.is_owner(&account.address) || caller.actor().administers(group.domain)
+        }
         _ => true,
     };
     if !is_allowed {
@@ -163,6 +177,12 @@ pub(crate) async fn decide(
                 false => StoredIdentity { unconfirmed: [None, None], ..identity },
             };
             state.mail.change_identity(account.id, id, |stored| Ok(stored.map(decide))).await?;
+        }
+        Paused::Members { group, members } => {
+            match confirm {
+                true => state.directory.add_group_members_as(&group, &members, Some(account.id)).await?,
+                false => state.directory.remove_group_members(&group, &members).await?,
+            };
         }
         Paused::Device { network, declared, .. } if confirm => {
             state.directory.check_requester().await?;

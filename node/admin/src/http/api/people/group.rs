@@ -3,9 +3,10 @@
 use std::collections::BTreeSet;
 
 use axum::Json;
+use sterna_gateway_delivery::deliver::added_members::AddedMembers;
 use sterna_node_api::{
     AddressGroupView, Empty, GroupChange, GroupMemberView, MemberQuery, MembersChange, MembersChanged,
-    NewGroupView, Page, PageQuery, SearchQuery, WithPropagation,
+    NewGroupView, Page, PageQuery, SearchQuery, WithPropagation, into_addresses,
 };
 use sterna_storage_directory::{AddressGroup, DIRECTORY_PAGE_ITEMS};
 use sterna_storage_types::{Address, DomainName};
@@ -15,7 +16,7 @@ use crate::http::api::account::{ADMIN_PAGE_ITEMS, load_or_404};
 use crate::http::api::list_search::{SearchText, select};
 use crate::http::caller::Caller;
 use crate::http::entity_tag::{IfMatch, Tagged};
-use crate::http::error::ApiResult;
+use crate::http::error::{ApiError, ApiResult};
 use crate::http::extract::{ApiJson, ApiPath, ApiQuery};
 use crate::http::reply::{Created, Naming};
 use crate::http::state::Context;
@@ -116,5 +117,15 @@ pub(crate) async fn change_members(
     address: ApiPath<Address>,
     change: ApiJson<MembersChange>,
 ) -> ApiResult<Json<MembersChanged>> {
+    let group = state.administration.group(&address).await?;
+    if let Some(owner) = caller.actor().acting().filter(|_| !caller.actor().administers(group.domain)) {
+        let limits = state.config.current().smtp.sending_limits();
+        let members = into_addresses(change.0.add.clone());
+        let added = AddedMembers { owner: owner.account, group: &group, members };
+        if !added.count(&state.directory, &state.queue, limits).await? {
+            let text = "so many outside members exceed your sending limit: ask an administrator to add them";
+            return Err(ApiError::forbidden(text).in_field("add"));
+        }
+    }
     Ok(Json(state.administration.change_members(caller.actor(), &address, change.0).await?))
 }
