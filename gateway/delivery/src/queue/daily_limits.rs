@@ -6,6 +6,7 @@ use std::collections::HashSet;
 use std::hash::{DefaultHasher, Hash, Hasher};
 
 use serde::{Deserialize, Serialize};
+use sterna_storage_directory::Directory;
 use sterna_storage_mail::queue::{Claim, RecipientCounter, RecipientLimit, ScriptCount};
 use sterna_storage_types::{AccountId, Error, OperationId, Result};
 
@@ -26,6 +27,8 @@ struct Wanted<'a> {
     limits: Vec<RecipientLimit>,
     /// The account whose scripts send to them, and its hourly limit.
     hourly: Option<(AccountId, u32)>,
+    /// Whether those scripts name all these recipients, so that no sender can have chosen them.
+    is_named: bool,
 }
 
 /// The result of a count.
@@ -128,7 +131,12 @@ impl Worker {
                     }
                     None => None,
                 };
-            wanted.push(Wanted { positions, limits: settings.of(&parts.directory, route).await?, hourly });
+            let is_named = match hourly {
+                Some((account, _)) => are_named(&parts.directory, account, envelope, positions).await?,
+                None => false,
+            };
+            let limits = settings.of(&parts.directory, route).await?;
+            wanted.push(Wanted { positions, limits, hourly, is_named });
         }
         // The entries of one group take turns, because many transactions at once would exceed the limit or
         // conflict with each other.
@@ -147,13 +155,13 @@ impl Worker {
         }
         let commit = parts.database.run_once(OperationId::random(), async |tx| {
             let mut tally = Tally::default();
-            for Wanted { positions, limits, hourly } in &wanted {
+            for Wanted { positions, limits, hourly, is_named } in &wanted {
                 let mut allowed = &positions[..sending_limits::allowed(tx, limits, positions.len()).await?];
                 if let Some((account, max)) = hourly.filter(|_| !allowed.is_empty()) {
                     let targets: Vec<u64> = allowed.iter().map(|at| target(envelope, *at)).collect();
                     let count = ScriptCount { account, targets: &targets, max };
                     if limits.iter().all(|limit| limit.counter != RecipientCounter::Sender(account)) {
-                        allowed = &allowed[..count.allow_for_others(tx).await?];
+                        allowed = &allowed[..count.allow_for_others(tx, *is_named).await?];
                         tally.is_deferred_for_hour |= allowed.len() < targets.len();
                     } else if !parts.queue.count_or_hold(tx, claim.entry.id, count).await? {
                         tally.held.extend(allowed);
@@ -173,6 +181,17 @@ impl Worker {
         });
         commit.await
     }
+}
+
+/// Returns whether the active scripts of an account and of its domain have the addresses of all these recipients.
+async fn are_named(directory: &Directory, id: AccountId, envelope: &Envelope, positions: &[usize]) -> Result<bool> {
+    let Some(account) = directory.account(id).await? else { return Ok(false) };
+    let own = directory.active_script(id).await?;
+    let of_domain = directory.domain_scripts(account.domain).await?;
+    let scripts = own.as_deref().into_iter().chain(&of_domain.before).chain(&of_domain.after);
+    let text: String = scripts.map(|script| script.text.to_ascii_lowercase()).collect();
+    let address = |at: &usize| envelope.recipients[*at].address.to_string().to_ascii_lowercase();
+    Ok(positions.iter().all(|at| text.contains(&address(at))))
 }
 
 /// Returns a hash of a recipient's address that is the same on all nodes.

@@ -21,7 +21,11 @@ const HOURLY_COLLEAGUES_FACTOR: u32 = 10;
 /// Addresses to which an account's scripts can pass on further mail within the hour without being counted again.
 ///
 /// Past the limit: each message to a further address counts.
-const HOURLY_SCRIPT_TARGETS: usize = 150;
+const HOURLY_SCRIPT_TARGETS: usize = 300;
+/// Time after the last notice about an account's scripts for which their count goes on. Mail that waits causes a notice each day.
+///
+/// Past the limit: the scripts reach new addresses again.
+const SCRIPT_STOP: Duration = Duration::from_secs(2 * 24 * 60 * 60);
 /// Keys that are read at once from the tables of holds.
 const HOLD_BATCH: usize = 100;
 /// Delay of the notice of a hold, so that the entries that begin it together cause one notice.
@@ -33,7 +37,7 @@ const NOTICE_RETRY: Duration = Duration::from_secs(30);
 const OUTSIDERS: u8 = 0;
 const COLLEAGUES: u8 = 1;
 const SCRIPTS: u8 = 2;
-/// Has only the time of the last notice about the scripts.
+/// Has the time of the last notice about the scripts, and the limit that they had exceeded.
 const SCRIPT_NOTICE: u8 = 3;
 
 /// What a submitted message counts for. This struct is stored with queued mail, so it must never change.
@@ -88,15 +92,20 @@ impl ScriptCount<'_> {
     /// Counts recipients of mail that others have sent to the account. Returns how many of the first may have it now.
     ///
     /// Anybody can cause such mail, and must not keep the account from sending. So it begins no hold, each address
-    /// counts once, and the scripts may use only half of the limit.
-    pub async fn allow_for_others(&self, tx: &mut Transaction) -> Result<usize> {
+    /// counts once, and the scripts may use only half of the limit, unless they name the addresses (`is_named`). Once
+    /// they have exceeded their share, no new hour begins, or a thief would get it again and again.
+    pub async fn allow_for_others(&self, tx: &mut Transaction, is_named: bool) -> Result<usize> {
         let Self { account, targets, max } = *self;
         let now = tx.now().await?;
         let stored = HOURLY_PERIODS.at(account, SCRIPTS).get(tx).await?;
-        let mut hour = stored.filter(|hour| now.since(hour.since) < HOUR).unwrap_or(SentRecord::new(now, 0));
+        let notice = HOURLY_PERIODS.at(account, SCRIPT_NOTICE).get(tx).await?.filter(|last| last.recipients >= max);
+        let is_stopped = notice.as_ref().is_some_and(|last| now.since(last.since) < SCRIPT_STOP);
+        let current = stored.filter(|hour| is_stopped || now.since(hour.since) < HOUR);
+        let mut hour = current.unwrap_or(SentRecord::new(now, 0));
         let limit = RecipientLimit { counter: RecipientCounter::Hourly(account, OUTSIDERS), max };
         let is_held = has_hold(tx, account).await?;
-        let share = if is_held { 0 } else { max.div_ceil(2).saturating_sub(hour.recipients) };
+        let share = if is_named { max } else { max.div_ceil(2) };
+        let share = if is_held { 0 } else { share.saturating_sub(hour.recipients) };
         let left = limit.left(tx).await?.min(share.into()) as usize;
         let mut new = Vec::new();
         let mut allowed = 0;
@@ -111,16 +120,14 @@ impl ScriptCount<'_> {
         if !new.is_empty() {
             limit.count_in(tx, new.len() as u32).await?;
             hour.recipients += new.len() as u32;
-            hour.targets.extend(new);
+            hour.targets.extend(&new);
+            hour.targets.rotate_right(if is_named { new.len() } else { 0 });
             hour.targets.truncate(HOURLY_SCRIPT_TARGETS);
             HOURLY_PERIODS.at(account, SCRIPTS).set(tx, &hour);
         }
-        if allowed < targets.len() && !is_held {
-            let last = HOURLY_PERIODS.at(account, SCRIPT_NOTICE).get(tx).await?;
-            if last.is_none_or(|last| now.since(last.since) >= DAY) {
-                HOURLY_PERIODS.at(account, SCRIPT_NOTICE).set(tx, &SentRecord::new(now, 0));
-                LIMIT_NOTICES.at(account).set(tx, &LimitNotice { due: now, is_held: false });
-            }
+        if allowed < targets.len() && !is_held && notice.is_none_or(|last| now.since(last.since) >= DAY) {
+            HOURLY_PERIODS.at(account, SCRIPT_NOTICE).set(tx, &SentRecord::new(now, max));
+            LIMIT_NOTICES.at(account).set(tx, &LimitNotice { due: now, is_held: false });
         }
         Ok(allowed)
     }
@@ -209,6 +216,15 @@ impl Queue {
             return Ok(true);
         }
         hold(tx, id, LimitHold { account, submitted: remote, of_scripts: remote }, true).await.map(|()| false)
+    }
+
+    /// Lets the hour of an account's scripts end, although they have exceeded their share.
+    pub async fn resume_scripts(&self, account: AccountId) -> Result<()> {
+        let resume = self.inner.db.run_idempotent(async |tx| {
+            HOURLY_PERIODS.at(account, SCRIPT_NOTICE).clear(tx);
+            Ok(())
+        });
+        resume.await
     }
 
     /// Returns whether the hourly limit holds mail of the account.

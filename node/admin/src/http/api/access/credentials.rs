@@ -77,6 +77,7 @@ async fn reset(
     if !is_own {
         let renewed = has_password.then(|| Tenure::of(&secured));
         found.held_messages = queue_of_account::hold(state, account, renewed).await?;
+        state.queue.resume_scripts(id).await?;
     }
     state.mail.settle_account(directory, id).await?;
     found.paused = paused::views(state, &secured).await?;
