@@ -85,8 +85,6 @@ fn connections_per_source_are_limited_and_descriptors_freed() {
 #[test]
 fn thousands_of_idle_clients_receive_updates() {
     let fixture = AttackFixture::begin("idle", IN_THE_CLEAR);
-    // Until the node has verified the password once, only 30 new addresses may wait for that check.
-    mail::log_in(&fixture.server, "ann");
     let mut crowd = ManyConnections::default();
     let words: &[&[u8]] =
         &[b"a LOGIN ann@example.test \"correct horse battery\"\r\n", b"b SELECT INBOX\r\n", b"c IDLE\r\n"];

@@ -89,3 +89,18 @@ fn guesses_lock_account_except_for_known_networks() {
     server.cli(&["account", "unlock", &address("ann")]);
     assert!(imap(&server, NEW, "ann", PASSWORD).starts_with("t OK"));
 }
+
+#[test]
+fn equal_passwords_from_many_networks_count_once() {
+    let server = TestServer::start(&["ann"]);
+    let from_all = |password: &str, first: u8| {
+        let head = |network| connect(&server, network, Service::Imaps).start_tls(server.authority());
+        let mut wires: Vec<LineClient> = (first..first + 40).map(head).collect();
+        let login = format!("t LOGIN {} \"{password}\"", address("ann"));
+        wires.iter_mut().for_each(|wire| wire.send_line(&login));
+        let replies = wires.iter_mut().map(|wire| wire.expect_after("t ").pop().expect("a tagged line"));
+        replies.filter(|reply| reply.starts_with("t OK")).count()
+    };
+    assert_eq!(from_all("an old password", 100), 0);
+    assert_eq!(from_all(PASSWORD, 150), 40);
+}

@@ -29,7 +29,7 @@ const LOGIN_FAILURES_KNOWN_SOURCE: usize = 20;
 /// Past the limit: the source is locked on this node for all logins that have not succeeded from there
 /// before. An IPv6 /56 has four times this limit, a /48 eight times.
 const SOURCE_FAILURES: usize = 50;
-/// Number of wrong passwords for one login name from all sources from which it has not logged in before. The
+/// Number of different wrong passwords for one login name from all sources from which it has not logged in before. The
 /// limit stops guessing from many networks.
 ///
 /// Past the limit: on this node, the password of this login works only from its known networks.
@@ -145,8 +145,9 @@ struct Source {
 pub(super) struct Throttle {
     pairs: ExpiringMap<LoginSourceFailures>,
     sources: ExpiringMap<Source>,
-    /// For each login, the attempts from unknown sources that have failed or are being verified.
-    logins: ExpiringMap<usize>,
+    /// For each login, the passwords from unknown sources that have failed or are being verified: the fingerprint
+    /// of each, and the number of its attempts.
+    logins: ExpiringMap<Vec<(u64, usize)>>,
     /// The (login, source) pairs with a recent success.
     known: ExpiringMap<()>,
     /// For each source, the number of distinct attempts that were wrong or evicted. This number affects only
@@ -192,7 +193,7 @@ impl Throttle {
         if let Some(wait) = self.source_lock(attempt, now).filter(|_| !known) {
             return Decision::Locked(wait);
         }
-        if !known && let Some(wait) = self.count_for_login(attempt.login, now) {
+        if !known && let Some(wait) = self.count_for_login(attempt, now) {
             return Decision::LockedIfUnknown(wait);
         }
         let pair = self.pairs.entry(attempt.login_source, now + LOGIN_LOCK, now);
@@ -208,15 +209,22 @@ impl Throttle {
     }
 
     /// Counts an attempt from an unknown source, or returns for how long the login is locked.
-    fn count_for_login(&mut self, login: Key, now: Instant) -> Option<Duration> {
-        let count = self.logins.live(&login, now).map_or(0, |count| *count);
+    fn count_for_login(&mut self, attempt: AttemptKeys, now: Instant) -> Option<Duration> {
+        let AttemptKeys { login, fingerprint, .. } = attempt;
+        let count = self.logins.live(&login, now).map_or(0, |passwords| passwords.len());
         let end = self.logins.expiry(&login, now).unwrap_or(now);
         if count >= ACCOUNT_FAILURES {
             return Some(end - now);
         }
+        if let Some(passwords) = self.logins.live(&login, now)
+            && let Some((_, attempts)) = passwords.iter_mut().find(|(known, _)| *known == fingerprint)
+        {
+            *attempts += 1;
+            return None;
+        }
         // The first failure starts the window, and the last one the lock.
         let end = if count == 0 || count + 1 == ACCOUNT_FAILURES { now + ACCOUNT_LOCK } else { end };
-        *self.logins.entry(login, end, now) += 1;
+        self.logins.entry(login, end, now).push((fingerprint, 1));
         None
     }
 
@@ -325,9 +333,12 @@ impl Throttle {
     fn uncount(&mut self, attempt: AttemptKeys, now: Instant) {
         if let Some(login) =
             self.tried(attempt, now).filter(|tried| !tried.wrong).and_then(|tried| tried.login)
-            && let Some(count) = self.logins.live(&login, now)
+            && let Some(passwords) = self.logins.live(&login, now)
         {
-            *count = count.saturating_sub(1);
+            passwords.retain_mut(|(fingerprint, attempts)| {
+                *attempts -= usize::from(*fingerprint == attempt.fingerprint);
+                *attempts > 0
+            });
         }
         let Some(pair) = self.pairs.live(&attempt.login_source, now) else { return };
         pair.tried.retain(|tried| tried.wrong || tried.fingerprint != attempt.fingerprint);
@@ -519,7 +530,7 @@ mod tests {
             run(&mut throttle, attempt(1, 200 + source, 0), Verification::Unchecked, now);
             run(&mut throttle, attempt(1, 100 + source, 1), Verification::Wrong, now);
             // Its check is still under way.
-            assert_eq!(throttle.begin(attempt(1, source, 1), now), Decision::Verify);
+            assert_eq!(throttle.begin(attempt(1, source, 1 + source), now), Decision::Verify);
         }
         run(&mut throttle, attempt(1, 100, 0), Verification::Right, now);
         assert_eq!(throttle.begin(attempt(1, 999, 0), now), Decision::LockedIfUnknown(ACCOUNT_LOCK));
