@@ -201,3 +201,22 @@ fn new_outside_forward_tells_owner_in_inbox() {
     mail::wait_for_empty_queue(&server);
     assert_eq!(mail::count(&server, "bob"), 0);
 }
+
+#[test]
+fn notices_of_many_pauses_wait_together() {
+    let (server, admin) = start(Options::default());
+    let names = Vec::from_iter((0..20).map(|number| format!("user{number}")));
+    for name in &names {
+        admin.ok("POST", "/accounts", &json!({ "address": address(name), "forward": [address("bob")] }));
+    }
+    std::thread::scope(|scope| {
+        for name in &names {
+            let admin = ApiCaller::token(&server);
+            scope.spawn(move || admin.ok("DELETE", &at(name, "/credentials"), &Value::Null));
+        }
+    });
+    let start = std::time::Instant::now();
+    let sent = || server.log().matches("automatic message queued").count();
+    wait_for("the notices", || (sent() >= names.len()).then_some(()));
+    assert!(start.elapsed().as_secs() < 10, "each notice has waited a second");
+}

@@ -35,17 +35,24 @@ impl ApiState {
 async fn round(state: &ApiState, shards: &Shards) -> Result<Outcome> {
     let Some(recovery) = &state.recovery else { return Ok(Outcome::CAUGHT_UP) };
     let mut outcome = Outcome::CAUGHT_UP;
+    let mut due = Vec::new();
     let mut after = None;
     loop {
         let marks = state.directory.untold_accounts(after).await?;
-        let Some((last, _)) = marks.last() else { return Ok(outcome) };
+        let Some((last, _)) = marks.last() else { break };
         after = Some(*last);
-        for (account, mark) in marks {
-            if !shards.owned().has_account(account) {
-                continue;
-            }
-            match Box::pin(tell(state, &recovery.notices, account)).await {
-                Ok(()) => state.directory.unmark_changed(&[(account, mark)]).await?,
+        let own = marks.into_iter().filter(|(account, _)| shards.owned().has_account(*account));
+        due.extend(own.map(|(account, mark)| (account, mark, 0)));
+    }
+    // The notices of pauses wait together, after all others. An account that is paused again keeps its mark.
+    for delay in [Duration::ZERO, PAUSE_NOTICE_DELAY] {
+        if !due.is_empty() {
+            tokio::time::sleep(delay).await;
+        }
+        for (account, mark, pauses) in std::mem::take(&mut due) {
+            match Box::pin(tell(state, &recovery.notices, account, pauses)).await {
+                Ok(Some(pauses)) => due.push((account, mark, pauses)),
+                Ok(None) => state.directory.unmark_changed(&[(account, mark)]).await?,
                 Err(error) => {
                     // Meaning: the notice of a pause or of a new forward is late.
                     // Remedy: nothing, unless it repeats.
@@ -55,12 +62,14 @@ async fn round(state: &ApiState, shards: &Shards) -> Result<Outcome> {
             }
         }
     }
+    Ok(outcome)
 }
 
-async fn tell(state: &ApiState, notices: &Notices, id: AccountId) -> ApiResult<()> {
+/// Sends an account's notices. If it has more untold pauses than `awaited`, returns their number instead.
+async fn tell(state: &ApiState, notices: &Notices, id: AccountId, awaited: u32) -> ApiResult<Option<u32>> {
     let directory = &state.directory;
     let Some((account, _)) = directory.accounts_with_roles(&[id]).await?.pop().flatten() else {
-        return Ok(());
+        return Ok(None);
     };
     let review = &account.review;
     let language = notices.language(&account).await;
@@ -69,10 +78,8 @@ async fn tell(state: &ApiState, notices: &Notices, id: AccountId) -> ApiResult<(
     }
     let paused = if review.untold_pauses > 0 { paused::views(state, &account).await? } else { Vec::new() };
     if !paused.is_empty() {
-        tokio::time::sleep(PAUSE_NOTICE_DELAY).await;
-        // A further pause has marked the account again, so the next round tells of both.
-        if directory.account(id).await?.is_some_and(|now| now.review.untold_pauses > review.untold_pauses) {
-            return Ok(());
+        if review.untold_pauses > awaited {
+            return Ok(Some(review.untold_pauses));
         }
         let reason = language.translate(
             "Your password was replaced, or your account was secured. Somebody else may have set up the following, so it \
@@ -102,7 +109,7 @@ async fn tell(state: &ApiState, notices: &Notices, id: AccountId) -> ApiResult<(
         };
         directory.update_account(id, record).await?;
     }
-    Ok(())
+    Ok(None)
 }
 
 /// Returns where the account's settings and its filter send mail outside its company. A target with a variable counts.

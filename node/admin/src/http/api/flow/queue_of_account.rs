@@ -1,5 +1,6 @@
 //! Puts the queued and scheduled mail of a stolen account on hold.
 
+use std::collections::HashSet;
 use std::time::Duration;
 
 use sterna_gateway_delivery::deliver::Envelope;
@@ -8,7 +9,7 @@ use sterna_gateway_delivery::trace::steps;
 use sterna_storage_directory::{Account, Tenure};
 use sterna_storage_kv::record::Record as _;
 use sterna_storage_mail::queue::ListedEntry;
-use sterna_storage_types::{Address, Error, Result};
+use sterna_storage_types::{Address, Error, QueueId, Result};
 use tokio::time::{Instant, sleep};
 
 use crate::http::state::ApiState;
@@ -16,6 +17,8 @@ use crate::http::state::ApiState;
 /// Longest wait for the attempts that are under way when their messages are put on hold.
 const ATTEMPTS_TIMEOUT: Duration = Duration::from_secs(10);
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
+/// Longest time that is expected between the making of an entry's id and its commit, including the skew of clocks.
+const ID_AGE: Duration = Duration::from_secs(10 * 60);
 
 /// Returns whether a recipient still waits for a message that the account has sent, or that it sends on.
 fn is_sent_by(envelope: &Envelope, account: &Account) -> bool {
@@ -41,48 +44,71 @@ pub(in crate::http::api) async fn hold(
     renewed: Option<Tenure>,
 ) -> Result<u64> {
     let deadline = Instant::now() + ATTEMPTS_TIMEOUT;
+    let recent = QueueId::new(state.queue.now().minus(ID_AGE));
+    let mut seen = HashSet::new();
+    let mut held = 0;
+    // The queue has no index by account, so all of it is read, but only once.
+    let mut after = None;
     loop {
-        let mut held = 0;
-        let mut is_settled = true;
-        let mut after = None;
-        loop {
-            let page = state.queue.list(after, usize::MAX).await?;
-            let Some(last) = page.last() else { break };
-            after = Some(last.entry.id);
-            for listed in page {
-                let Ok(envelope) = Envelope::decode(&listed.entry.payload) else { continue };
-                if !is_sent_by(&envelope, account) {
-                    continue;
+        let found = hold_new(state, account, after, &mut seen).await?;
+        for id in &found {
+            let settle = async {
+                let mut listed = state.queue.entry(*id).await?;
+                while listed.claimed && Instant::now() < deadline {
+                    sleep(POLL_INTERVAL).await;
+                    listed = state.queue.entry(*id).await?;
                 }
-                // A worker may have claimed it since, and an attempt can add entries for the members of a group.
-                is_settled &= listed.entry.held && !listed.claimed;
-                let is_due = envelope.is_scheduled() && envelope.tenure == Some(Tenure::of(account));
-                match hold_one(state, &listed, renewed.filter(|_| is_due)).await {
-                    Ok(()) => held += 1,
-                    Err(Error::NotFound(_) | Error::Invalid(_)) => {}
-                    Err(error) => return Err(error),
+                let envelope = Envelope::decode(&listed.entry.payload)?;
+                held += u64::from(is_sent_by(&envelope, account));
+                if renewed.is_none() || !envelope.is_scheduled() || envelope.tenure != Some(Tenure::of(account)) {
+                    return Ok(());
                 }
-            }
+                let renew = state.queue.rewrite(*id, listed.entry.due, |payload| {
+                    Ok(Envelope { tenure: renewed, ..Envelope::decode(payload)? }.payload())
+                });
+                renew.await
+            };
+            ignore_gone(settle.await)?;
         }
-        if is_settled || Instant::now() >= deadline {
+        if found.is_empty() || Instant::now() >= deadline {
             return Ok(held);
         }
-        sleep(POLL_INTERVAL).await;
+        // An attempt can add entries, as for the members of a group.
+        after = Some(recent);
     }
 }
 
-async fn hold_one(state: &ApiState, listed: &ListedEntry, renewed: Option<Tenure>) -> Result<()> {
-    let id = listed.entry.id;
-    // This also replaces a hold that would end by itself.
-    state.queue.hold(id).await?;
-    if !listed.entry.held {
-        state.logs.recorder.record(steps::step("held").with("reason", "administrator").of(id));
+/// Holds the account's entries after `after` that are not in `seen`, and returns them.
+async fn hold_new(
+    state: &ApiState,
+    account: &Account,
+    mut after: Option<QueueId>,
+    seen: &mut HashSet<QueueId>,
+) -> Result<Vec<QueueId>> {
+    let mut found = Vec::new();
+    loop {
+        let page = state.queue.list(after, usize::MAX).await?;
+        let Some(last) = page.last() else { return Ok(found) };
+        after = Some(last.entry.id);
+        for ListedEntry { entry, .. } in page {
+            let is_own = Envelope::decode(&entry.payload).is_ok_and(|envelope| is_sent_by(&envelope, account));
+            if is_own && seen.insert(entry.id) {
+                // This also replaces a hold that would end by itself.
+                let hold = state.queue.hold(entry.id).await;
+                if hold.is_ok() && !entry.held {
+                    state.logs.recorder.record(steps::step("held").with("reason", "administrator").of(entry.id));
+                }
+                ignore_gone(hold)?;
+                found.push(entry.id);
+            }
+        }
     }
-    if renewed.is_none() {
-        return Ok(());
+}
+
+/// Ignores that an entry has been delivered, or still is being delivered.
+fn ignore_gone(result: Result<()>) -> Result<()> {
+    match result {
+        Err(Error::NotFound(_) | Error::Invalid(_)) => Ok(()),
+        result => result,
     }
-    let renew = state.queue.rewrite(id, listed.entry.due, |payload| {
-        Ok(Envelope { tenure: renewed, ..Envelope::decode(payload)? }.payload())
-    });
-    renew.await
 }
