@@ -134,6 +134,17 @@ def add_account(address: str) -> None:
     api("POST", "/accounts", {"address": address, "password": SETUP["password"]})
 
 
+def add_member_as_owner() -> None:
+    connection = HTTPConnection("127.0.0.1", NODE["http"], timeout=180)
+    headers = {"Content-Type": "application/json"}
+    connection.request("POST", "/v1/session", json.dumps({"login": ANN, "password": SETUP["password"]}), headers)
+    response = connection.getresponse()
+    headers |= {"Cookie": response.headers["Set-Cookie"].split(";")[0], "X-CSRF-Token": json.load(response)["csrf_token"]}
+    connection.request("PATCH", "/v1/groups/team@example.test/members", json.dumps({"add": [BOB]}), headers)
+    assert connection.getresponse().status == 200
+    connection.close()
+
+
 def directory() -> None:
     for domain in ("example.test", "other.test"):
         sterna(f"domain add {domain} --quota 1GB")
@@ -155,8 +166,7 @@ def directory() -> None:
         sterna("apply --file", file.name)
     sterna(f"group add team@example.test --list --owner {ANN} --member {ANN} --member {BOB} --member member@far.test")
     sterna("group set team@example.test --senders anyone")
-    session = http("POST", "/v1/session", {"login": ANN, "password": SETUP["password"]})[1]
-    assert http("PATCH", "/v1/groups/team@example.test/members", {"add": [BOB]}, session["token"])[0] == 200
+    add_member_as_owner()
     sterna("config set policy.device", f"[{{ networks = ['192.0.2.7'], account = '{DORA}' }}]")
     sterna(f"account set {DORA} --forward dora@far.test --keep-copy")
     for address in (ANN, BOB):

@@ -14,7 +14,7 @@ mod role;
 mod scim;
 mod script;
 
-pub(crate) use account::{AccountRecord, DeletedAccountRecord};
+pub(crate) use account::{AccountRecord, DeletedAccountRecord, DeviceRecord};
 pub use address::LeftAddress;
 pub(crate) use address::{AddressRecord, NameRecord, PersonalAliasRecord};
 pub use credential::{ApiToken, SingleSignOn};
