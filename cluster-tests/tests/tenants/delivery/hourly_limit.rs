@@ -192,7 +192,8 @@ fn stolen_owner_adds_members_within_its_limit() {
     customers.add_group(&news, &outsiders(301), &[]);
     let thief = ApiCaller::log_in(server, &ann);
     let group = format!("/groups/{club}");
-    let add = |members: &[String]| thief.call("PATCH", &format!("{group}/members"), &json!({ "add": members })).0;
+    let add =
+        |members: &[String]| thief.call("PATCH", &format!("{group}/members"), &json!({ "add": members })).0;
     assert_eq!([add(&outsiders(301)), add(&[news]), add(&outsiders(200))], [403, 403, 200]);
     assert_eq!([add(&outsiders(301)), add(std::slice::from_ref(&bob))], [403, 200]);
     submit(server, "ann", "", &outsiders(101));

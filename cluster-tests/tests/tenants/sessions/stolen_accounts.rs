@@ -220,3 +220,19 @@ fn notices_of_many_pauses_wait_together() {
     wait_for("the notices", || (sent() >= names.len()).then_some(()));
     assert!(start.elapsed().as_secs() < 10, "each notice has waited a second");
 }
+
+#[test]
+fn doctor_lists_forward_set_during_suspension() {
+    let names = NameServer::start();
+    let (server, admin) = start(Options { name_server: Some(names.address()), ..Options::default() });
+    let [ann, bob] = ["ann", "bob"].map(address);
+    server.cli(&["account", "set", &bob, "--forward", "home@far.test"]);
+    for account in [&ann, &bob] {
+        server.cli(&["account", "set", account, "--disable"]);
+    }
+    server.cli(&["account", "set", &ann, "--forward", "home@far.test"]);
+    let findings = admin.get("/checks?hosts=false");
+    let found = findings.as_array().expect("a list").iter().find(|one| one["check"] == "forwarding");
+    let listed = text(&found.expect("a finding")["text"]);
+    assert!(listed.ends_with(&format!("(1): {ann}")), "{listed}");
+}

@@ -57,7 +57,8 @@ const NOT_DELEGATE: Reply =
 const REVOKED: Reply = Reply::new(421, E(4, 7, 0), "The account has changed, log in again");
 const NO_DEVICE_ACCOUNT: Reply =
     Reply::new(550, E(5, 7, 1), "The account of this device is suspended or does not exist");
-const DEVICE_PAUSED: Reply = Reply::new(550, E(5, 7, 1), "This device is paused until its account confirms it");
+const DEVICE_PAUSED: Reply =
+    Reply::new(550, E(5, 7, 1), "This device is paused until its account confirms it");
 const LOGIN_FIRST: Reply = Reply::new(530, E(5, 7, 0), "Authentication required");
 
 /// State shared by the connections of this role.

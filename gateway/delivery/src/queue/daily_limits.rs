@@ -184,7 +184,12 @@ impl Worker {
 }
 
 /// Returns whether the active scripts of an account and of its domain have the addresses of all these recipients.
-async fn are_named(directory: &Directory, id: AccountId, envelope: &Envelope, positions: &[usize]) -> Result<bool> {
+async fn are_named(
+    directory: &Directory,
+    id: AccountId,
+    envelope: &Envelope,
+    positions: &[usize],
+) -> Result<bool> {
     let Some(account) = directory.account(id).await? else { return Ok(false) };
     let own = directory.active_script(id).await?;
     let of_domain = directory.domain_scripts(account.domain).await?;

@@ -2,7 +2,7 @@
 //! from the point of view of other mail servers.
 //!
 //! Reading order: [`Finding`] is one result; `domain` checks the zone of a domain, `dkim_keys` its
-//! keys, `open_addresses` its groups and aliases, `journal` its archive, `old_server` the accounts that have yet to
+//! keys, `open_addresses` its groups, aliases and forwards, `journal` its archive, `old_server` the accounts that have yet to
 //! move, `relay` checks a domain
 //! that relays its mail, `transport_policy` its MTA-STS policy during a move, and `web` checks the pages that a
 //! domain serves by HTTPS. `host` checks a mail host,
@@ -68,7 +68,7 @@ pub use history::Tally;
 pub use journal::check_journal;
 pub use lookup::{addresses, mail_hosts};
 pub use old_server::check_old_server;
-pub use open_addresses::{check_open_aliases, check_open_groups};
+pub use open_addresses::{check_leavers, check_open_aliases, check_open_groups};
 pub use order_states::{OrderStates, order_check};
 pub use phishing::without_phishing_checks;
 pub use protection::{Protection, check_protection};

@@ -1,14 +1,14 @@
-//! Names the groups of a domain that accept mail from anyone, and its aliases from earlier releases that all targets
-//! may send as. Some are meant to be so, so this raises no alert.
+//! Names the groups of a domain that accept mail from anyone, its aliases from earlier releases that all targets
+//! may send as, and its suspended accounts that forward mail. Some are meant to be so, so this raises no alert.
 
 use sterna_node_api::finding::{Finding, State};
 use sterna_node_api::text;
 use sterna_storage_directory::{Directory, Domain, GroupSenders};
 use sterna_storage_types::{Result, boxed};
 
-/// Groups or aliases that are read at once.
+/// Addresses that are read at once.
 const READ_ADDRESSES: usize = 500;
-/// Groups or aliases that a finding names.
+/// Addresses that a finding names.
 const NAMED_ADDRESSES: usize = 20;
 
 /// Returns a finding if the domain has groups that anyone may write to.
@@ -51,6 +51,39 @@ pub async fn check_open_aliases(directory: &Directory, domain: &Domain) -> Resul
         text!("aliases that all targets may send as ({count}): {aliases}", count = open.len(), aliases);
     let cure = text!("run `sterna alias set ADDRESS` with `--send-as TARGETS` or `--no-send-as`");
     let finding = Finding::new(domain.name.as_str(), &text!("aliases"), State::Optional, text);
+    Ok((!open.is_empty()).then(|| finding.with_cure(cure)))
+}
+
+/// Returns a finding if suspended accounts forward mail out of the domain, by addresses that were set during the
+/// suspension. The targets are left out, because not every reader may see them.
+#[boxed]
+pub async fn check_leavers(directory: &Directory, domain: &Domain) -> Result<Option<Finding>> {
+    let mut open = Vec::new();
+    let mut after: Option<String> = None;
+    loop {
+        let page = directory.accounts(&domain.name, after.as_deref(), READ_ADDRESSES).await?;
+        for account in page.items.iter().filter(|account| account.pauses_filter()) {
+            for target in &account.forward {
+                let to = directory.receiving_domain(target.domain()).await?.map(|to| to.id);
+                if to != Some(domain.id) && !directory.pauses_forward_to(account, to) {
+                    open.push(account.address.to_string());
+                    break;
+                }
+            }
+        }
+        after = page.next;
+        if after.is_none() {
+            break;
+        }
+    }
+    let accounts = first_of(&open);
+    let text = text!(
+        "suspended accounts that forward mail to other domains ({count}): {accounts}",
+        count = open.len(),
+        accounts
+    );
+    let cure = text!("see `sterna account forwardings`, and remove unwanted targets");
+    let finding = Finding::new(domain.name.as_str(), &text!("forwarding"), State::Optional, text);
     Ok((!open.is_empty()).then(|| finding.with_cure(cure)))
 }
 

@@ -93,7 +93,8 @@ impl Administration {
             true => 0,
             false => self.directory.remove_group_members(address, &remove).await?,
         };
-        let owner = actor.acting().filter(|_| !actor.administers(group.domain)).map(|acting| acting.account.id);
+        let owner =
+            actor.acting().filter(|_| !actor.administers(group.domain)).map(|acting| acting.account.id);
         let added = match add.is_empty() {
             true => 0,
             false => self.directory.add_group_members_as(address, &add, owner).await?,

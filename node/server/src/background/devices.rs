@@ -13,8 +13,10 @@ const INTERVAL: Duration = Duration::from_secs(60 * 60);
 /// Returns the worker for these devices.
 pub(super) fn worker(directory: Directory, declared: Vec<DeviceConfig>) -> Worker {
     let changes = directory.subscribe();
-    Worker::calling("devices", INTERVAL, (directory, declared), |state, _| Box::pin(round(&state.0, &state.1)))
-        .woken_by(changes)
+    Worker::calling("devices", INTERVAL, (directory, declared), |state, _| {
+        Box::pin(round(&state.0, &state.1))
+    })
+    .woken_by(changes)
 }
 
 async fn round(directory: &Directory, declared: &[DeviceConfig]) -> Result<Outcome> {

@@ -14,9 +14,14 @@ use crate::tables::{FILLED_GROUPS, GROUP_MEMBERSHIPS};
 #[boxed]
 impl Directory {
     /// Returns the members that the account has added and that are paused, or else those that are active.
-    pub async fn added_members(&self, id: AccountId, is_paused: bool) -> Result<Vec<(AddressGroup, Vec<Address>)>> {
+    pub async fn added_members(
+        &self,
+        id: AccountId,
+        is_paused: bool,
+    ) -> Result<Vec<(AddressGroup, Vec<Address>)>> {
         let database = &self.shared.database;
-        let filled = database.begin().range(FILLED_GROUPS.of(id).range(), RangeOptions::SNAPSHOT).collect().await?;
+        let filled =
+            database.begin().range(FILLED_GROUPS.of(id).range(), RangeOptions::SNAPSHOT).collect().await?;
         let mut found = Vec::new();
         for (_, domain, group) in FILLED_GROUPS.keys(&filled)? {
             let Some(group) = self.group_by_id(domain, group).await? else { continue };

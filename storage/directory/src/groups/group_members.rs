@@ -179,9 +179,13 @@ impl Directory {
                 };
                 let record = match known {
                     Some(known) if !known.is_suspended => continue,
-                    Some(known) => {
-                        GroupMemberRecord { bounces: 0, last_bounce: None, is_suspended: false, added_by, ..known }
-                    }
+                    Some(known) => GroupMemberRecord {
+                        bounces: 0,
+                        last_bounce: None,
+                        is_suspended: false,
+                        added_by,
+                        ..known
+                    },
                     None => {
                         count += 1;
                         new += 1;
@@ -198,7 +202,15 @@ impl Directory {
                         accounts.extend(account);
                         let address = address.clone();
                         let added = added_at;
-                        GroupMemberRecord { address, added, bounces, last_bounce, is_suspended, account, added_by }
+                        GroupMemberRecord {
+                            address,
+                            added,
+                            bounces,
+                            last_bounce,
+                            is_suspended,
+                            account,
+                            added_by,
+                        }
                     }
                 };
                 tx.set(key, encode_bounded(&record)?);

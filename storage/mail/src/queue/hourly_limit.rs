@@ -98,9 +98,11 @@ impl ScriptCount<'_> {
         let Self { account, targets, max } = *self;
         let now = tx.now().await?;
         let stored = HOURLY_PERIODS.at(account, SCRIPTS).get(tx).await?;
-        let notice = HOURLY_PERIODS.at(account, SCRIPT_NOTICE).get(tx).await?.filter(|last| last.recipients >= max);
+        let notice =
+            HOURLY_PERIODS.at(account, SCRIPT_NOTICE).get(tx).await?.filter(|last| last.recipients >= max);
         let is_stopped = notice.as_ref().is_some_and(|last| now.since(last.since) < SCRIPT_STOP);
-        let current = stored.filter(|hour| (is_stopped && hour.recipients >= max / 2) || now.since(hour.since) < HOUR);
+        let current =
+            stored.filter(|hour| (is_stopped && hour.recipients >= max / 2) || now.since(hour.since) < HOUR);
         let mut hour = current.unwrap_or(SentRecord::new(now, 0));
         let limit = RecipientLimit { counter: RecipientCounter::Hourly(account, OUTSIDERS), max };
         let is_held = has_hold(tx, account).await?;

@@ -32,8 +32,15 @@ enum Paused {
     Share(UnconfirmedShare),
     Identity(IdentityId),
     /// `is_own` is false if the device belongs to an earlier account at this address.
-    Device { network: String, declared: Address, is_own: bool },
-    Members { group: Address, members: Vec<Address> },
+    Device {
+        network: String,
+        declared: Address,
+        is_own: bool,
+    },
+    Members {
+        group: Address,
+        members: Vec<Address>,
+    },
 }
 
 /// Returns all that is paused. Leaves out the shares with deleted accounts and groups.

@@ -60,7 +60,10 @@ pub(in crate::http::api) async fn hold(
                 }
                 let envelope = Envelope::decode(&listed.entry.payload)?;
                 held += u64::from(is_sent_by(&envelope, account));
-                if renewed.is_none() || !envelope.is_scheduled() || envelope.tenure != Some(Tenure::of(account)) {
+                if renewed.is_none()
+                    || !envelope.is_scheduled()
+                    || envelope.tenure != Some(Tenure::of(account))
+                {
                     return Ok(());
                 }
                 let renew = state.queue.rewrite(*id, listed.entry.due, |payload| {
@@ -91,12 +94,16 @@ async fn hold_new(
         let Some(last) = page.last() else { return Ok(found) };
         after = Some(last.entry.id);
         for ListedEntry { entry, .. } in page {
-            let is_own = Envelope::decode(&entry.payload).is_ok_and(|envelope| is_sent_by(&envelope, account));
+            let is_own =
+                Envelope::decode(&entry.payload).is_ok_and(|envelope| is_sent_by(&envelope, account));
             if is_own && seen.insert(entry.id) {
                 // This also replaces a hold that would end by itself.
                 let hold = state.queue.hold(entry.id).await;
                 if hold.is_ok() && !entry.held {
-                    state.logs.recorder.record(steps::step("held").with("reason", "administrator").of(entry.id));
+                    state
+                        .logs
+                        .recorder
+                        .record(steps::step("held").with("reason", "administrator").of(entry.id));
                 }
                 ignore_gone(hold)?;
                 found.push(entry.id);

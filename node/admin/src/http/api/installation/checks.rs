@@ -11,9 +11,9 @@ use sterna_node_cluster::readiness::STORES_ANSWER_TIMEOUT;
 use sterna_node_operations::doctor::{
     Ceiling, Checker, Finding, Installation, ProblemChanges, Protection, SERVER, State, check_backups,
     check_bodies, check_companies, check_configuration, check_damage, check_domain_move, check_hourly_limit,
-    check_journal, check_key_task, check_old_server, check_open_aliases, check_open_groups, check_protection,
-    check_server, check_sync, check_time_zones, check_tokens, check_versions, shows_pending_key,
-    without_phishing_checks,
+    check_journal, check_key_task, check_leavers, check_old_server, check_open_aliases, check_open_groups,
+    check_protection, check_server, check_sync, check_time_zones, check_tokens, check_versions,
+    shows_pending_key, without_phishing_checks,
 };
 use sterna_storage_directory::Domain;
 use sterna_storage_types::{DomainName, Error, boxed};
@@ -145,6 +145,7 @@ async fn setting_findings(state: &ApiState, domain: &Domain, name: &DomainName) 
         findings.extend(check_journal(&state.directory, domain).await?);
         findings.extend(check_open_groups(&state.directory, domain).await?);
         findings.extend(check_open_aliases(&state.directory, domain).await?);
+        findings.extend(check_leavers(&state.directory, domain).await?);
         let moving = check_domain_move(&state.domain_moves, domain).await?;
         let is_moving = moving.is_some();
         findings.extend(moving);
