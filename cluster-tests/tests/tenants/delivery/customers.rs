@@ -33,10 +33,7 @@ impl Customers {
         names.add_address("away.test", remote);
         let name_server = Some(names.address());
         let outbound_port = Some(port);
-        let server = TestServer::start_with(
-            accounts,
-            &Options { name_server, outbound_port, ..options },
-        );
+        let server = TestServer::start_with(accounts, &Options { name_server, outbound_port, ..options });
         server.cli(&["domain", "add", "other.test"]);
         let mut add = server.command(&["account", "add", EVE, "--password-stdin"]);
         run_with(&mut add, format!("{PASSWORD}\n").as_bytes()).succeeded();
