@@ -277,7 +277,7 @@ pub(crate) fn share(config: &Config, context: &NodeContext, is_backup: bool) -> 
         Duty::SpamLearning | Duty::DirectorySync if config.metadata.is_alone() => true,
         Duty::SpamLearning => config.policy.learns(),
         Duty::DirectorySync => !ldap_sources(config).is_empty(),
-        Duty::Scrub | Duty::Repacking | Duty::Restore | Duty::DomainMoves => scrubs(context),
+        Duty::Scrub | Duty::Repacking | Duty::Restore | Duty::DomainMoves | Duty::Searches => scrubs(context),
         Duty::Push => context.push.is_some(),
         Duty::BackupCopies => config.backup.location().is_some(),
         Duty::Backup => {

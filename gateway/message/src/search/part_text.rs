@@ -92,6 +92,12 @@ impl PartText {
         }
     }
 
+    /// Like [`Self::new`], but the text keeps the tags of HTML, and so the targets of its links.
+    pub fn with_tags(part: &Part<'_>) -> Self {
+        let text = Self::new(part);
+        Self { html: text.html.as_ref().map(|_| HtmlText::keeping_tags()), ..text }
+    }
+
     /// Creates a decoder for UTF-8 text without a transfer encoding.
     pub fn plain() -> Self {
         Self {

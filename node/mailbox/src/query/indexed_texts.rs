@@ -13,6 +13,7 @@ use crate::error::MailboxResult;
 use crate::memory;
 use crate::message_loader::MessageLoader;
 use crate::pacer::Pacer;
+use crate::search::notes::Note;
 
 /// Estimated length of the text that the index has for one message, in octets.
 const TEXT_OCTETS: usize = 4 * 1024;
@@ -37,11 +38,21 @@ impl IndexedTexts {
         query: &CompiledQuery,
         wanted: &UidSet,
     ) -> MailboxResult<Self> {
+        Self::look_up_with(loader, query, &[], wanted).await
+    }
+
+    /// Like [`Self::look_up`], and also looks up notes for [`Self::notes`].
+    pub(super) async fn look_up_with(
+        loader: MessageLoader<'_>,
+        query: &CompiledQuery,
+        notes: &[Note],
+        wanted: &UidSet,
+    ) -> MailboxResult<Self> {
         let MessageLoader { context, account, mailbox } = loader;
-        if query.texts.is_empty() || !context.search_index {
+        if query.texts.is_empty() && notes.is_empty() || !context.search_index {
             return Ok(Self { answer: IndexAnswer::default(), rechecked: UidSet::new(), _held: None });
         }
-        let queries: Vec<_> = query
+        let mut queries: Vec<_> = query
             .texts
             .iter()
             .map(|text| TextQuery {
@@ -50,6 +61,9 @@ impl IndexedTexts {
                 with_header: text.with_header,
             })
             .collect();
+        for pattern in notes.iter().map(|note| SearchPattern::new(&note.word())) {
+            queries.push(TextQuery { earlier_pattern: pattern.clone(), pattern, with_header: false });
+        }
         let mailbox = MailboxKey { account, mailbox };
         // Each answer is a set of UIDs. The texts that the index reads are needed only during the search.
         let answers = wanted.len() as usize * (queries.len() + 2) * size_of::<Uid>();
@@ -70,6 +84,12 @@ impl IndexedTexts {
         let contain = || self.answer.matches.iter().map(|matches| matches.contains(uid)).collect();
         let is_final = |found: &Vec<bool>| !self.rechecked.contains(uid) || !found.contains(&false);
         self.answer.covered.contains(uid).then(contain).filter(is_final)
+    }
+
+    /// Returns for each note whether the message has it, or `None` if the index has no notes of the message.
+    pub(super) fn notes(&self, query: &CompiledQuery, uid: Uid) -> Option<Vec<bool>> {
+        let notes = self.of(uid).filter(|_| !self.answer.earlier.contains(uid))?;
+        Some(notes[query.texts.len()..].to_vec())
     }
 
     /// Returns whether the index shows that the message contains none of the strings.

@@ -211,12 +211,12 @@ pub async fn preload(context: MailboxContext<'_>, user: AccountId, mailboxes: &[
 }
 
 /// A message that may match, with the data that is available without reading the message itself.
-struct Candidate<'f> {
-    message: MessageEntry<'f>,
-    records: &'f MessageRecords,
-    record: &'f MessageMetadata,
+pub(super) struct Candidate<'f> {
+    pub(super) message: MessageEntry<'f>,
+    pub(super) records: &'f MessageRecords,
+    pub(super) record: &'f MessageMetadata,
     /// For each text key, whether its text was found; `None` if the index does not cover the message.
-    texts: Option<Vec<bool>>,
+    pub(super) texts: Option<Vec<bool>>,
 }
 
 impl<'f> Candidate<'f> {
@@ -231,7 +231,7 @@ impl<'f> Candidate<'f> {
 
     /// Returns whether the message matches, if its record and its stored summary decide that. The decoded
     /// summary is not kept, because it is many times as large as the stored one.
-    fn decide(&self, query: &CompiledQuery) -> MailboxResult<Option<bool>> {
+    pub(super) fn decide(&self, query: &CompiledQuery) -> MailboxResult<Option<bool>> {
         let stored = self.records.summary.as_deref().filter(|stored| query.summaries && !stored.is_empty());
         let summary = stored.map(Summary::decode).transpose()?;
         let mut evidence = self.evidence(query);
@@ -243,7 +243,7 @@ impl<'f> Candidate<'f> {
 }
 
 /// Reads only as much of a message as is needed to decide whether it matches.
-async fn matches(
+pub(super) async fn matches(
     loader: MessageLoader<'_>,
     query: &CompiledQuery,
     indexed: &IndexedTexts,
@@ -329,7 +329,7 @@ async fn unwrapped_names(
 }
 
 /// Returns which of the texts the message contains. All texts are searched for in one pass.
-async fn texts(query: &CompiledQuery, message: MessageText<'_>) -> MailboxResult<Vec<bool>> {
+pub(super) async fn texts(query: &CompiledQuery, message: MessageText<'_>) -> MailboxResult<Vec<bool>> {
     let mut searches: Vec<_> =
         query.texts.iter().map(|text| (text.with_header, TextMatch::new(&text.needle))).collect();
     let with_header = query.texts.iter().any(|text| text.with_header);
@@ -347,7 +347,7 @@ async fn texts(query: &CompiledQuery, message: MessageText<'_>) -> MailboxResult
 
 /// Returns the memory for searching a message: the read-ahead, and its longest header or encoded message in up to
 /// six forms.
-fn reading_octets(summary: &Summary<'_>, reader: &MessageReader) -> usize {
+pub(super) fn reading_octets(summary: &Summary<'_>, reader: &MessageReader) -> usize {
     let headers = summary.structure.parts().iter().map(|part| part.header.end - part.header.start);
     let files = regions(&summary.structure).into_iter().filter(|region| region.kind == RegionKind::File);
     let files = files.map(|file| (file.range.end - file.range.start).min(SEARCHED_FILE_OCTETS));

@@ -28,17 +28,18 @@ pub fn has_documents(summary: &[u8]) -> bool {
 
 /// Appends the text of each document as one line, normalized for searching (`message::search::folding`).
 /// Stops when `out` has `most` octets. A document's text may therefore be truncated in the index. The text of
-/// the message's other parts is never truncated.
-pub(super) async fn push_documents(
+/// the message's other parts is never truncated. Returns whether all documents were read completely.
+pub(crate) async fn push_documents(
     message: MessageText<'_>,
     converter: &DocumentConverter,
     most: usize,
     out: &mut String,
-) -> Result<()> {
+) -> Result<bool> {
     let deadline = Instant::now() + DOCUMENTS_TIMEOUT;
+    let mut is_complete = documents(&message.summary.structure).nth(DOCUMENTS).is_none();
     for part in documents(&message.summary.structure).take(DOCUMENTS) {
         if out.len() >= most {
-            break;
+            return Ok(false);
         }
         let decoder = tolerant_decoder(part);
         let added = u64::from(message.local_header_octets);
@@ -46,6 +47,7 @@ pub(super) async fn push_documents(
         // Base64 makes a document a third longer, and line endings add more.
         if range.is_empty() || range.end - range.start > DOCUMENT_OCTETS * 3 / 2 {
             metrics::document_read(Conversion::Unreadable);
+            is_complete &= range.is_empty();
             continue;
         }
         let mut text = PartText::plain();
@@ -57,9 +59,10 @@ pub(super) async fn push_documents(
         };
         let conversion = converter.convert(&mut pieces, decoder, deadline, collect).await?;
         text.finish(out);
+        is_complete &= conversion == Conversion::Read && out.len() < most;
         out.truncate(out.floor_char_boundary(most.saturating_sub(1)));
         out.push('\n');
         metrics::document_read(conversion);
     }
-    Ok(())
+    Ok(is_complete)
 }

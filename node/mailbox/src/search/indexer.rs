@@ -20,6 +20,7 @@ use sterna_storage_types::{Error, MailboxKey, Result, Uid, boxed};
 use super::document_text::{has_documents, push_documents};
 use super::merging::{self, PartSize};
 use super::message_text::{MessageText, TextSection, simplified};
+use super::notes;
 use super::pace::Pace;
 use super::time_slice::{DocumentTimes, TimeSlice};
 
@@ -54,6 +55,8 @@ struct IndexedText {
     /// The folded texts.
     header: String,
     body: String,
+    /// What follows the body, and must not be simplified.
+    notes: String,
     /// The exact header, if it is packed.
     packed: Option<Bytes>,
 }
@@ -267,8 +270,10 @@ impl Indexer {
                 Err(error) => Err(error),
             };
             match text {
-                Ok(Ok(Some(IndexedText { header, body, packed }))) => {
-                    writer.push(record.uid, simplified(header).await, simplified(body).await).await?;
+                Ok(Ok(Some(IndexedText { header, body, notes, packed }))) => {
+                    writer
+                        .push(record.uid, simplified(header).await, simplified(body).await + &notes)
+                        .await?;
                     if let Some(packed) = packed {
                         writer.push_header(record.uid, record.body, &packed);
                     }
@@ -324,20 +329,22 @@ impl Indexer {
         if header.len() + body.len() > INDEXED_TEXT_OCTETS {
             return Ok(Ok(None));
         }
+        let mut has_unread_document = documents(&summary.structure).next().is_some();
         if let Some(converter) = &self.documents
-            && documents(&summary.structure).next().is_some()
+            && has_unread_document
         {
             let read = push_documents(message, converter, INDEXED_TEXT_OCTETS - header.len(), &mut body);
             let Some(read) = slice.read_documents(read).await else {
                 return Ok(Err(Interruption::Documents));
             };
-            read?;
+            has_unread_document = !read?;
         }
+        let notes = Box::pin(notes::of_message(message, has_unread_document)).await?;
         let packed = match self.store.packs_headers() {
             true => header_to_pack(reader, &summary).await?,
             false => None,
         };
-        Ok(Ok(Some(IndexedText { header, body, packed })))
+        Ok(Ok(Some(IndexedText { header, body, notes, packed })))
     }
 
     /// Rewrites an index part that has kept the text of expunged messages for too long, or that is a sparse part of

@@ -6,8 +6,8 @@ use std::ops::Range;
 use futures::StreamExt as _;
 use sterna_gateway_message::header::HEADER_OCTETS;
 use sterna_gateway_message::search::{
-    FILE_START_OCTETS, FileContent, PartText, RawCharset, RegionKind, SEARCHED_FILE_OCTETS, Simplifier,
-    TnefNames, push_encoded_message, push_header, push_part_names, regions,
+    FILE_START_OCTETS, FileContent, LinkFinder, PartText, RawCharset, RegionKind, SEARCHED_FILE_OCTETS,
+    Simplifier, TnefNames, push_encoded_message, push_header, push_part_names, regions,
 };
 use sterna_gateway_message::{Part, Section, Summary};
 use sterna_gateway_net::budget;
@@ -54,6 +54,25 @@ impl MessageText<'_> {
     pub(super) async fn read_folded(
         &self,
         with_header: bool,
+        each: impl FnMut(TextSection, &str) -> bool + Send,
+    ) -> Result<()> {
+        self.read_with(with_header, PartText::new, each).await
+    }
+
+    /// Passes host and path of each link in the body to `each`, also of those that only a tag of HTML has.
+    pub(crate) async fn read_links(&self, each: &mut (dyn FnMut(&str, &str) + Send)) -> Result<()> {
+        let mut finder = LinkFinder::default();
+        let find = |_: TextSection, text: &str| {
+            finder.push(text, &mut *each);
+            true
+        };
+        self.read_with(false, PartText::with_tags, find).await
+    }
+
+    async fn read_with(
+        &self,
+        with_header: bool,
+        decoder: fn(&Part<'_>) -> PartText,
         mut each: impl FnMut(TextSection, &str) -> bool + Send,
     ) -> Result<()> {
         let structure = &self.summary.structure;
@@ -98,7 +117,7 @@ impl MessageText<'_> {
                 budget::compute(|| push_encoded_message(part, &body, &mut text)).await;
             } else if content == FileContent::Tnef {
                 Box::pin(self.push_tnef_names(part, range, &mut text)).await?;
-            } else if !Box::pin(self.read_part(part, range, &mut each)).await? {
+            } else if !Box::pin(self.read_part(decoder(part), range, &mut each)).await? {
                 return Ok(());
             }
             text.push('\n');
@@ -112,11 +131,10 @@ impl MessageText<'_> {
     /// Passes the text of a part to `each`. Returns `false` as soon as `each` does.
     async fn read_part(
         &self,
-        part: &Part<'_>,
+        mut part: PartText,
         range: Range<u64>,
         each: &mut (dyn FnMut(&str) -> bool + Send),
     ) -> Result<bool> {
-        let mut part = PartText::new(part);
         let mut text = String::new();
         let mut pieces = self.reader.read(range);
         while let Some(piece) = pieces.next().await {
@@ -163,7 +181,7 @@ impl MessageText<'_> {
 }
 
 /// Simplifies a folded text that ends with a line break.
-pub(super) async fn simplified(folded: String) -> String {
+pub(crate) async fn simplified(folded: String) -> String {
     if folded.is_ascii() {
         return folded;
     }

@@ -56,11 +56,13 @@ pub enum Duty {
     Restore = 17,
     /// Moves domains in from other mail servers.
     DomainMoves = 18,
+    /// Runs the searches across accounts.
+    Searches = 19,
 }
 
 impl Duty {
     /// All kinds, in the order of their numbers.
-    pub const ALL: [Self; 19] = [
+    pub const ALL: [Self; 20] = [
         Self::Packing,
         Self::GarbageCollection,
         Self::Indexing,
@@ -80,6 +82,7 @@ impl Duty {
         Self::BackupCopies,
         Self::Restore,
         Self::DomainMoves,
+        Self::Searches,
     ];
 
     pub(super) fn bit(self) -> u32 {
@@ -107,6 +110,7 @@ impl Duty {
             Self::BackupCopies => "backup_copies",
             Self::Restore => "restore",
             Self::DomainMoves => "domain_moves",
+            Self::Searches => "searches",
         }
     }
 

@@ -3,7 +3,8 @@
 use sterna_storage_kv::table::Tables;
 
 use super::{
-    activity, checkpoint, commands, email_records, quota, records, repacking, search_index, sharing, withheld,
+    activity, checkpoint, commands, email_records, quota, records, repacking, search_index, searches,
+    sharing, withheld,
 };
 
 /// The tables of the mail store.
@@ -27,6 +28,7 @@ pub(crate) static TABLES: Tables = Tables::Joined(&[
     &commands::recent::TABLES,
     &commands::retain::TABLES,
     &search_index::records::TABLES,
+    &searches::records::TABLES,
     &email_records::tables::TABLES,
     &withheld::arrival::TABLES,
     &withheld::invitations::TABLES,

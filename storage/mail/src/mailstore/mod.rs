@@ -12,7 +12,7 @@
 //! - [`MailStore`] with one operation per file: accounts, mailboxes, subscriptions, delivery, APPEND, import,
 //!   STORE, EXPUNGE, COPY and MOVE, listing and reading, annotations, restore of deleted messages, legal
 //!   hold, recent logins, push subscriptions, maildrop locks, snoozed mail
-//! - the search index
+//! - the search index, and the stored searches across accounts
 //! - the repacking of older mail by account
 //! - withheld mail: recall and quarantine
 //! - the index of Emails and Threads
@@ -44,6 +44,7 @@ mod records;
 mod recovery;
 mod repacking;
 mod search_index;
+mod searches;
 mod sharing;
 mod snapshots;
 mod store;
@@ -131,6 +132,9 @@ pub use search_index::search::INDEX_READS_CONCURRENCY;
 pub use search_index::search::{IndexAnswer, TextQuery};
 pub use search_index::write::INDEX_PART_MESSAGES;
 pub use search_index::write::IndexPartWriter;
+pub use searches::kept::{KeptMessage, KeptPage};
+pub use searches::records::{CopyState, FoundCopy, Gap, ResultList, SearchPosition, StoredSearch};
+pub use searches::store::{SEARCH_RETENTION, SearchCounts, SearchStep, SearchTask};
 pub use sharing::acl::ACL_ENTRIES;
 pub use sharing::acl::{Acl, AclChange, AclEntry, Grantee, RightsChange};
 pub use sharing::collection_id::CollectionId;

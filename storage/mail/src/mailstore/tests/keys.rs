@@ -17,6 +17,7 @@ use crate::mailstore::records::{
 };
 use crate::mailstore::repacking::records::{PassKind, REPACK_CURSORS, REPACK_REQUEST, REPACK_SWEEPS};
 use crate::mailstore::search_index::records::{self as search, Urgency};
+use crate::mailstore::searches::records::{self as searches, Counted, ResultList};
 use crate::mailstore::sharing::tables as shares;
 use crate::mailstore::withheld::{
     arrival, by_account, invitations, listing, recall_marks, recalled, requests,
@@ -99,6 +100,14 @@ fn of_mailboxes() -> Samples {
         (search::COPY_ORIGINS.key(INBOX, BODY), b"xoaccount1mailbox1body____________"),
         (search::INDEX_SCHEDULE.key(), b"xs"),
         (search::FORMER_INDEX_LEASE.key(), b"xl"),
+        (searches::SEARCHES.key(QUEUED), b"xjqueue_id__"),
+        (searches::SEARCH_TASKS.key(QUEUED, ANN), b"xtqueue_id__account1"),
+        (
+            searches::SEARCH_RESULTS.key(QUEUED, ResultList::Unsearched, INBOX, uid(SHORT)),
+            b"xrqueue_id__\x01account1mailbox1nr32",
+        ),
+        (searches::SEARCH_COUNTERS.key(QUEUED, Counted::Hits), b"xcqueue_id__\x02"),
+        (searches::SEARCHES_REVISION.key(), b"xw"),
     ]
 }
 

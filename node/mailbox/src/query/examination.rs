@@ -1,0 +1,264 @@
+//! Applies the conditions of a search across accounts to messages, also to deleted and withheld ones. Unlike a search
+//! in a mailbox, it reads the documents that the index lacks, and names each message that it cannot search.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use sterna_gateway_message::documents::DocumentConverter;
+use sterna_gateway_message::search::{TextMatch, documents, has_unsearched_files, is_encrypted};
+use sterna_gateway_net::budget;
+use sterna_storage_bodies::Extent;
+use sterna_storage_mail::mailstore::{
+    CopyState, FlagSetId, FoundCopy, Gap, KeptMessage, MessageEntry, MessageMetadata, MessageReader,
+};
+use sterna_storage_types::{Flags, MailboxKey, QueueId, Uid, UidSet, boxed};
+
+use super::indexed_texts::IndexedTexts;
+use super::search::{Candidate, matches, reading_octets, texts};
+use super::selection::{Selection, queue_id};
+use crate::error::{MailboxError, MailboxResult};
+use crate::memory;
+use crate::message_loader::{MessageLoader, MessageRecords};
+use crate::pacer::Pacer;
+use crate::read_ahead::ReadAhead;
+use crate::search::notes::{MANY_LINKS, Note, UNREAD_DOCUMENT};
+use crate::search::{MessageText, push_documents, simplified};
+
+/// Messages whose summaries are in memory at once, and whose bodies are read ahead.
+const EXAMINED_MESSAGES: usize = 64;
+/// Text of a message's documents that a search across accounts reads where the index lacks it, in octets.
+///
+/// Past the limit: the message is listed as not searched, unless it matches.
+const CONVERTED_TEXT_OCTETS: usize = 1 << 20;
+/// Start of a message that has this server's Received field, if a script has edited the header, in octets.
+const EDITED_HEADER_OCTETS: u64 = 16 * 1024;
+
+/// The search in the messages of one mailbox.
+#[derive(Clone, Copy)]
+pub struct Examination<'e> {
+    /// Reads the mailbox.
+    pub loader: MessageLoader<'e>,
+    /// What is searched for.
+    pub selection: &'e Selection,
+    /// Reads documents, unless that is switched off.
+    pub converter: Option<&'e DocumentConverter>,
+}
+
+/// A message that the record and the summary have not excluded.
+struct Screened {
+    records: MessageRecords,
+    /// The result if the content does not match. Without a gap, there is none then.
+    otherwise: FoundCopy,
+    /// For each word, whether the index has it; `None` if the message must be read for that.
+    texts: Option<Vec<bool>>,
+    /// Whether the content matches; `None` if the message must be read for that.
+    is_match: Option<bool>,
+}
+
+#[boxed]
+impl Examination<'_> {
+    /// Returns the messages that match, and those that may match in a part that was not searched. The call can be
+    /// repeated after an error.
+    pub async fn run(&self, messages: &[KeptMessage]) -> MailboxResult<Vec<(Uid, FoundCopy)>> {
+        let Self { loader, selection, .. } = *self;
+        let mut found = Vec::new();
+        let mut dated = Vec::new();
+        for KeptMessage { uid, state, record } in messages {
+            match record {
+                Some(record) if selection.dates.contains(&record.internal_date) => {
+                    dated.push((record, *state))
+                }
+                Some(_) => {}
+                None => found.push((*uid, FoundCopy { state: *state, gap: Some(Gap::Damaged), id: None })),
+            }
+        }
+        if dated.is_empty() {
+            return Ok(found);
+        }
+        let mut notes = Vec::new();
+        if !selection.content.texts.is_empty() || !selection.links.is_empty() {
+            notes.extend([UNREAD_DOCUMENT, MANY_LINKS]);
+            notes.extend(selection.links.iter().map(|link| Note::of_host(link.host())));
+        }
+        let uids: UidSet = dated.iter().map(|(record, _)| record.uid).collect();
+        let indexed = Box::pin(IndexedTexts::look_up_with(loader, &selection.content, &notes, &uids)).await?;
+        for batch in dated.chunks(EXAMINED_MESSAGES) {
+            Box::pin(self.examine(&indexed, batch, &mut found)).await?;
+        }
+        Ok(found)
+    }
+
+    async fn examine(
+        &self,
+        indexed: &IndexedTexts,
+        batch: &[(&MessageMetadata, CopyState)],
+        found: &mut Vec<(Uid, FoundCopy)>,
+    ) -> MailboxResult<()> {
+        let MessageLoader { context, account, mailbox } = self.loader;
+        let uids: Vec<Uid> = batch.iter().map(|(record, _)| record.uid).collect();
+        let stored = context.store.headers_and_summaries(MailboxKey { account, mailbox }, &uids).await?;
+        let octets = stored.iter().map(|(header, summary)| header.len() + summary.len()).sum();
+        let _held = memory::hold(context.budget, octets).await?;
+        let mut readers = context.store.scan_queue(account, ReadAhead::new(context.budget));
+        let mut screened = Vec::new();
+        let mut pacer = Pacer::new();
+        for (&(record, state), stored) in batch.iter().zip(stored) {
+            pacer.step().await;
+            match Box::pin(self.screen(indexed, record, state, stored)).await {
+                Ok(Some(one)) if one.is_match.is_none() => {
+                    readers.push(record, Extent::Start);
+                    screened.push(one);
+                }
+                Ok(one) => screened.extend(one),
+                Err(error) => found.push((record.uid, damaged(error, state, None)?)),
+            }
+        }
+        for mut one in screened {
+            pacer.step().await;
+            let is_match = match one.is_match {
+                Some(is_match) => Ok(is_match),
+                None => match readers.open_next().await.expect("the queue has each undecided message") {
+                    Ok(reader) => Box::pin(self.read(indexed, &mut one, reader)).await,
+                    Err(error) => Err(error.into()),
+                },
+            };
+            let copy = match is_match {
+                Ok(true) => Some(FoundCopy { gap: None, ..one.otherwise }),
+                Ok(false) => Some(one.otherwise).filter(|copy| copy.gap.is_some()),
+                Err(error) => Some(damaged(error, one.otherwise.state, one.otherwise.id)?),
+            };
+            found.extend(copy.map(|copy| (one.records.uid, copy)));
+        }
+        Ok(())
+    }
+
+    /// Decides what the index, the local header and the summary can. Returns `None` if the envelope does not match.
+    async fn screen(
+        &self,
+        indexed: &IndexedTexts,
+        record: &MessageMetadata,
+        state: CopyState,
+        stored: (Bytes, Bytes),
+    ) -> MailboxResult<Option<Screened>> {
+        let Selection { content, links, .. } = self.selection;
+        let (local_header, summary) = stored;
+        let records =
+            MessageRecords { uid: record.uid, record: Some(record.clone()), summary: Some(summary) };
+        let Some(loaded) = self.loader.summary(&records).await? else { return Ok(None) };
+        let summary = loaded.get()?;
+        let id = self.queue_id(record, &local_header).await?;
+        if !self.selection.matches_envelope(&summary, &local_header, id) {
+            return Ok(None);
+        }
+        let has_words = !content.texts.is_empty();
+        let notes = indexed.notes(content, record.uid);
+        // Without notes, the index does not say whether it has all of a document.
+        let is_read_again = has_words && notes.is_none() && documents(&summary.structure).next().is_some();
+        let texts = indexed.of(record.uid).filter(|_| !is_read_again);
+        let has_unread_document = notes.as_ref().is_some_and(|notes| notes[0]);
+        let gap = match is_encrypted(&summary) {
+            true => Some(Gap::Encrypted),
+            false => (has_words && (has_unread_document || has_unsearched_files(&summary.structure)))
+                .then_some(Gap::Attachment),
+        };
+        let flags = Arc::default();
+        let is_match = match candidate(&records, record, &flags, texts.clone()).decide(content)? {
+            is_match if links.is_empty() || is_match == Some(false) => is_match,
+            _ => notes.is_some_and(|notes| !notes[1..].contains(&true)).then_some(false),
+        };
+        Ok(Some(Screened { records, otherwise: FoundCopy { state, gap, id }, texts, is_match }))
+    }
+
+    /// Returns the id under which this server has received a message. Only such a message has a local header.
+    async fn queue_id(
+        &self,
+        record: &MessageMetadata,
+        local_header: &[u8],
+    ) -> MailboxResult<Option<QueueId>> {
+        let id = queue_id(local_header);
+        if id.is_some() || !local_header.starts_with(b"Return-Path:") {
+            return Ok(id);
+        }
+        let reader = self.loader.context.store.read(record).await?;
+        Ok(queue_id(&reader.read_all(0..EDITED_HEADER_OCTETS.min(reader.len())).await?))
+    }
+
+    /// Reads a message, and returns whether its content matches.
+    async fn read(
+        &self,
+        indexed: &IndexedTexts,
+        one: &mut Screened,
+        reader: MessageReader,
+    ) -> MailboxResult<bool> {
+        let Self { loader, selection: Selection { content, links, .. }, .. } = *self;
+        let (Some(record), Some(loaded)) = (&one.records.record, loader.summary(&one.records).await?) else {
+            return Ok(false);
+        };
+        let summary = &loaded.get()?;
+        let message =
+            MessageText { reader: &reader, summary, local_header_octets: record.local_header_octets };
+        let held = memory::hold(loader.context.budget, reading_octets(summary, &reader)).await?;
+        if !links.is_empty() {
+            let mut has_link = false;
+            let mut compare =
+                |host: &str, path: &str| has_link |= links.iter().any(|link| link.matches(host, path));
+            Box::pin(message.read_links(&mut compare)).await?;
+            if !has_link {
+                return Ok(false);
+            }
+        }
+        let mut words = one.texts.take();
+        if words.is_none() && !content.texts.is_empty() {
+            let mut found = Box::pin(texts(content, message)).await?;
+            if found.contains(&false) && !Box::pin(self.search_documents(message, &mut found)).await? {
+                one.otherwise.gap.get_or_insert(Gap::Attachment);
+            }
+            words = Some(found);
+        }
+        drop(held);
+        let flags = Arc::default();
+        let candidate = candidate(&one.records, record, &flags, words);
+        Box::pin(matches(loader, content, indexed, &candidate, Ok(reader))).await
+    }
+
+    /// Adds the words that the documents of a message have to `found`. Returns whether it has read all of them.
+    async fn search_documents(&self, message: MessageText<'_>, found: &mut [bool]) -> MailboxResult<bool> {
+        let has_documents = documents(&message.summary.structure).next().is_some();
+        let Some(converter) = self.converter.filter(|_| has_documents) else { return Ok(!has_documents) };
+        let _held = memory::hold(self.loader.context.budget, 3 * CONVERTED_TEXT_OCTETS).await?;
+        let mut text = String::new();
+        let is_complete = push_documents(message, converter, CONVERTED_TEXT_OCTETS, &mut text).await?;
+        let text = simplified(text).await;
+        let search = || {
+            for (found, key) in found.iter_mut().zip(&self.selection.content.texts) {
+                let mut search = TextMatch::new(&key.needle);
+                search.push(&text);
+                *found |= search.is_found();
+            }
+        };
+        budget::compute(search).await;
+        Ok(is_complete)
+    }
+}
+
+/// Returns a message as the evaluator takes it. No condition asks for its flags or its sequence number.
+fn candidate<'c>(
+    records: &'c MessageRecords,
+    record: &'c MessageMetadata,
+    flags: &'c Arc<Flags>,
+    texts: Option<Vec<bool>>,
+) -> Candidate<'c> {
+    let message =
+        MessageEntry { sequence: 1, uid: record.uid, modseq: record.modseq, flags_id: FlagSetId(0), flags };
+    Candidate { message, records, record, texts }
+}
+
+/// Returns the result for a message that cannot be read, or the error if a retry may succeed.
+fn damaged(error: MailboxError, state: CopyState, id: Option<QueueId>) -> MailboxResult<FoundCopy> {
+    match error {
+        MailboxError::Storage(error) if !error.is_temporary() => {
+            Ok(FoundCopy { state, gap: Some(Gap::Damaged), id })
+        }
+        error => Err(error),
+    }
+}

@@ -1,0 +1,147 @@
+//! Lists all messages that are kept of an account: those in its mailboxes, and the deleted and withheld ones.
+
+use std::collections::BTreeMap;
+
+use bytes::Bytes;
+use sterna_storage_kv::test_limits::lowered;
+use sterna_storage_kv::{KeyRange, PageOptions};
+use sterna_storage_types::{Error, Flags, MailboxId, MailboxKey, Result, Timestamp, Uid, boxed};
+
+use super::records::{CopyState, SearchPosition};
+use super::store::SearchTask;
+use crate::mailstore::records::mailbox::{MAILBOXES, read_account};
+use crate::mailstore::records::message::{
+    EXPUNGED_MESSAGES, ExpungedMessage, MESSAGES, SUMMARIES, StoredMessage, WithheldMark, decode_summary,
+    uid_of,
+};
+use crate::mailstore::views::load::read_counters;
+use crate::mailstore::{MailStore, MailboxName, MessageMetadata};
+
+/// Records of each of the two tables that one step of a search reads. All messages of a step must be few enough to be
+/// read again if their index is outdated.
+const SEARCH_STEP_RECORDS: u64 = 500;
+
+/// A message of an account.
+#[derive(Debug, Clone)]
+pub struct KeptMessage {
+    /// Its UID.
+    pub uid: Uid,
+    /// Where it is kept.
+    pub state: CopyState,
+    /// Its metadata without flags; `None` if the record is damaged.
+    pub record: Option<MessageMetadata>,
+}
+
+/// The messages of one step.
+#[derive(Debug, Default)]
+pub struct KeptPage {
+    /// The messages of each mailbox, by UID.
+    pub mailboxes: BTreeMap<MailboxKey, Vec<KeptMessage>>,
+    /// Where the next step begins; `None` after the last.
+    pub next: Option<SearchPosition>,
+}
+
+#[boxed]
+impl MailStore {
+    /// Returns the next messages of a task. A message that has moved since the search began is also listed at its old
+    /// place, because the new one may be done. Without `with_held`, leaves out what only a legal hold keeps.
+    pub async fn kept_messages(&self, task: SearchTask, with_held: bool) -> Result<KeptPage> {
+        let SearchTask { id, account, position } = task;
+        let mut tx = self.inner.db.begin();
+        match read_account(&mut tx, account).await {
+            Err(Error::NotFound(_)) => return Ok(KeptPage::default()),
+            record => record?,
+        };
+        let first = MailboxKey { account, mailbox: MailboxId(position.mailbox) };
+        let options = PageOptions::pairs(lowered("search_records", SEARCH_STEP_RECORDS).max(1) as usize);
+        let live = KeyRange::new(MESSAGES.key(first, position.uid), MESSAGES.prefix().starting(account).end);
+        let live = tx.page(&live, options).await?;
+        let end = EXPUNGED_MESSAGES.prefix().starting(account).end;
+        let expunged =
+            tx.page(&KeyRange::new(EXPUNGED_MESSAGES.key(first, position.uid), end), options).await?;
+        let mut messages = BTreeMap::new();
+        let mut ends = Vec::new();
+        for (key, value) in &live.pairs {
+            let place = (MESSAGES.parse(key)?.0, uid_of(key)?);
+            messages.insert(place, (CopyState::Present, StoredMessage::decode(value).ok()));
+        }
+        ends.extend(messages.keys().next_back().copied().filter(|_| !live.rest.is_empty()));
+        let oldest = (!with_held).then(|| id.time().minus(self.inner.config.restore_window));
+        let mut last = None;
+        for (key, value) in &expunged.pairs {
+            let place = (EXPUNGED_MESSAGES.parse(key)?.0, uid_of(key)?);
+            messages.extend(searched_copy(value, id.time(), oldest).map(|copy| (place, copy)));
+            last = Some(place);
+        }
+        ends.extend(last.filter(|_| !expunged.rest.is_empty()));
+        let end = ends.into_iter().min();
+        let after = |(last, uid): (MailboxKey, Uid)| SearchPosition {
+            mailbox: last.mailbox.0,
+            uid: uid.get().saturating_add(1),
+        };
+        let mut page = KeptPage { mailboxes: BTreeMap::new(), next: end.map(after) };
+        messages.retain(|place, _| end.is_none_or(|end| *place <= end));
+        for ((mailbox, uid), (state, stored)) in messages {
+            let record = stored.map(|stored| stored.metadata(mailbox, uid, Flags::default()));
+            page.mailboxes.entry(mailbox).or_default().push(KeptMessage { uid, state, record });
+        }
+        drop(tx);
+        self.settle_states(&mut page).await?;
+        Ok(page)
+    }
+
+    /// Removes the messages that are not published yet, and marks those of a deleted mailbox.
+    async fn settle_states(&self, page: &mut KeptPage) -> Result<()> {
+        for (mailbox, messages) in &mut page.mailboxes {
+            match read_counters(&mut self.inner.db.begin(), *mailbox).await {
+                Ok(counters) => messages.retain(|message| message.uid.get() < counters.uid_next),
+                Err(Error::NotFound(_)) => {
+                    let present = messages.iter_mut().filter(|message| message.state == CopyState::Present);
+                    present.for_each(|message| message.state = CopyState::Deleted);
+                }
+                Err(Error::Corrupt(_)) => {}
+                Err(error) => return Err(error),
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns the local header and the stored summary of each message. Both are empty if they are missing or damaged.
+    pub async fn headers_and_summaries(
+        &self,
+        mailbox: MailboxKey,
+        uids: &[Uid],
+    ) -> Result<Vec<(Bytes, Bytes)>> {
+        let keys: Vec<Bytes> = uids.iter().map(|uid| SUMMARIES.key(mailbox, uid.get())).collect();
+        let values = self.inner.db.begin().get_many(&keys, true).await?;
+        Ok(values
+            .into_iter()
+            .map(|value| value.and_then(|value| decode_summary(&value).ok()).unwrap_or_default())
+            .collect())
+    }
+
+    /// Returns the name of a mailbox, also of a deleted one that still has messages.
+    pub async fn last_mailbox_name(&self, mailbox: MailboxKey) -> Result<Option<MailboxName>> {
+        Ok(MAILBOXES.at(mailbox).get_snapshot(&mut self.inner.db.begin()).await?.map(|record| record.name))
+    }
+}
+
+/// Reads an expunged message, unless a search that has begun at `start` leaves it out.
+fn searched_copy(
+    value: &[u8],
+    start: Timestamp,
+    oldest: Option<Timestamp>,
+) -> Option<(CopyState, Option<StoredMessage>)> {
+    let Ok(ExpungedMessage { at, moved, withheld, message }) = ExpungedMessage::decode(value) else {
+        return Some((CopyState::Deleted, None));
+    };
+    let state = match withheld {
+        Some(WithheldMark::Quarantined) => CopyState::Quarantined,
+        Some(WithheldMark::Recalled | WithheldMark::RecalledAfterDeletion) => CopyState::Recalled,
+        None if !moved => CopyState::Deleted,
+        // Uploads have no MODSEQ.
+        None if at >= start && message.modseq > 0 => CopyState::Present,
+        None => return None,
+    };
+    oldest.is_none_or(|oldest| at >= oldest).then_some((state, Some(message)))
+}
