@@ -95,6 +95,8 @@ pub struct Judged {
     pub scans: Vec<Scan>,
     /// The rules that the delivery has to carry out. Empty before the message is accepted.
     pub matches: Vec<RuleMatch>,
+    /// The sender's domain, if its company refuses the message.
+    pub stopped_by: Option<DomainName>,
 }
 
 impl Judged {
@@ -160,6 +162,7 @@ impl Judged {
             signs: Vec::new(),
             scans: Vec::new(),
             matches: Vec::new(),
+            stopped_by: None,
         }
     }
 }
@@ -173,13 +176,41 @@ struct Consulted {
     features_owner: Option<(DomainId, Option<AccountId>)>,
 }
 
+impl Consulted {
+    /// Removes what the classifier and the reputation hold against a message.
+    fn remove_learned(&mut self, message: MessageToCheck<'_>) {
+        self.features.clear();
+        let own = message.arrival.login().map(|login| login.account);
+        for (one, (_, account)) in self.advice.iter_mut().zip(message.accounts) {
+            (one.margin, one.starting_margin) = (None, None);
+            one.standing.take_if(|standing| standing.is_junk);
+            // Users may block their own domain and still write to themselves.
+            one.is_allowed.take_if(|_| own.is_some() && own == *account);
+        }
+    }
+}
+
+/// How far the names in a message count.
+struct Claim {
+    /// Whether an author is in a domain of this system.
+    is_own_domain: bool,
+    /// Whether a private address names an author in a subdomain of one.
+    is_below_own_domain: bool,
+    /// See [`Judge::exceeds_gateway_domains`].
+    is_for_others: bool,
+    /// Whether the client's address, and what the gateways say, may count in the message's favour.
+    is_believed: bool,
+    /// Whether a user of a gateway has sent it from a domain of this system.
+    is_from_user: bool,
+}
+
 /// What the verdicts on a message rest on.
-struct Evidence<'a> {
-    facts: &'a Facts,
-    signs: &'a [Sign],
-    /// The advice for each of the message's `accounts`.
-    advice: &'a [Advice],
-    rulings: &'a Rulings,
+struct Evidence {
+    facts: Facts,
+    signs: Vec<Sign>,
+    consulted: Consulted,
+    rulings: Rulings,
+    is_author_confirmed: bool,
 }
 
 #[boxed]
@@ -336,45 +367,63 @@ impl Judge {
     /// directory cannot return the policy, the rules or the names of a recipient domain, or a recipient's lists of
     /// senders.
     pub async fn judge(&self, message: MessageToCheck<'_>) -> Result<Option<Judged>> {
-        let arrival = message.arrival;
-        let runs = |check| self.runs(arrival, check);
+        let runs = |check| self.runs(message.arrival, check);
         let authors = author_domains(message.octets);
-        let is_own_domain = runs(Check::Signatures) && self.has_own_author(&authors).await?;
-        let is_for_others = Box::pin(self.exceeds_gateway_domains(message, &authors)).await?;
+        let claim = Box::pin(self.claim(message, &authors)).await?;
+        let guarded = self.guarded_domains(message).await?;
+        let inquiry = Inquiry {
+            authors: &authors,
+            is_believed: claim.is_believed,
+            is_below_own_domain: claim.is_below_own_domain,
+            finds_spam: runs(Check::SpamFilters),
+        };
+        let (mut facts, signs) =
+            tokio::join!(gather(&self.sources, message, inquiry), self.inspect(message, &guarded));
+        let mut signs = signs?;
+        self.add_claim(&mut facts, &claim, message.passage, &authors);
+        let is_author_confirmed = is_author_confirmed(&facts, &self.policy);
+        if is_author_confirmed {
+            phishing::excuse_authenticated(&mut signs);
+        }
+        // Contacts and allowed senders excuse signs. Few messages have one, so only they pay for that advice.
+        let may_be_excused = is_author_confirmed && !signs.is_empty() && message.earlier.is_none();
+        let mut consulted = if runs(Check::Learned) || may_be_excused {
+            Box::pin(self.consult(&facts, message)).await?
+        } else {
+            Box::pin(self.consult_blocked_senders(message, is_author_confirmed)).await?
+        };
+        if !runs(Check::Learned) {
+            consulted.remove_learned(message);
+        }
+        if claim.is_from_user {
+            // The content of a colleague's mail is not judged, on whichever server it is submitted.
+            consulted.advice.iter_mut().for_each(|one| one.acquaintance = Some(Acquaintance::Contact));
+            consulted.features.clear();
+        }
+        let checks_executables = runs(Check::Rules);
+        let scope = Scope { guarded: if checks_executables { &guarded } else { &[] }, checks_executables };
+        let rulings = match self.policy.enabled {
+            true => ruling::apply(&self.directory, message, &facts, scope).await?,
+            false => Rulings::default(),
+        };
+        self.conclude(message, Evidence { facts, signs, consulted, rulings, is_author_confirmed }).await
+    }
+
+    /// Returns how far the names in a message count, by the way on which it has come.
+    async fn claim(&self, message: MessageToCheck<'_>, authors: &[DomainName]) -> Result<Claim> {
+        let MessageToCheck { arrival, passage, .. } = message;
+        let is_own_domain = self.runs(arrival, Check::Signatures) && self.has_own_author(authors).await?;
+        let is_for_others = self.exceeds_gateway_domains(message, authors).await?;
         // A private address can write the fields below its own, but must not pass for a domain of this system.
         let is_private = arrival == Arrival::PrivateAddress
-            || message.passage.is_some_and(|passage| passage.is_below_private_address);
-        let is_below_own_domain =
-            is_private && !is_own_domain && Box::pin(self.is_in_own_tree(&authors)).await?;
+            || passage.is_some_and(|passage| passage.is_below_private_address);
+        let is_below_own_domain = is_private && !is_own_domain && self.is_in_own_tree(authors).await?;
         let claims_own_name = is_private
             && (is_own_domain
                 || is_below_own_domain
-                || Box::pin(self.is_in_own_tree(sender_domain(message).as_slice())).await?);
-        let is_believed =
-            !is_for_others && !claims_own_name && message.passage.is_none_or(Passage::is_reliable);
-        let guarded = self.guarded_domains(message).await?;
-        let inspect = async {
-            let is_due = |id: &&DomainId| guarded.contains(id) && !message.is_checked_in(**id);
-            let domains: Vec<DomainId> = message.domains.iter().filter(is_due).copied().collect();
-            let message = MessageToCheck { domains: &domains, ..message };
-            match runs(Check::Phishing) {
-                true => {
-                    Box::pin(self.inspector.inspect(&self.sources.resolver, &self.directory, message)).await
-                }
-                false => Ok(Vec::new()),
-            }
-        };
-        let inquiry = Inquiry {
-            authors: &authors,
-            is_believed,
-            is_below_own_domain,
-            finds_spam: runs(Check::SpamFilters),
-        };
-        let (mut facts, signs) = tokio::join!(gather(&self.sources, message, inquiry), inspect);
-        let mut signs = signs?;
-        let is_protected = is_own_domain || (is_below_own_domain && facts.dmarc.is_protected);
-        facts.is_own_domain = (facts.is_own_domain || is_protected) && self.policy.enabled;
-        let is_from_user = match (message.passage, authors.as_slice()) {
+                || self.is_in_own_tree(sender_domain(message).as_slice()).await?);
+        let is_believed = !is_for_others && !claims_own_name && passage.is_none_or(Passage::is_reliable);
+        let is_from_user = match (passage, authors) {
             (Some(passage), [author]) => {
                 // A user of this system can choose From by resending or by a script, but not the envelope sender.
                 let sender = message.sender.as_ref().and_then(SmtpAddress::address);
@@ -385,60 +434,46 @@ impl Judge {
             }
             _ => false,
         };
-        if let Some(passage) = message.passage {
-            let vouching = match (is_believed, is_from_user) {
+        Ok(Claim { is_own_domain, is_below_own_domain, is_for_others, is_believed, is_from_user })
+    }
+
+    /// Corrects the facts by the claim, and by what the gateways have found.
+    fn add_claim(&self, facts: &mut Facts, claim: &Claim, passage: Option<&Passage>, authors: &[DomainName]) {
+        let is_protected = claim.is_own_domain || (claim.is_below_own_domain && facts.dmarc.is_protected);
+        facts.is_own_domain = (facts.is_own_domain || is_protected) && self.policy.enabled;
+        if let Some(passage) = passage {
+            let vouching = match (claim.is_believed, claim.is_from_user) {
                 (false, _) => Vouching::Nothing,
                 (true, false) => Vouching::Origin,
                 (true, true) => Vouching::User,
             };
-            gateway_facts::add(&mut facts, passage, &authors, vouching);
+            gateway_facts::add(facts, passage, authors, vouching);
         }
-        if is_for_others {
+        if claim.is_for_others {
             // The gateway may be a trusted sealer.
             facts.arc.sealed_results.clear();
         }
-        let is_author_confirmed = is_author_confirmed(&facts, &self.policy);
-        if is_author_confirmed {
-            phishing::excuse_authenticated(&mut signs);
+    }
+
+    /// Returns the signs of phishing for those of the `guarded` domains that have not seen the message.
+    async fn inspect(&self, message: MessageToCheck<'_>, guarded: &[DomainId]) -> Result<Vec<Sign>> {
+        if !self.runs(message.arrival, Check::Phishing) {
+            return Ok(Vec::new());
         }
-        // Contacts and allowed senders excuse signs. Few messages have one, so only they pay for that advice.
-        let may_be_excused = is_author_confirmed && !signs.is_empty() && message.earlier.is_none();
-        let consulted = if runs(Check::Learned) || may_be_excused {
-            Box::pin(self.consult(&facts, message)).await?
-        } else {
-            Box::pin(self.consult_blocked_senders(message, is_author_confirmed)).await?
-        };
-        let Consulted { mut advice, mut features, features_owner } = consulted;
-        if !runs(Check::Learned) {
-            features.clear();
-            for (one, (_, account)) in advice.iter_mut().zip(message.accounts) {
-                (one.margin, one.starting_margin) = (None, None);
-                one.standing.take_if(|standing| standing.is_junk);
-                // Users may block their own domain and still write to themselves.
-                one.is_allowed
-                    .take_if(|_| arrival.login().is_some_and(|login| Some(login.account) == *account));
-            }
-        }
-        if is_from_user {
-            // The content of a colleague's mail is not judged, on whichever server it is submitted.
-            advice.iter_mut().for_each(|one| one.acquaintance = Some(Acquaintance::Contact));
-            features.clear();
-        }
-        let checks_executables = runs(Check::Rules);
-        let scope = Scope { guarded: if checks_executables { &guarded } else { &[] }, checks_executables };
-        let rulings = match self.policy.enabled {
-            true => ruling::apply(&self.directory, message, &facts, scope).await?,
-            false => Rulings::default(),
-        };
-        let evidence = Evidence { facts: &facts, signs: &signs, advice: &advice, rulings: &rulings };
-        let (judgement, domain_verdicts, account_verdicts) = self.decide_for(message, evidence).await?;
+        let is_due = |id: &&DomainId| guarded.contains(id) && !message.is_checked_in(**id);
+        let domains: Vec<DomainId> = message.domains.iter().filter(is_due).copied().collect();
+        let message = MessageToCheck { domains: &domains, ..message };
+        Box::pin(self.inspector.inspect(&self.sources.resolver, &self.directory, message)).await
+    }
+
+    /// Decides, and writes the header fields. Returns what [`Self::judge`] does.
+    async fn conclude(&self, message: MessageToCheck<'_>, evidence: Evidence) -> Result<Option<Judged>> {
+        let (judgement, domain_verdicts, account_verdicts) = self.decide_for(message, &evidence).await?;
+        let Evidence { facts, signs, consulted, rulings, is_author_confirmed } = evidence;
         let is_clean = |verdict: &Verdict| verdict.action == Action::Accept && verdict.score_tenths == 0;
-        let header = if runs(Check::Signatures) {
-            header_fields::fields(
-                self.names.first().map_or("localhost", DomainName::as_str),
-                &facts,
-                &judgement,
-            )
+        let header = if self.runs(message.arrival, Check::Signatures) {
+            let host = self.names.first().map_or("localhost", DomainName::as_str);
+            header_fields::fields(host, &facts, &judgement)
         } else if !is_clean(&judgement.verdict) {
             spam_fields::spam_status(&judgement)
         } else if domain_verdicts.iter().all(|one| is_clean(&one.verdict))
@@ -460,8 +495,8 @@ impl Judge {
             verdict,
             domain_verdicts,
             account_verdicts,
-            features,
-            features_owner,
+            features: consulted.features,
+            features_owner: consulted.features_owner,
             header,
             client_name,
             is_author_confirmed,
@@ -470,6 +505,7 @@ impl Judge {
             signs,
             scans: facts.scans,
             matches: rulings.matches,
+            stopped_by: rulings.stopped_by,
         }))
     }
 
@@ -607,9 +643,9 @@ impl Judge {
     async fn decide_for(
         &self,
         message: MessageToCheck<'_>,
-        evidence: Evidence<'_>,
+        evidence: &Evidence,
     ) -> Result<(Judgement, Vec<DomainVerdict>, Vec<AccountVerdict>)> {
-        let Evidence { facts, signs, advice, rulings } = evidence;
+        let Evidence { facts, signs, consulted: Consulted { advice, .. }, rulings, .. } = evidence;
         let mut domains = Vec::with_capacity(message.domains.len());
         for id in message.domains {
             domains.push(self.directory.domain_by_id(*id).await?);

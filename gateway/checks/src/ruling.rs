@@ -6,7 +6,7 @@ use std::sync::Arc;
 use sterna_gateway_message::offload;
 use sterna_gateway_smtp::codec::SmtpAddress;
 use sterna_storage_directory::{Directory, Domain, MailRule, RuleAction, RuleDirection};
-use sterna_storage_types::{AccountId, Address, DomainId, Error, Result, boxed};
+use sterna_storage_types::{AccountId, Address, DomainId, DomainName, Error, Result, boxed};
 
 use super::decision::is_sender_confirmed;
 use super::facts::Facts;
@@ -37,6 +37,8 @@ pub struct RuleMatch {
 pub(super) struct Rulings {
     /// The rule by which the sender's own company refuses the whole message.
     pub(super) refusal: Option<MatchedRule>,
+    /// The sender's domain, if there is such a rule.
+    pub(super) stopped_by: Option<DomainName>,
     /// The rule for the recipients of a domain that `of_accounts` does not list.
     pub(super) of_domains: HashMap<DomainId, MatchedRule>,
     pub(super) of_accounts: HashMap<AccountId, Option<MatchedRule>>,
@@ -246,6 +248,7 @@ impl Case {
                 by_domain.entry(domain).or_default().push((way.account.is_some(), decided));
             }
         }
+        rulings.stopped_by = rulings.refusal.as_ref().and(self.sending.as_ref()).map(|one| one.name.clone());
         let usual = by_domain.into_iter().filter_map(|(id, all)| Some((id, self.usual_rule(all)?)));
         Rulings { of_domains: usual.collect(), matches: matches.into_values().collect(), ..rulings }
     }

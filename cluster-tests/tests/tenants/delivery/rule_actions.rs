@@ -123,6 +123,56 @@ fn copies_and_redirects_stay_hidden_from_sender() {
 }
 
 #[test]
+fn rules_stay_hidden_from_other_customer() {
+    require!(needs::program("smtp-sink"));
+    let mut customers = Customers::start(&["ann", "audit"], "");
+    let server = &customers.server;
+    let [ann, audit, team] = ["ann", "audit", "team"].map(address);
+    let [away, archive] = ["away@other.test", "archive@away.test"];
+    let token = ApiCaller::token(server);
+    for (account, domain) in [(EVE, "other.test"), (&ann, DOMAIN)] {
+        let role = json!({ "domains": [domain], "mail_access": true });
+        token.ok("PUT", &format!("/accounts/{account}/role"), &role);
+    }
+    server.cli(&["alias", "add", away, FRIEND]);
+    server.cli(&["domain", "set", "other.test", "--journal", archive]);
+    customers.add_group(&team, &[EVE.to_owned()], &[]);
+    let rules = [
+        "outgoing refuse header Subject: secret".to_owned(),
+        format!("outgoing redirect {audit} header Subject: review"),
+        format!("outgoing copy {audit}"),
+    ];
+    set_rules(server, DOMAIN, &rules.each_ref().map(String::as_str));
+    set_rules(server, "other.test", &["refuse header Subject: offer", "trial junk header Subject: plain"]);
+    let codes = ["secret", "review", "offer"].map(|subject| submit(&customers, &ann, &[EVE, away], subject));
+    assert_eq!(codes.each_ref().map(|reply| &reply[..3]), ["550", "250", "550"]);
+    mail::wait_for_empty_queue(server);
+    let mut seen = vec![customers.sink.messages().concat()];
+    let reply = submit(&customers, &ann, &[away], "plain");
+    seen.extend(mail::wait_for_messages(server, "audit", 2));
+    customers.deliver("x@away.test", &team, "secret");
+    mail::submit_with(server, "ann", "HOLDFOR=3600", &[EVE], "Subject: later\r\n\r\nHello.\r\n");
+    let has_holds = || token.get("/trace?outcome=held")["items"].as_array().is_some_and(|all| all.len() == 2);
+    wait_for("the holds in the trace", || has_holds().then_some(()));
+    trace_with(server, reply.rsplit(' ').next().expect("an id"), "delivered");
+
+    let of_eve = ApiCaller::log_in(server, EVE).get("/trace");
+    assert_eq!(of_eve["items"].as_array().map(Vec::len), Some(2), "only `offer` and `plain`: {of_eve}");
+    assert!(!of_eve.to_string().contains("audit"), "{of_eve}");
+    seen.push(ApiCaller::log_in(server, &ann).get("/trace").to_string());
+    let seen = seen.concat();
+    assert!(seen.contains("outgoing redirect") && seen.contains(&format!("X-Rule-Recipient: <{away}>")));
+    assert!([FRIEND, archive, "trial junk"].iter().all(|other| !seen.contains(other)), "{seen}");
+
+    customers.server.stop();
+    customers.server.shorten_intervals("quarantine_digests=1");
+    customers.server.run();
+    assert!(mail::wait_for_messages(&customers.server, "ann", 1).concat().contains(&team));
+    let eve = ApiCaller::token(&customers.server).get(&format!("/accounts/{EVE}"));
+    assert_eq!(eve["messages"], 0);
+}
+
+#[test]
 fn copies_do_not_loop() {
     require!(needs::program("smtp-sink"));
     let customers = Customers::start(&["ann"], "");

@@ -1,13 +1,15 @@
 //! Carries out the rules of a domain that give no verdict. What a rule copies or redirects becomes a message of its own
 //! from the domain's postmaster, so that no report or reply about it reaches the sender.
 
+use std::collections::HashSet;
 use std::fmt::Write as _;
 
 use bytes::Bytes;
 use sterna_gateway_checks::{Leg, RuleMatch};
 use sterna_gateway_message::header;
+use sterna_gateway_smtp::codec::SmtpAddress;
 use sterna_storage_directory::{Directory, Domain, Resolution, RuleAction, RuleDirection};
-use sterna_storage_types::{Address, OperationId, QueueId, Result, Timestamp, boxed};
+use sterna_storage_types::{Address, DomainId, OperationId, QueueId, Result, Timestamp, boxed};
 
 use super::envelope::{DeliveryTarget, Envelope, LOCAL_PROTOCOL, Origin, Recipient, RuleCopy};
 use super::failure::RecipientFailure;
@@ -37,6 +39,29 @@ pub(super) fn is_copy(envelope: &Envelope) -> bool {
     envelope.added_header.lines().any(|line| line.starts_with(MARK_FIELD))
 }
 
+/// Returns whether an address is in the company of a domain.
+pub(crate) async fn is_in_company(directory: &Directory, address: &SmtpAddress, domain: DomainId) -> Result<bool> {
+    let Some(address) = address.address() else { return Ok(false) };
+    match directory.receiving_domain(address.domain()).await? {
+        Some(own) => directory.are_colleagues(own.id, domain).await,
+        None => Ok(false),
+    }
+}
+
+/// Returns the address by which a domain knows a recipient. It must not learn where another company forwards to.
+async fn known_as<'e>(
+    directory: &Directory,
+    envelope: &'e Envelope,
+    at: usize,
+    domain: DomainId,
+) -> Result<&'e SmtpAddress> {
+    let address = &envelope.recipients[at].address;
+    let Some(forwarder) = envelope.forwarded_by(at) else { return Ok(address) };
+    let is_known =
+        is_in_company(directory, forwarder, domain).await? || is_in_company(directory, address, domain).await?;
+    Ok(if is_known { address } else { forwarder })
+}
+
 #[boxed]
 impl Actions<'_> {
     /// Carries out a rule for these recipients, each with its position, and records that in the trace.
@@ -61,8 +86,10 @@ impl Actions<'_> {
                 None => !envelope.is_junk(domain.id),
             });
         }
-        let shown = recipients.iter().take(TRACE_RECIPIENTS);
-        let shown: Vec<String> = shown.map(|(at, _)| envelope.recipients[*at].address.to_string()).collect();
+        let mut shown = Vec::new();
+        for (at, _) in recipients.iter().take(TRACE_RECIPIENTS) {
+            shown.push(known_as(self.directory, envelope, *at, domain.id).await?.to_string());
+        }
         let mut skipped = None;
         match &rule.target {
             _ if recipients.is_empty() => skipped = Some("judged as junk"),
@@ -74,15 +101,56 @@ impl Actions<'_> {
             Some(_) => recipients.iter().for_each(|(at, _)| envelope.finish_duplicate(*at)),
             None => {
                 for (at, leg) in &recipients {
-                    self.refuse(envelope, *at, leg).await?;
+                    self.refuse(envelope, *at, leg, &domain).await?;
                 }
             }
+        }
+        let is_stopped =
+            skipped.is_none() && rule.direction == RuleDirection::Outgoing && rule.action != RuleAction::Copy;
+        if is_stopped {
+            self.keep_from_archives(envelope, domain.id, &recipients).await?;
         }
         // The domain stands in `recipient`, so that only its administrators see the step.
         let step = steps::step("rule_matched").with("recipient", domain.name.to_string());
         let step =
             step.with("reason", code.clone()).with("rule", rule.to_string()).with("for", shown.join(", "));
+        let step = step.with_some(steps::STOPPED_BY, is_stopped.then(|| domain.name.to_string()));
         self.trace.record(step.with_some("not_applied", skipped).of(self.id));
+        Ok(())
+    }
+
+    /// Keeps the message from the archives of the other companies that a rule of `domain` has kept it from.
+    async fn keep_from_archives(
+        &self,
+        envelope: &mut Envelope,
+        domain: DomainId,
+        stopped: &[(usize, &Leg)],
+    ) -> Result<()> {
+        let Some(mut journal) = envelope.journal.clone() else { return Ok(()) };
+        let forwarders = envelope.forwarders();
+        let given = |at: usize| forwarders.get(&at).copied().unwrap_or(&envelope.recipients[at].address);
+        let mut unreached = HashSet::new();
+        for (at, leg) in stopped {
+            let is_passed_by_other = match leg.passer {
+                Some(passer) => !self.directory.are_colleagues(passer, domain).await?,
+                None => false,
+            };
+            if leg.domain.is_some() || is_passed_by_other {
+                unreached.insert(given(*at));
+                journal.redirects.retain(|(_, target)| !leg.addresses.ends_with(std::slice::from_ref(target)));
+            }
+        }
+        for (at, _) in envelope.recipients.iter().enumerate().filter(|(_, one)| !one.is_final()) {
+            unreached.remove(given(at));
+        }
+        journal.recipients.retain(|address| !unreached.contains(address));
+        // The archives of the remaining recipients are found again when the copies are made.
+        for (archive, postmaster) in std::mem::take(&mut journal.archives) {
+            if unreached.is_empty() || is_in_company(self.directory, &(&postmaster).into(), domain).await? {
+                journal.archives.insert(archive, postmaster);
+            }
+        }
+        envelope.journal = Some(journal);
         Ok(())
     }
 
@@ -120,7 +188,7 @@ impl Actions<'_> {
 
     /// Keeps the message from a recipient. If accounts forward to it, they get the message instead. Otherwise a confirmed
     /// sender gets a DSN, and the mail of any other is put on hold.
-    async fn refuse(&self, envelope: &mut Envelope, at: usize, leg: &Leg) -> Result<()> {
+    async fn refuse(&self, envelope: &mut Envelope, at: usize, leg: &Leg, domain: &Domain) -> Result<()> {
         let due = envelope.recipients[at].next_attempt;
         let forwarder = envelope.forwarded_by(at).filter(|_| !leg.is_added).cloned();
         if let Some(forwarder) = forwarder
@@ -141,6 +209,7 @@ impl Actions<'_> {
         let is_confirmed = envelope.verdict.as_ref().is_some_and(|verdict| verdict.is_sender_confirmed);
         envelope.holds_on_failure |= envelope.origin.account.is_none() && !is_confirmed;
         let step = steps::step("failed").with("recipient", envelope.recipients[at].address.to_string());
+        let step = step.with(steps::STOPPED_BY, domain.name.to_string());
         self.trace.record(step.with("status", "5.7.1").with("reply", REFUSED).of(self.id));
         envelope.record_failure(at, RecipientFailure::permanent("5.7.1", REFUSED, None), due);
         Ok(())
@@ -162,8 +231,9 @@ impl RuleCopy {
         now: Timestamp,
     ) -> Result<JournalCopy> {
         let mut header = format!("{MARK_FIELD}: {}\r\n", self.mark);
-        for recipient in self.recipients.iter().filter_map(|at| message.recipients.get(*at as usize)) {
-            let _ = write!(header, "X-Rule-Recipient: <{}>\r\n", recipient.address);
+        for at in self.recipients.iter().map(|at| *at as usize).filter(|at| *at < message.recipients.len()) {
+            let recipient = known_as(directory, message, at, self.domain).await?;
+            let _ = write!(header, "X-Rule-Recipient: <{recipient}>\r\n");
         }
         let (to, mut routes) = journal::recipients(directory, &self.target, &self.postmaster, now).await?;
         routes.original = Some(original);

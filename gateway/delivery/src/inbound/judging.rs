@@ -39,31 +39,52 @@ impl PendingMessage {
         resolver: &RecipientResolver,
         from: Client<'_>,
     ) -> Result<(), Reply> {
-        let Client { arrival, peer, name, login } = from;
-        let queue_id = self.id;
-        let failed = |error: Error| {
+        if let Err(error) = self.ask(judge, resolver, from).await {
             // Meaning: the storage did not answer; the sender tries again.
             // Remedy: see the lines on storage.
-            tracing::warn!(id = %queue_id, %error, "message not accepted");
-            TRY_AGAIN
-        };
+            tracing::warn!(id = %self.id, %error, "message not accepted");
+            return Err(TRY_AGAIN);
+        }
+        let is_direct = self.is_direct(from.peer);
+        let is_authenticated = from.arrival.has(Check::Signatures);
+        if let Some(judged) = self.judged.as_mut().filter(|_| is_authenticated) {
+            if !is_direct {
+                // This server's Received field names the gateway.
+                judged.client_name = from.name.map(str::to_owned);
+            }
+            self.author_check =
+                if judged.is_author_confirmed { AuthorCheck::Confirmed } else { AuthorCheck::Failed };
+            judge.remove_forged_results(&mut self.octets);
+        }
+        Ok(())
+    }
+
+    /// Returns whether the peer is the client, and no gateway.
+    fn is_direct(&self, peer: &Peer) -> bool {
+        self.client_address(peer) == peer.address.ip()
+    }
+
+    /// Returns the client's confirmed name, as far as the filters need it.
+    async fn client_name(&self, judge: &Judge, from: Client<'_>) -> Option<String> {
+        match self.is_direct(from.peer) {
+            true => from.name.map(str::to_owned),
+            false if judge.needs_client_name() => judge.client_name(self.client_address(from.peer)).await,
+            false => None,
+        }
+    }
+
+    /// Describes the message to the judge, and stores its answer.
+    async fn ask(&mut self, judge: &Judge, resolver: &RecipientResolver, from: Client<'_>) -> Result<(), Error> {
+        let Client { arrival, peer, name, login } = from;
         let directory = resolver.directory();
         let submitter = arrival.login().map(|login| login.domain);
-        let sending_domain = sending_domain(directory, submitter, self.protocol, &self.transaction.sender)
-            .await
-            .map_err(failed)?;
+        let sending_domain = sending_domain(directory, submitter, self.protocol, &self.transaction.sender).await?;
         if !judge.has_checks(arrival) && sending_domain.is_none() {
             return Ok(());
         }
-        let legs = legs(directory, &self.transaction, arrival).await.map_err(failed)?;
+        let legs = legs(directory, &self.transaction, arrival).await?;
         let host = resolver.host().as_str();
-        let client = self.client_address(peer);
-        let is_direct = client == peer.address.ip();
-        let client_name = match is_direct {
-            true => name.map(str::to_owned),
-            false if judge.needs_client_name() => judge.client_name(client).await,
-            false => None,
-        };
+        let client_name = self.client_name(judge, from).await;
         let received_field = self.received_field(host, peer, name);
         let octets = Bytes::from(std::mem::take(&mut self.octets));
         let transaction = &self.transaction;
@@ -90,11 +111,11 @@ impl PendingMessage {
             has_outside_recipient: transaction.recipients.iter().any(|one| one.admission.domain.is_none()),
             service: report_address::service(transaction),
             addressees: addressees(transaction),
-            client,
+            client: self.client_address(peer),
             passage: self.passage.as_deref(),
             holds_refused: self.passage.is_some() && should_hold(transaction),
             client_name: client_name.as_deref(),
-            tls: peer.tls.as_ref().filter(|_| is_direct),
+            tls: peer.tls.as_ref().filter(|_| self.is_direct(peer)),
             host,
             recipients: &recipients,
             received_field: &received_field,
@@ -106,17 +127,7 @@ impl PendingMessage {
         let judged = judge.judge(checked).await;
         // The checks have dropped their clones of `octets`, so this conversion does not copy it.
         self.octets = Vec::from(octets);
-        self.judged = judged.map_err(failed)?;
-        let Some(judged) = self.judged.as_mut().filter(|_| arrival.has(Check::Signatures)) else {
-            return Ok(());
-        };
-        if !is_direct {
-            // This server's Received field names the gateway.
-            judged.client_name = name.map(str::to_owned);
-        }
-        self.author_check =
-            if judged.is_author_confirmed { AuthorCheck::Confirmed } else { AuthorCheck::Failed };
-        judge.remove_forged_results(&mut self.octets);
+        self.judged = judged?;
         Ok(())
     }
 

@@ -40,6 +40,8 @@ pub(super) struct MessageTrace {
     /// The person in From, and the account that sends on that person's behalf.
     on_behalf: Option<[String; 2]>,
     verdict: Option<TracedVerdict>,
+    /// See [`steps::STOPPED_BY`].
+    stopped_by: Option<String>,
     /// The verdicts of the recipients, if they differ.
     separate_verdicts: Vec<StepBuilder>,
 }
@@ -83,6 +85,7 @@ impl MessageTrace {
             is_discarded: false,
             on_behalf: None,
             verdict: None,
+            stopped_by: None,
             separate_verdicts: Vec::new(),
         }
     }
@@ -111,6 +114,7 @@ impl MessageTrace {
     pub(super) fn note_verdicts(&mut self, message: &PendingMessage) {
         let Some(judged) = &message.judged else { return };
         self.verdict = Some(TracedVerdict::overall(judged));
+        self.stopped_by = judged.stopped_by.as_ref().map(ToString::to_string);
         self.separate_verdicts = verdict_steps::separate(judged, &message.transaction, message.received);
     }
 
@@ -142,7 +146,8 @@ impl MessageTrace {
             return trace.record(traced);
         };
         trace.record_refusal(self.client, |left_out| {
-            let details = refusal_details(details.renamed("refused"), reply, left_out);
+            let details = details.renamed("refused").with_some(steps::STOPPED_BY, self.stopped_by);
+            let details = refusal_details(details, reply, left_out);
             TracedSteps { terms: self.terms, ..details.of(self.id) }
         });
     }

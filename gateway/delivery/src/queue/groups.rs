@@ -26,7 +26,7 @@ use super::members::{ALL_MEMBERS, Distribution, GROUP_PAGE, MemberPage};
 use super::served::{self, ServedKey};
 use super::worker::Worker;
 use crate::deliver::blocked_senders::{self, Original};
-use crate::deliver::envelope::{AuthorCheck, DeliveryTarget, Envelope, Forward, Recipient, RecipientState};
+use crate::deliver::envelope::{AuthorCheck, DeliveryTarget, Envelope, Forward, Journal, Recipient, RecipientState};
 use crate::deliver::forwarding;
 use crate::deliver::group_delivery::{GroupDelivery, ListCopy};
 use crate::deliver::journal::{self, JournalCopy};
@@ -186,8 +186,9 @@ impl Worker {
             let mut page = self.member_page(envelope, &distribution, after.as_deref()).await?;
             page.served.extend([group_key, own_key].into_iter().filter(|_| after.is_none()));
             let new = page.recipients.len();
-            let members = page.recipients.iter().map(|(_, member)| (group.domain, member.clone())).collect();
+            let mut members: BTreeSet<_> = page.recipients.iter().map(|(_, member)| (group.domain, member.clone())).collect();
             let entries = self.member_entries(claim, envelope, &mailing, &mut page).await?;
+            members.retain(|(_, member)| !page.stopped.contains(&member.into()));
             let archived = self.journal_copies(envelope, members, &entries).await?;
             let mut changed = envelope.clone();
             let progress = &mut changed.groups.get_or_insert_default().progress;
@@ -209,7 +210,8 @@ impl Worker {
             (*envelope, after, count) = (changed, Some(page.next), count + new);
             page.restricted.record(self.trace(), claim.entry.id);
             archived.iter().for_each(|copy| copy.record(self.trace(), claim.entry.id));
-            for MemberEntry { entry, envelope, follow_ups, .. } in entries {
+            for MemberEntry { entry, mut envelope, follow_ups, .. } in entries {
+                envelope.recipients.retain(|one| !page.stopped.contains(&one.address));
                 self.record_member_entry(claim.entry.id, entry.id, &envelope, &origin_terms);
                 self.inner.parts.filter.follow_up(follow_ups).await;
             }
@@ -246,11 +248,16 @@ impl Worker {
                 true => routes.invited.clone_from(&page.invited),
                 false => routes.addressed.clear(),
             }
+            let members: Vec<SmtpAddress> = some.iter().map(|(_, member)| member.into()).collect();
             let of_members =
                 member_envelope(original, mailing, some, self.inner.parts.unsubscribe_url.as_deref());
-            let mut of_members = Envelope { routes: Some(routes), ..of_members };
+            // The rules remove the members that they stop from the journal.
+            let journal = Some(Box::new(Journal { recipients: members.clone(), ..Journal::default() }));
+            let mut of_members = Envelope { routes: Some(routes), journal, ..of_members };
             page.restricted.hold(&mut of_members);
             Box::pin(self.judge_for_members(claim.entry.id, original, mailing, &mut of_members)).await?;
+            let reached: HashSet<_> = of_members.journal.take().into_iter().flat_map(|one| one.recipients).collect();
+            page.stopped.extend(members.into_iter().filter(|member| !reached.contains(member)));
             // All entries of a page must fit into one transaction.
             let has_space =
                 entries.iter().map(|one| one.entry.payload.len()).sum::<usize>() < QUEUE_PAYLOAD_OCTETS;

@@ -42,6 +42,8 @@ pub(super) struct MemberPage {
     /// Ids of the restricted groups among the recipients that accept whatever this group distributes.
     pub(super) invited: Vec<u64>,
     pub(super) restricted: RestrictedForwards,
+    /// The members in other companies from which a rule has kept the message.
+    pub(super) stopped: HashSet<SmtpAddress>,
     /// The last member of the page, or [`ALL_MEMBERS`].
     pub(super) next: MemberCursor,
 }

@@ -24,6 +24,9 @@ pub const SENT_ON_FROM: &str = "sent_on_from";
 pub const JUDGED: &str = "judged";
 /// Name of the detail that marks a step whose verdict is not that of all recipients.
 pub const JUDGED_SEPARATELY: &str = "judged_separately";
+/// Name of the detail with the domain whose rule has kept the message from the recipients that the step names. Other
+/// companies must not learn that it was meant for them.
+pub const STOPPED_BY: &str = "stopped_by";
 /// Names of the details that describe a verdict.
 pub const VERDICT_DETAILS: [&str; 5] = ["verdict", "reason", "score", "reasons", "features"];
 

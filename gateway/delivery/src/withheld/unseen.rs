@@ -10,6 +10,7 @@ use sterna_storage_types::{DomainId, Error, QueueId, Result};
 
 use crate::deliver::envelope::Envelope;
 use crate::deliver::forwarding;
+use crate::deliver::rule_actions::{REFUSED, is_in_company};
 
 /// Number of waiting recipients of a message that are examined for their domains.
 const EXAMINED_RECIPIENTS: usize = 100;
@@ -70,7 +71,16 @@ pub(super) async fn on_hold(
             } else if envelope.holds_on_failure && recipient.last_failure.is_some() {
                 cause = if envelope.is_junk(envelope.body_domain) { Cause::Junk } else { Cause::Failure };
             }
-            if let Some(named) = forwarders.get(&at).copied().unwrap_or(&recipient.address).address()
+            let forwarder = forwarders.get(&at).copied();
+            let group = envelope.groups.as_ref().and_then(|groups| groups.passed.last());
+            let named = forwarder.unwrap_or(&recipient.address);
+            // Another company must not learn of mail that a rule has kept from it, or that waits with its sender.
+            let named = match (&recipient.last_failure, envelope.submitter_domain) {
+                (Some(failure), _) if failure.text == REFUSED && forwarder.is_none() && group.is_some() => group.cloned(),
+                (None, Some(own)) if group.is_none() && !is_in_company(directory, named, own).await? => None,
+                _ => named.address(),
+            };
+            if let Some(named) = named
                 && let Some(domain) = directory.receiving_domain(named.domain()).await?
             {
                 domains.entry(domain.id).or_insert_with(|| named.to_string());

@@ -2,8 +2,9 @@
 //! account.
 
 use std::collections::{BTreeSet, HashMap};
+use std::sync::Arc;
 
-use sterna_storage_directory::{Account, Directory};
+use sterna_storage_directory::{Account, Directory, Domain};
 use sterna_storage_types::{AccountId, Address, DomainId, DomainName, Result, Timestamp, boxed};
 
 /// The scope of a caller that does not administer the whole server.
@@ -82,6 +83,21 @@ impl<'a> CallerScope<'a> {
         }
     }
 
+    /// Returns whether two addresses or domain names are in one company.
+    pub async fn are_colleagues(&self, one: &str, other: &str) -> Result<bool> {
+        match (self.domain_of(one).await?, self.domain_of(other).await?) {
+            (Some(one), Some(other)) => self.directory.are_colleagues(one.id, other.id).await,
+            _ => Ok(false),
+        }
+    }
+
+    async fn domain_of(&self, name: &str) -> Result<Option<Arc<Domain>>> {
+        match name.rsplit_once('@').map_or(name, |(_, domain)| domain).parse::<DomainName>() {
+            Ok(domain) => self.directory.domain(&domain).await,
+            Err(_) => Ok(None),
+        }
+    }
+
     async fn since(&mut self, name: &str) -> Result<Option<Timestamp>> {
         if let Some(known) = self.known.get(name) {
             return Ok(*known);
@@ -92,11 +108,7 @@ impl<'a> CallerScope<'a> {
     }
 
     async fn look_up(&self, name: &str) -> Result<Option<Timestamp>> {
-        let Ok(domain) = name.rsplit_once('@').map_or(name, |(_, domain)| domain).parse::<DomainName>()
-        else {
-            return Ok(None);
-        };
-        let Some(domain) = self.directory.domain(&domain).await? else { return Ok(None) };
+        let Some(domain) = self.domain_of(name).await? else { return Ok(None) };
         if self.domains.contains(&domain.id) {
             return Ok(Some(domain.created));
         }

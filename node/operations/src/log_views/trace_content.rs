@@ -9,9 +9,9 @@ use super::trace_scope::detail;
 /// Stands for a reason or a folder that the caller may not see.
 pub const HIDDEN: &str = "(hidden)";
 /// The details that tell who has sent the message to whom, and how it has travelled.
-const PLAIN_DETAILS: &str = "account account_id author client copies copies_left discarded domain gateway group helo \
+const PLAIN_DETAILS: &str = "account account_id author client copies copies_left discarded domain for gateway group helo \
     host judged_separately login members message_id not_applied not_recorded_before protocol recipient recipients report report_about \
-    retry_after_seconds script sender sent_on_from size_octets status tls to verdict";
+    retry_after_seconds script sender sent_on_from size_octets status stopped_by tls to verdict";
 /// The beginnings of the reason codes that follow from the client and the sender's addresses alone.
 const PLAIN_CODES: [&str; 13] = [
     "none",

@@ -3,7 +3,7 @@
 //! addressed. What another account or domain of this server does with the message stays hidden.
 
 use sterna_gateway_delivery::trace::steps::{
-    ACCOUNT_ID, COPIES_LEFT, JUDGED, JUDGED_SEPARATELY, SUBJECT, VERDICT_DETAILS,
+    ACCOUNT_ID, COPIES_LEFT, JUDGED, JUDGED_SEPARATELY, STOPPED_BY, SUBJECT, VERDICT_DETAILS,
 };
 use sterna_storage_auxiliary::trace::{Scope, Step, Term};
 use sterna_storage_types::{AccountId, QueueId, Result, Timestamp, boxed};
@@ -72,7 +72,8 @@ pub async fn visible(
     id: QueueId,
     steps: Vec<Step>,
 ) -> Result<Option<Vec<Step>>> {
-    let mut viewer = Viewer { scope, at: id.time(), addressed: Vec::new(), is_concerned: false };
+    let unreached = unreached(scope, id.time(), &steps).await?;
+    let mut viewer = Viewer { scope, at: id.time(), addressed: Vec::new(), unreached, is_concerned: false };
     let mut shown = Vec::new();
     // The sender is identified by the login, because the sender address may be forged.
     let mut others = Vec::new();
@@ -108,6 +109,39 @@ pub async fn visible(
         hide_queue_of_others(&mut shown);
     }
     Ok(viewer.is_concerned.then_some(shown))
+}
+
+/// Returns the addresses in the scope, in lower case, from which another company has kept the message: by a rule, or
+/// because it still waits with its sender.
+async fn unreached(scope: &mut CallerScope<'_>, at: Timestamp, steps: &[Step]) -> Result<Vec<String>> {
+    let is_before_delivery = |step: &Step| {
+        matches!(
+            step.name.as_str(),
+            "accepted" | JUDGED | "suspected" | "rule_matched" | "journaled" | "queued" | "held" | "cancelled"
+        ) || detail(step, "reason") == Some("copy of sent mail")
+    };
+    let is_waiting = steps.iter().any(|step| step.name == "held") && steps.iter().all(is_before_delivery);
+    // Another way may lead to the same address.
+    let has_copy = |address: &str| {
+        let mut copies = steps.iter().filter(|step| matches!(step.name.as_str(), "filed" | "quarantined"));
+        copies.any(|step| detail(step, "recipient") == Some(address))
+    };
+    let mut found = Vec::new();
+    for step in steps {
+        let keeper = detail(step, STOPPED_BY).or(detail(step, "login").filter(|_| is_waiting));
+        let named = ["for", "recipient", "recipients"].into_iter().find_map(|name| detail(step, name));
+        let Some((keeper, named)) = keeper.zip(named) else { continue };
+        for address in addresses(named) {
+            if scope.included(address, at).await?
+                && !scope.included(keeper, at).await?
+                && !scope.are_colleagues(keeper, address).await?
+                && !has_copy(address)
+            {
+                found.push(address.to_lowercase());
+            }
+        }
+    }
+    Ok(found)
 }
 
 /// Returns what a user may know of a step that has changed all copies in a domain: its own copy is among them.
@@ -160,6 +194,8 @@ struct Viewer<'v, 'a> {
     at: Timestamp,
     /// The recipients at other servers that the caller has addressed.
     addressed: Vec<String>,
+    /// See [`unreached`]. They count as outside the scope.
+    unreached: Vec<String>,
     is_concerned: bool,
 }
 
@@ -186,13 +222,14 @@ impl Viewer<'_, '_> {
         let mut kept = Vec::new();
         for (name, value) in std::mem::take(&mut step.details) {
             let is_subject = matches!(name.as_str(), "recipient" | "recipients" | "account" | "group");
-            if !is_subject && !matches!(name.as_str(), "to" | "login") {
+            if !is_subject && !matches!(name.as_str(), "to" | "login" | STOPPED_BY) {
                 kept.push((name, value));
                 continue;
             }
             let mut left = Vec::new();
             for address in addresses(&value) {
-                let is_own = self.scope.included(address, self.at).await?;
+                let is_own =
+ self.scope.included(address, self.at).await? && !self.unreached.contains(&address.to_lowercase());
                 self.is_concerned |= is_own && is_subject;
                 if is_own || (!is_archive && self.addressed.iter().any(|known| known == address)) {
                     left.push(address);

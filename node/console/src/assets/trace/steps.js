@@ -94,6 +94,7 @@ function labels() {
     message_id: 'Message-ID',
     size_octets: t('Size'),
     judged_separately: t('Recipients judged separately'),
+    stopped_by: t('Stopped by'),
     not_recorded_before: t('Earlier refusals that were not recorded'),
   }));
 }
