@@ -454,8 +454,6 @@ def delete_all() -> None:
     # Only the gap gives bob a hold.
     for address in (BOB, CARL):
         http("DELETE", f"/v1/accounts/{address}/hold", None, SETUP["token"])
-    # Held junk keeps the key of its domain. Its retention begins with a digest, and none is due so soon.
-    sterna("queue cancel --state held")
     for domain in ("example.test", "other.test"):
         sterna(f"domain delete {domain} --with-accounts")
 

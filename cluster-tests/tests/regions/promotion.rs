@@ -3,6 +3,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use sterna_cluster_tests::admin_api::ApiCaller;
 use sterna_cluster_tests::cluster::{add, join_command, refused};
 use sterna_cluster_tests::host::{TIMEOUT, wait_for, wait_within};
 use sterna_cluster_tests::server::TestServer;
@@ -114,6 +115,9 @@ fn promoted_node_retries_refused_message() {
             serde_json::from_str(&north.cli(&["region", "held", "--json"]).stdout).expect("JSON");
         held[0]["id"].as_str().filter(|_| held[0]["state"] == "held").map(str::to_owned)
     });
+
+    let findings = ApiCaller::token(&north).get("/checks?hosts=false").to_string();
+    assert!(findings.contains("cannot hand over"), "{findings}");
 
     fs::write(object, sound).expect("put back");
     north.cli(&["region", "retry", &id]);

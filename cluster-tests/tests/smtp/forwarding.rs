@@ -1,6 +1,7 @@
 //! Tests how the results of the checks on incoming mail affect forwarding to another server. The mail is
 //! forwarded by aliases, accounts, scripts and groups.
 
+use sterna_cluster_tests::admin_api::ApiCaller;
 use sterna_cluster_tests::dns::NameServer;
 use sterna_cluster_tests::host::{free_port, loopback_address, wait_for};
 use sterna_cluster_tests::server::{DOMAIN, Options, TestServer, address};
@@ -211,6 +212,28 @@ fn held_junk_expires_only_after_its_digest() {
     wait_for("the junk to expire", || (forwarder.held().len() < 2).then_some(()));
     assert_eq!(forwarder.held(), [kept]);
     assert_eq!(forwarder.sink.messages(), [""; 0]);
+}
+
+#[test]
+fn held_junk_without_reader_expires() {
+    require!(needs::program("smtp-sink"));
+    let mut forwarder = Forwarder::start("[queue]\nheld_junk_seconds = 3600\n");
+    forwarder.send(FORGED, "away", "250");
+    assert_eq!(forwarder.held().len(), 1);
+    let is_reported = |server: &TestServer| {
+        ApiCaller::token(server).get("/checks?hosts=false").to_string().contains("gets its digest")
+    };
+    assert!(is_reported(&forwarder.server));
+    forwarder.server.restart_with("held_junk_seconds = 3600", "held_junk_seconds = 1");
+    wait_for("the junk to expire", || forwarder.held().is_empty().then_some(()));
+    let server = &forwarder.server;
+    assert!(!is_reported(server));
+
+    server.cli(&["domain", "set", DOMAIN, "--rule", "quarantine sender plain.test", "--quarantine-digest", "off"]);
+    forwarder.send(PLAIN, "eve", "250");
+    wait_for("the finding", || is_reported(server).then_some(()));
+    server.cli(&["alias", "add", &address("postmaster"), &address("eve")]);
+    assert!(!is_reported(server));
 }
 
 #[test]

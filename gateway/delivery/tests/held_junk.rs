@@ -1,5 +1,6 @@
 //! Which entries on hold expire.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use sterna_gateway_delivery::deliver::RecipientFailure;
@@ -40,7 +41,7 @@ async fn only_old_junk_on_hold_is_deleted() {
     let now = queue.queue.now();
     for (until, expected) in [(now.minus(HOUR), vec![]), (now.plus(HOUR), vec![junk])] {
         let mut deleted = Vec::new();
-        queue.queue.delete_held_junk(until, |id| deleted.push(id)).await.expect("deleted");
+        queue.queue.delete_held_junk(until, &BTreeSet::new(), |id| deleted.push(id)).await.expect("deleted");
         assert_eq!(deleted, expected);
     }
     assert_eq!(queue.queue.counts().await.expect("counted").entries, 3);

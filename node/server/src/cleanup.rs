@@ -6,6 +6,7 @@ pub(crate) mod domains;
 use std::time::Duration;
 
 use futures::FutureExt;
+use sterna_gateway_delivery::withheld::unread_holds;
 use sterna_node_cluster::merge::region_merge::CLEANUP_BATCH;
 use sterna_node_cluster::stores::Stores;
 use sterna_node_config::Config;
@@ -99,8 +100,10 @@ async fn expire(stores: &Stores, kept: Retentions, shards: &Shards) -> Result<Ou
 
 async fn delete_held_junk(stores: &Stores, retention: Duration) -> Result<()> {
     let until = stores.mail_db.now().await?.minus(retention);
+    let unread = unread_holds(&stores.directory, &stores.queue).await?;
     // Meaning: junk that was not forwarded has been on hold for `queue.held_junk_seconds`.
-    stores.queue.delete_held_junk(until, |id| tracing::info!(%id, "held junk expired, message deleted")).await
+    let log = |id| tracing::info!(%id, "held junk expired, message deleted");
+    stores.queue.delete_held_junk(until, &unread, log).await
 }
 
 /// A job that deletes expired records.

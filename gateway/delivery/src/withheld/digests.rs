@@ -5,15 +5,16 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use sterna_gateway_language::Language;
-use sterna_storage_directory::{Account, Directory, Domain, QuarantineDigest};
+use sterna_storage_directory::{Account, Directory, Domain};
 use sterna_storage_kv::shards::{Duty, FailureLog, Outcome, Shard, ShardSet, Worker};
 use sterna_storage_mail::mailstore::{DueDigest, MailStore, QuarantinedMessage, RequestState};
 use sterna_storage_mail::queue::Queue;
 use sterna_storage_types::{AccountId, DomainId, Error, QueueId, Result};
 
 use super::own::describe;
+use super::readers::{gets_digest, has_digests};
 use super::texts::{self, DIGEST_MESSAGES, Digest, Notice};
-use super::unseen::{self, Held, UnseenMail};
+use super::unseen::{self, DIGEST_HOLDS, Held, UnseenMail};
 use crate::scripts::Notices;
 
 /// Interval at which a node looks for due digests and new requests.
@@ -24,8 +25,6 @@ const NOTICE_REQUESTS: usize = 500;
 ///
 /// Past the limit: further administrators of a domain get no mail about requests for a release.
 const NOTIFIED_ADMINISTRATORS: usize = 20;
-/// Maximum messages on hold in the queue that one digest announces. Another digest soon has the others.
-const DIGEST_HOLDS: usize = 10_000;
 /// Number of messages that are read at once.
 const DIGEST_PAGE: usize = 200;
 
@@ -290,12 +289,4 @@ impl Digests {
 fn digest_language(domain: &Domain) -> Language {
     let given = domain.language.as_ref().and_then(|tag| Language::named(tag.as_str()));
     given.or_else(|| Language::named(domain.digest_language.tag())).unwrap_or_default()
-}
-
-fn gets_digest(account: &Account, domain: &Domain) -> bool {
-    account.enabled && has_digests(domain)
-}
-
-fn has_digests(domain: &Domain) -> bool {
-    domain.enabled && domain.quarantine_digest != QuarantineDigest::Off
 }

@@ -12,6 +12,8 @@ use crate::deliver::envelope::Envelope;
 use crate::deliver::forwarding;
 use crate::deliver::rule_actions::{REFUSED, is_in_company};
 
+/// Maximum messages on hold in the queue that one digest announces. Another digest soon has the others.
+pub(super) const DIGEST_HOLDS: usize = 10_000;
 /// Number of waiting recipients of a message that are examined for their domains.
 const EXAMINED_RECIPIENTS: usize = 100;
 

@@ -190,6 +190,13 @@ pub struct RegionState {
     pub directory: Directory,
 }
 
+impl RegionState {
+    /// Returns the owner of this node's held mail, if it can have any.
+    pub(crate) fn holder(&self) -> Option<BackupMx> {
+        self.backup.clone().or_else(|| self.formerly_held.borrow().clone())
+    }
+}
+
 /// The listener through which a request has reached the API.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(in crate::http) enum ListenerKind {

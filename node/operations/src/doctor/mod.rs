@@ -74,7 +74,7 @@ pub use phishing::without_phishing_checks;
 pub use protection::{Protection, check_protection};
 pub use schedule::daily_workers;
 pub use schedule::describe_metrics;
-pub use server::{check_hourly_limit, check_server, check_versions};
+pub use server::{check_digests, check_hand_over, check_hourly_limit, check_server, check_versions};
 pub use service::DOCTOR_PAGE_SUBJECTS;
 pub use service::{Doctor, Installation, ProblemChanges};
 pub use sterna_node_api::finding::{Finding, RECORDS, SERVER, State};

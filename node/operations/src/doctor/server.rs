@@ -1,9 +1,12 @@
 //! Checks the state that the server reports: old and held messages in the queue, and nodes that are unavailable.
 
+use sterna_gateway_delivery::backup_mx::BackupMx;
+use sterna_gateway_delivery::withheld::{has_unread_quarantine, unread_holds};
 use sterna_node_api::finding::{Finding, SERVER, State};
 use sterna_node_api::{ClusterView, CountsView, Text, text};
 use sterna_storage_directory::Directory;
 use sterna_storage_kv::release;
+use sterna_storage_mail::mailstore::MailStore;
 use sterna_storage_mail::queue::Queue;
 use sterna_storage_raft::cluster::Node;
 use sterna_storage_types::{Result, Timestamp, boxed};
@@ -43,6 +46,28 @@ pub async fn check_hourly_limit(directory: &Directory, queue: &Queue) -> Result<
         findings.push(Finding::new(SERVER, &text!("hourly limit"), State::Problem, text).with_cure(cure));
     }
     Ok(findings)
+}
+
+/// Returns a problem if mail is on hold or in quarantine, and its digest has no reader.
+#[boxed]
+pub async fn check_digests(directory: &Directory, mail: &MailStore, queue: &Queue) -> Result<Option<Finding>> {
+    let is_unread =
+        has_unread_quarantine(directory, mail).await? || !unread_holds(directory, queue).await?.is_empty();
+    Ok(is_unread.then(|| {
+        let text = text!("mail is on hold or in quarantine, and no administrator or postmaster gets its digest");
+        Finding::new(SERVER, &text!("digests"), State::Problem, text)
+            .with_cure(text!("name an administrator with `sterna account role ADDRESS --whole-server`"))
+    }))
+}
+
+/// Returns a problem if this node keeps mail that the primary region has refused.
+#[boxed]
+pub async fn check_hand_over(mx: &BackupMx) -> Result<Option<Finding>> {
+    Ok((mx.store().counts().await?.refused > 0).then(|| {
+        let text = text!("this node keeps accepted mail that it cannot hand over to the primary region");
+        Finding::new(SERVER, &text!("hand-over"), State::Problem, text)
+            .with_cure(text!("`sterna region held` lists it: see docs/operate/regions.md"))
+    }))
 }
 
 fn check_cluster(cluster: &ClusterView) -> Vec<Finding> {

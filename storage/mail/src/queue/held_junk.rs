@@ -1,5 +1,7 @@
 //! Records which holds are announced, and deletes junk that is on hold instead of being passed on. Unlike other
-//! entries on hold, junk expires, but only after its announcement.
+//! entries on hold, junk expires, but only after its announcement, if there is a reader for that.
+
+use std::collections::BTreeSet;
 
 use bytes::Bytes;
 use sterna_storage_kv::{PageOptions, Pager, Transaction};
@@ -66,11 +68,12 @@ impl Queue {
         Ok(())
     }
 
-    /// Deletes the held junk that was announced at or before `until`, by the store clock. Calls `on_deleted` for
-    /// each entry.
+    /// Deletes the held junk that was announced at or before `until`, by the store clock. The entries in `unread`
+    /// get no announcement, so their hold counts instead. Calls `on_deleted` for each entry.
     pub async fn delete_held_junk(
         &self,
         until: Timestamp,
+        unread: &BTreeSet<QueueId>,
         mut on_deleted: impl FnMut(QueueId) + Send,
     ) -> Result<()> {
         let mut pager = Pager::new(HELD_JUNK.prefix().through(until), PageOptions::pairs(HELD_JUNK_BATCH));
@@ -81,7 +84,7 @@ impl Queue {
             let delete = self.inner.db.run_once(OperationId::random(), async |tx| {
                 let mut deleted = Vec::new();
                 for (key, _) in &pairs {
-                    deleted.extend(self.delete_indexed(tx, key).await?);
+                    deleted.extend(self.delete_indexed(tx, key, unread).await?);
                 }
                 Ok(deleted)
             });
@@ -90,16 +93,17 @@ impl Queue {
         Ok(())
     }
 
-    /// Deletes the entry of an index key if it is announced, or only the key if that is outdated. A node of an
+    /// Deletes the entry of an index key if it is announced or `unread`, or only the key if that is outdated. A node of an
     /// earlier release leaves the key behind when it releases or cancels the entry.
-    async fn delete_indexed(&self, tx: &mut Transaction, key: &Bytes) -> Result<Option<QueueId>> {
+    async fn delete_indexed(&self, tx: &mut Transaction, key: &Bytes, unread: &BTreeSet<QueueId>) -> Result<Option<QueueId>> {
         let (_, id) = HELD_JUNK.parse(key)?;
         match entry::head(tx, id).await {
             Ok(head) if head.index_key(id).as_ref() == Some(key) => {
-                if head.is_announced {
+                let is_due = head.is_announced || unread.contains(&id);
+                if is_due {
                     self.clear(tx, id, &head);
                 }
-                Ok(head.is_announced.then_some(id))
+                Ok(is_due.then_some(id))
             }
             Ok(_) | Err(Error::NotFound(_) | Error::Corrupt(_)) => {
                 tx.clear(key.clone());

@@ -10,7 +10,7 @@ use sterna_node_api::{ChecksQuery, DomainChecksQuery, RelayTarget, Text, text};
 use sterna_node_cluster::readiness::STORES_ANSWER_TIMEOUT;
 use sterna_node_operations::doctor::{
     Ceiling, Checker, Finding, Installation, ProblemChanges, Protection, SERVER, State, check_backups,
-    check_bodies, check_companies, check_configuration, check_damage, check_domain_move, check_hourly_limit,
+    check_bodies, check_companies, check_configuration, check_damage, check_digests, check_hand_over, check_domain_move, check_hourly_limit,
     check_journal, check_key_task, check_leavers, check_old_server, check_open_aliases, check_open_groups,
     check_protection, check_server, check_sync, check_time_zones, check_tokens, check_versions,
     shows_pending_key, without_phishing_checks,
@@ -84,6 +84,7 @@ async fn server_findings(
     let config = state.config.current();
     findings.extend(Box::pin(check_sync(&state.sync, config.scim.group_senders.is_some())).await);
     findings.extend(check_hourly_limit(&state.directory, &state.queue).await?);
+    findings.extend(check_digests(&state.directory, &state.mail, &state.queue).await?);
     findings.extend(check_tokens(&state.directory).await);
     if state.mail.shares_across_domains() {
         findings.extend(check_companies(&state.directory).await);
@@ -102,6 +103,9 @@ async fn server_findings(
     of_node.extend(Ceiling::DirectoryCache.check(SERVER, state.directory.cache_percent()));
     if let Some(jmap) = &state.jmap {
         of_node.extend(Ceiling::PushWatches.check(SERVER, jmap.push_watch_percent()));
+    }
+    if let Some(mx) = state.region.holder() {
+        of_node.extend(check_hand_over(&mx).await?);
     }
     let mut hosts = Vec::new();
     if with_hosts {

@@ -21,8 +21,7 @@ use crate::http::state::RegionState;
 
 /// Returns the owner of this node's held mail.
 fn backup(state: &RegionState) -> ApiResult<BackupMx> {
-    let mx = state.backup.clone().or_else(|| state.formerly_held.borrow().clone());
-    mx.ok_or_else(|| ApiError::invalid("this node is not in a backup region"))
+    state.holder().ok_or_else(|| ApiError::invalid("this node is not in a backup region"))
 }
 
 pub(crate) async fn status(State(state): State<RegionState>) -> ApiResult<Json<RegionView>> {
