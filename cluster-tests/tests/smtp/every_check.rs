@@ -259,10 +259,7 @@ fn every_way_in_meets_its_checks() {
                 let author = author.filter(|_| check == "Signatures").unwrap_or(sender);
                 let case = format!("{way:?} {check} {to}");
                 site.send(way, sender, to, &format!("From: {author}\r\nSubject: {case}\r\n{rest}"));
-                // The lists of recipients that a group or a script adds apply to all mail from `sendmail`.
-                let is_added =
-                    (way, check) == (Way::TrustedSendmail, "BlockedSenders") && matches!(position, 1 | 2);
-                if position >= protected || !(checks.contains(check) || is_added) {
+                if position >= protected || !checks.contains(check) {
                     expected.insert(case);
                 }
             }

@@ -6,7 +6,7 @@ use sterna_gateway_message::header;
 use sterna_gateway_smtp::codec::{ReversePath, SmtpAddress};
 use sterna_storage_types::Result;
 
-use super::envelope::{DeliveryTarget, Envelope, LOCAL_PROTOCOL};
+use super::envelope::{AuthorCheck, DeliveryTarget, Envelope};
 
 /// A message as it has arrived, before a mailing list has changed its From and its envelope sender.
 pub(crate) struct Original<'a> {
@@ -14,10 +14,13 @@ pub(crate) struct Original<'a> {
     pub(crate) octets: &'a [u8],
 }
 
-/// Returns whether the lists apply: to mail that has a verdict, or that an account or `sendmail` has submitted.
+/// Returns whether the lists apply. They do not to mail that this server writes, or for which the operator vouches.
 fn is_covered(envelope: &Envelope) -> bool {
-    let origin = &envelope.origin;
-    envelope.verdict.is_some() || origin.account.is_some() || origin.protocol == LOCAL_PROTOCOL
+    match envelope.author_check {
+        AuthorCheck::Unchecked => envelope.origin.account.is_some(),
+        AuthorCheck::NotApplicable => envelope.verdict.is_some() || envelope.origin.account.is_some(),
+        AuthorCheck::Confirmed | AuthorCheck::Failed | AuthorCheck::Calendar(_) => true,
+    }
 }
 
 /// Checks the recipients from the position `first` on. Call it after their domains have given their verdicts.

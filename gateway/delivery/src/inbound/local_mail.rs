@@ -23,7 +23,7 @@ use super::message_trace::MessageTrace;
 use super::receive::PendingMessage;
 use super::recipients::{Admission, RELAYING_DENIED, RecipientLookup, RecipientResolver};
 use super::system_aliases::{AliasTarget, SystemAliases};
-use crate::deliver::envelope::LOCAL_PROTOCOL;
+use crate::deliver::envelope::{AuthorCheck, LOCAL_PROTOCOL};
 use crate::deliver::expand::ResolvedRecipient;
 use crate::deliver::group_senders::{self, Poster};
 use crate::deliver::paths::DeliveryPath;
@@ -159,6 +159,10 @@ impl LocalSubmission {
         message.check_groups(self.recipients.directory(), submitted).await?;
         let mut traced = MessageTrace::new(self.acceptor.trace(), &message, &peer, None);
         let arrival = if mail.is_trusted { Arrival::OwnMachine } else { Arrival::LocalUser };
+        if !mail.is_trusted {
+            // From names that user.
+            message.author_check = AuthorCheck::Confirmed;
+        }
         let from = Client { arrival, peer: &peer, name: None, login: None };
         message.judge(&self.judge.load(), &self.recipients, from).await?;
         // A refused message returns to its user, which cannot fail too.
