@@ -173,6 +173,37 @@ fn rules_stay_hidden_from_other_customer() {
 }
 
 #[test]
+fn junk_is_copied_only_within_company() {
+    require!(needs::program("smtp-sink"));
+    let customers = Customers::start(&["ann", "bob", "audit"], "");
+    let server = &customers.server;
+    let [ann, bob, audit] = ["ann", "bob", "audit"].map(address);
+    let rules = [
+        format!("incoming redirect {audit} recipient {bob}"),
+        format!("incoming copy {audit}"),
+        format!("incoming copy {FRIEND}"),
+        format!("incoming copy {EVE}"),
+        "junk header Subject: offer".to_owned(),
+        "quarantine header Subject: casino".to_owned(),
+    ];
+    set_rules(server, DOMAIN, &rules.each_ref().map(String::as_str));
+    server.cli(&["spam", "block", &bob, "x@away.test"]);
+    for (to, subject) in [(&ann, "offer"), (&bob, "news"), (&ann, "casino")] {
+        customers.deliver("x@away.test", to, subject);
+        mail::wait_for_empty_queue(server);
+    }
+    let accounts = ["ann", "bob", "audit"];
+    assert_eq!(accounts.map(|account| flags(server, account, "Junk").len()), [1, 0, 2]);
+    assert_eq!(accounts.map(|account| mail::count(server, account)), [0; 3]);
+    for held in json(server, &["quarantine", "list"]).as_array().expect("a list") {
+        server.cli(&["quarantine", "release", held["id"].as_str().expect("an id")]);
+    }
+    assert_eq!(accounts.map(|account| mail::count(server, account)), [1, 0, 1]);
+    assert_eq!(customers.reached(), 0);
+    assert_eq!(ApiCaller::token(server).get(&format!("/accounts/{EVE}"))["messages"], 0);
+}
+
+#[test]
 fn copies_do_not_loop() {
     require!(needs::program("smtp-sink"));
     let customers = Customers::start(&["ann"], "");
