@@ -229,7 +229,15 @@ fn held_junk_without_reader_expires() {
     let server = &forwarder.server;
     assert!(!is_reported(server));
 
-    server.cli(&["domain", "set", DOMAIN, "--rule", "quarantine sender plain.test", "--quarantine-digest", "off"]);
+    server.cli(&[
+        "domain",
+        "set",
+        DOMAIN,
+        "--rule",
+        "quarantine sender plain.test",
+        "--quarantine-digest",
+        "off",
+    ]);
     forwarder.send(PLAIN, "eve", "250");
     wait_for("the finding", || is_reported(server).then_some(()));
     server.cli(&["alias", "add", &address("postmaster"), &address("eve")]);

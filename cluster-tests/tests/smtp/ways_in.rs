@@ -142,6 +142,21 @@ fn private_address_follows_policy_of_own_subdomains() {
 }
 
 #[test]
+fn doctor_names_gateway_of_forged_subdomain() {
+    let names = NameServer::start();
+    names.add_text(&format!("_dmarc.{DOMAIN}"), "v=DMARC1; p=reject");
+    let server = start(&names, "[[policy.gateway]]\nnetworks = [\"127.0.0.7\"]\n");
+    let from = format!("scanner@hr.{DOMAIN}");
+    let received = "Received: from h (unknown [10.0.0.5]) by gw.test with ESMTP id 1; date";
+    let message = format!("{received}\r\nFrom: {from}\r\n\r\nHello.");
+    assert_eq!(fate(&server, Way::Mx(7), &from, &address("bob"), &message), "Junk");
+    wait_for("the doctor's finding", || {
+        let found = ApiCaller::token(&server).get("/checks?hosts=false").to_string();
+        found.contains("mail from 127.0.0.7 names one of your domains").then_some(())
+    });
+}
+
+#[test]
 fn private_address_passes_for_no_colleague() {
     let names = NameServer::start();
     names.add_text(DOMAIN, "v=spf1 ip4:127.0.0.9 -all");

@@ -41,7 +41,11 @@ pub(super) fn is_copy(envelope: &Envelope) -> bool {
 }
 
 /// Returns whether an address is in the company of a domain.
-pub(crate) async fn is_in_company(directory: &Directory, address: &SmtpAddress, domain: DomainId) -> Result<bool> {
+pub(crate) async fn is_in_company(
+    directory: &Directory,
+    address: &SmtpAddress,
+    domain: DomainId,
+) -> Result<bool> {
     let Some(address) = address.address() else { return Ok(false) };
     match directory.receiving_domain(address.domain()).await? {
         Some(own) => directory.are_colleagues(own.id, domain).await,
@@ -58,8 +62,8 @@ async fn known_as<'e>(
 ) -> Result<&'e SmtpAddress> {
     let address = &envelope.recipients[at].address;
     let Some(forwarder) = envelope.forwarded_by(at) else { return Ok(address) };
-    let is_known =
-        is_in_company(directory, forwarder, domain).await? || is_in_company(directory, address, domain).await?;
+    let is_known = is_in_company(directory, forwarder, domain).await?
+        || is_in_company(directory, address, domain).await?;
     Ok(if is_known { address } else { forwarder })
 }
 
@@ -125,7 +129,8 @@ impl Actions<'_> {
 
     /// Returns whether a target leads only to mailboxes of the domain's company. Junk leaves for no other.
     async fn takes_junk(&self, target: &Address, domain: DomainId) -> Result<bool> {
-        let Resolution::Deliver { accounts, forwards, groups, .. } = self.directory.resolve(target).await? else {
+        let Resolution::Deliver { accounts, forwards, groups, .. } = self.directory.resolve(target).await?
+        else {
             return Ok(false);
         };
         for account in &accounts {
@@ -154,7 +159,9 @@ impl Actions<'_> {
             };
             if leg.domain.is_some() || is_passed_by_other {
                 unreached.insert(given(*at));
-                journal.redirects.retain(|(_, target)| !leg.addresses.ends_with(std::slice::from_ref(target)));
+                journal
+                    .redirects
+                    .retain(|(_, target)| !leg.addresses.ends_with(std::slice::from_ref(target)));
             }
         }
         for (at, _) in envelope.recipients.iter().enumerate().filter(|(_, one)| !one.is_final()) {
@@ -242,7 +249,9 @@ impl RuleCopy {
     /// Returns the verdict and the added header of the first recipient, if the message is junk for all of them.
     fn junk<'e>(&self, message: &'e Envelope) -> Option<(&'e Verdict, Cow<'e, str>)> {
         let own = |at: &u32| match message.recipients.get(*at as usize)?.target {
-            DeliveryTarget::Local { account, domain } if domain == self.domain => message.account_verdict(account),
+            DeliveryTarget::Local { account, domain } if domain == self.domain => {
+                message.account_verdict(account)
+            }
             _ => None,
         };
         let verdict = |at: &u32| own(at).map(|own| &own.verdict).or(message.verdict_for(self.domain));
@@ -251,7 +260,8 @@ impl RuleCopy {
             Some(own) => message.judged_header(Some(&own.spam_status)),
             None => message.judged_header_in(self.domain),
         };
-        let is_junk = self.recipients.iter().all(|at| verdict(at).is_some_and(|one| one.action == Action::Junk));
+        let is_junk =
+            self.recipients.iter().all(|at| verdict(at).is_some_and(|one| one.action == Action::Junk));
         Some((verdict(first).filter(|_| is_junk)?, header))
     }
 

@@ -74,11 +74,17 @@ impl PendingMessage {
     }
 
     /// Describes the message to the judge, and stores its answer.
-    async fn ask(&mut self, judge: &Judge, resolver: &RecipientResolver, from: Client<'_>) -> Result<(), Error> {
+    async fn ask(
+        &mut self,
+        judge: &Judge,
+        resolver: &RecipientResolver,
+        from: Client<'_>,
+    ) -> Result<(), Error> {
         let Client { arrival, peer, name, login } = from;
         let directory = resolver.directory();
         let submitter = arrival.login().map(|login| login.domain);
-        let sending_domain = sending_domain(directory, submitter, self.protocol, &self.transaction.sender).await?;
+        let sending_domain =
+            sending_domain(directory, submitter, self.protocol, &self.transaction.sender).await?;
         if !judge.has_checks(arrival) && sending_domain.is_none() {
             return Ok(());
         }

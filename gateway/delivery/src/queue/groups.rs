@@ -26,7 +26,9 @@ use super::members::{ALL_MEMBERS, Distribution, GROUP_PAGE, MemberPage};
 use super::served::{self, ServedKey};
 use super::worker::Worker;
 use crate::deliver::blocked_senders::{self, Original};
-use crate::deliver::envelope::{AuthorCheck, DeliveryTarget, Envelope, Forward, Journal, Recipient, RecipientState};
+use crate::deliver::envelope::{
+    AuthorCheck, DeliveryTarget, Envelope, Forward, Journal, Recipient, RecipientState,
+};
 use crate::deliver::forwarding;
 use crate::deliver::group_delivery::{GroupDelivery, ListCopy};
 use crate::deliver::journal::{self, JournalCopy};
@@ -186,7 +188,8 @@ impl Worker {
             let mut page = self.member_page(envelope, &distribution, after.as_deref()).await?;
             page.served.extend([group_key, own_key].into_iter().filter(|_| after.is_none()));
             let new = page.recipients.len();
-            let mut members: BTreeSet<_> = page.recipients.iter().map(|(_, member)| (group.domain, member.clone())).collect();
+            let mut members: BTreeSet<_> =
+                page.recipients.iter().map(|(_, member)| (group.domain, member.clone())).collect();
             let entries = self.member_entries(claim, envelope, &mailing, &mut page).await?;
             members.retain(|(_, member)| !page.stopped.contains(&member.into()));
             let archived = self.journal_copies(envelope, members, &entries).await?;
@@ -256,7 +259,8 @@ impl Worker {
             let mut of_members = Envelope { routes: Some(routes), journal, ..of_members };
             page.restricted.hold(&mut of_members);
             Box::pin(self.judge_for_members(claim.entry.id, original, mailing, &mut of_members)).await?;
-            let reached: HashSet<_> = of_members.journal.take().into_iter().flat_map(|one| one.recipients).collect();
+            let reached: HashSet<_> =
+                of_members.journal.take().into_iter().flat_map(|one| one.recipients).collect();
             page.stopped.extend(members.into_iter().filter(|member| !reached.contains(member)));
             // All entries of a page must fit into one transaction.
             let has_space =

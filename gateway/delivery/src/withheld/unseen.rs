@@ -78,7 +78,9 @@ pub(super) async fn on_hold(
             let named = forwarder.unwrap_or(&recipient.address);
             // Another company must not learn of mail that a rule has kept from it, or that waits with its sender.
             let named = match (&recipient.last_failure, envelope.submitter_domain) {
-                (Some(failure), _) if failure.text == REFUSED && forwarder.is_none() && group.is_some() => group.cloned(),
+                (Some(failure), _) if failure.text == REFUSED && forwarder.is_none() && group.is_some() => {
+                    group.cloned()
+                }
                 (None, Some(own)) if group.is_none() && !is_in_company(directory, named, own).await? => None,
                 _ => named.address(),
             };

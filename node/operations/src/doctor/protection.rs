@@ -19,6 +19,8 @@ const READ_DOMAINS: usize = 100;
 const READ_MESSAGES: usize = 50;
 /// Sender domains from which a client must have brought mail to look like a gateway.
 const GATEWAY_DOMAINS: usize = 10;
+/// Labels of the longest domain whose subdomains are recognized in an author.
+const OWN_LABELS: usize = 8;
 
 /// The settings and the stores that these checks read.
 #[derive(Clone, Copy)]
@@ -45,7 +47,7 @@ pub async fn check_protection(protection: Protection<'_>) -> Vec<Finding> {
         && let Ok(steps) = latest_steps(protection.trace).await
     {
         findings.extend(undeclared_gateway(&steps));
-        findings.extend(undeclared_machines(protection.policy, &steps));
+        findings.extend(undeclared_machines(protection, &steps).await);
     }
     findings
 }
@@ -107,17 +109,23 @@ async fn latest_steps(trace: &TraceStore) -> Result<Vec<Step>> {
 }
 
 /// Returns a finding if private addresses have sent mail that claims to be from a domain of this system.
-fn undeclared_machines(policy: &PolicyConfig, steps: &[Step]) -> Option<Finding> {
-    let is_private =
-        |client: &&str| client.parse().is_ok_and(|client| policy.arrival(client) == Arrival::PrivateAddress);
-    let is_gateway = |client: &&str| client.parse().is_ok_and(|client| policy.is_gateway(client));
-    let clients_with = |reason: &'static str| {
-        let forged = steps.iter().filter(move |step| detail(step, "reason") == Some(reason));
-        forged.filter_map(|step| detail(step, "client"))
-    };
-    // A private address fails DMARC only in an own subdomain. A gateway is the client of the machines behind it.
-    let mut clients: BTreeSet<&str> = clients_with("dmarc-fail").filter(is_private).collect();
-    clients.extend(clients_with("own-domain").filter(|client| is_private(client) || is_gateway(client)));
+async fn undeclared_machines(protection: Protection<'_>, steps: &[Step]) -> Option<Finding> {
+    let Protection { policy, directory, .. } = protection;
+    let mut clients = BTreeSet::new();
+    for step in
+        steps.iter().filter(|step| matches!(detail(step, "reason"), Some("dmarc-fail" | "own-domain")))
+    {
+        // A gateway is the client of the machines behind it.
+        if let Some(client) = detail(step, "client")
+            && client
+                .parse()
+                .is_ok_and(|ip| policy.arrival(ip) == Arrival::PrivateAddress || policy.is_gateway(ip))
+            && let Some(author) = detail(step, "author").or(detail(step, "sender"))
+            && (detail(step, "reason") == Some("own-domain") || is_in_own_tree(directory, author).await)
+        {
+            clients.insert(client);
+        }
+    }
     let clients = Vec::from_iter(clients).join(", ");
     (!clients.is_empty()).then(|| {
         let text = text!("mail from {clients} names one of your domains as its author, and counts as forged", clients);
@@ -125,6 +133,18 @@ fn undeclared_machines(policy: &PolicyConfig, steps: &[Step]) -> Option<Finding>
             "add your own devices to [[policy.device]] or policy.unchecked_networks, a mail server to [[policy.gateway]], and the machines behind it to its internal_networks; a load balancer needs [proxy_protocol] instead: see docs/admin/spam-filtering.md"
         ))
     })
+}
+
+/// Returns whether an address is in a domain of this system, or in a subdomain of one.
+async fn is_in_own_tree(directory: &Directory, address: &str) -> bool {
+    for (at, _) in address.rmatch_indices(['.', '@']).skip(1).take(OWN_LABELS) {
+        if let Ok(name) = address[at + 1..].parse::<DomainName>()
+            && matches!(directory.domain(&name).await, Ok(Some(_)))
+        {
+            return true;
+        }
+    }
+    false
 }
 
 /// Returns a finding if four fifths of the latest mail from other servers have one client, and many senders.

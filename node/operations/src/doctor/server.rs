@@ -50,11 +50,16 @@ pub async fn check_hourly_limit(directory: &Directory, queue: &Queue) -> Result<
 
 /// Returns a problem if mail is on hold or in quarantine, and its digest has no reader.
 #[boxed]
-pub async fn check_digests(directory: &Directory, mail: &MailStore, queue: &Queue) -> Result<Option<Finding>> {
+pub async fn check_digests(
+    directory: &Directory,
+    mail: &MailStore,
+    queue: &Queue,
+) -> Result<Option<Finding>> {
     let is_unread =
         has_unread_quarantine(directory, mail).await? || !unread_holds(directory, queue).await?.is_empty();
     Ok(is_unread.then(|| {
-        let text = text!("mail is on hold or in quarantine, and no administrator or postmaster gets its digest");
+        let text =
+            text!("mail is on hold or in quarantine, and no administrator or postmaster gets its digest");
         Finding::new(SERVER, &text!("digests"), State::Problem, text)
             .with_cure(text!("name an administrator with `sterna account role ADDRESS --whole-server`"))
     }))

@@ -117,7 +117,14 @@ async fn unreached(scope: &mut CallerScope<'_>, at: Timestamp, steps: &[Step]) -
     let is_before_delivery = |step: &Step| {
         matches!(
             step.name.as_str(),
-            "accepted" | JUDGED | "suspected" | "rule_matched" | "journaled" | "queued" | "held" | "cancelled"
+            "accepted"
+                | JUDGED
+                | "suspected"
+                | "rule_matched"
+                | "journaled"
+                | "queued"
+                | "held"
+                | "cancelled"
         ) || detail(step, "reason") == Some("copy of sent mail")
     };
     let is_waiting = steps.iter().any(|step| step.name == "held") && steps.iter().all(is_before_delivery);
@@ -228,8 +235,8 @@ impl Viewer<'_, '_> {
             }
             let mut left = Vec::new();
             for address in addresses(&value) {
-                let is_own =
- self.scope.included(address, self.at).await? && !self.unreached.contains(&address.to_lowercase());
+                let is_own = self.scope.included(address, self.at).await?
+                    && !self.unreached.contains(&address.to_lowercase());
                 self.is_concerned |= is_own && is_subject;
                 if is_own || (!is_archive && self.addressed.iter().any(|known| known == address)) {
                     left.push(address);

@@ -95,7 +95,12 @@ impl Queue {
 
     /// Deletes the entry of an index key if it is announced or `unread`, or only the key if that is outdated. A node of an
     /// earlier release leaves the key behind when it releases or cancels the entry.
-    async fn delete_indexed(&self, tx: &mut Transaction, key: &Bytes, unread: &BTreeSet<QueueId>) -> Result<Option<QueueId>> {
+    async fn delete_indexed(
+        &self,
+        tx: &mut Transaction,
+        key: &Bytes,
+        unread: &BTreeSet<QueueId>,
+    ) -> Result<Option<QueueId>> {
         let (_, id) = HELD_JUNK.parse(key)?;
         match entry::head(tx, id).await {
             Ok(head) if head.index_key(id).as_ref() == Some(key) => {
