@@ -3,6 +3,7 @@
 use serde_json::{Value, json};
 use sterna_cluster_tests::admin_api::ApiCaller;
 use sterna_cluster_tests::dav_client::{DavClient, card, event};
+use sterna_cluster_tests::host::wait_for;
 use sterna_cluster_tests::jmap_client::JmapClient;
 use sterna_cluster_tests::line_client::LineClient;
 use sterna_cluster_tests::server::{Options, PASSWORD, Service, TestServer};
@@ -45,8 +46,9 @@ fn delegate_is_listed_and_can_be_removed() {
         delegate(&server);
         assert!(list().contains("bob@example.test (delegate, all calendars)"), "{}", list());
         assert_ne!(state(&ann, "Calendar"), before);
-        let audit = server.cli(&["audit", "--actor", ANN]).stdout;
-        assert!(audit.contains(BOB), "{audit}");
+        wait_for("the audit entry", || {
+            server.cli(&["audit", "--actor", ANN]).stdout.contains(BOB).then_some(())
+        });
         server.cli(&["calendar", "share", ANN, "--with", BOB, "--level", level]);
         assert!(!reads_event(&server, BOB, ANN) && !list().contains("delegate"));
     }

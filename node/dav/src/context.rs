@@ -6,6 +6,7 @@ use sterna_gateway_net::budget::Budget;
 use sterna_gateway_net::ip_network::Network;
 use sterna_node_driver::Permits;
 use sterna_node_groupware::Groupware;
+use sterna_storage_directory::Directory;
 use sterna_storage_groupware::GroupwareStore;
 use sterna_storage_types::{AccountId, DomainName, Live};
 
@@ -29,6 +30,8 @@ pub struct DavServices {
     pub groupware: Groupware,
     /// Knows the usage of accounts.
     pub store: GroupwareStore,
+    /// Collects the acts of users for the audit log.
+    pub directory: Directory,
     /// Verifies logins.
     pub authenticator: Authenticator,
     /// Memory budget of all sessions of the node.

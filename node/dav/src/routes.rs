@@ -16,7 +16,7 @@ use sterna_gateway_login::Protocol;
 use sterna_gateway_net::budget::{self, Payer};
 use sterna_gateway_net::http_client::Client;
 use sterna_node_driver::http_login::HttpLogin;
-use sterna_storage_directory::{Account, Requester};
+use sterna_storage_directory::{Account, Actor, Requester};
 use sterna_storage_types::boxed;
 use tokio::sync::oneshot;
 
@@ -113,7 +113,9 @@ async fn log_in_and_run(
     let (head, response) = oneshot::channel();
     let payer = Payer::Account(user.id);
     let requester = Requester::of(&user);
+    let actor = services.directory.actor(user.id, "DAV", client.peer.ip());
     let work = run(context.clone(), user, request, Reply::new(services.budget.clone(), head));
+    let work = Actor::scope(Some(actor), work);
     // In a task of its own, the request's timeouts also run while the client does not read.
     services.drain.spawn(services.budget.metered(payer, budget::long_work(requester.scope(work))));
     response.await.unwrap_or_else(|_| StatusCode::SERVICE_UNAVAILABLE.into_response())

@@ -6,7 +6,7 @@
 //! - `words`: a search; `book`: the cards of a company; `service`: the handle, and how a call finds its rights
 //! - `index`: what the store knows about an object; `defaults`: what each account has
 //! - `company`, `principals`: the directory as users see it
-//! - `home`, `collections`, `sharing`, `holders`, `proxy_log`: calendars and address books
+//! - `home`, `collections`, `sharing`, `holders`: calendars and address books
 //! - `uid_list`, `select`, `changes`, `busy`, `retained`: reads; `time_zones`: follows the system's
 //! - `spellings`, `copies`, `meeting_write`: the account to which a meeting belongs, and what its write sends
 //! - `write`, `transfer`, `history`, `import` with `import_notes` and `import_rooms`: writes
@@ -39,7 +39,6 @@ mod model;
 mod move_notes;
 mod move_shares;
 mod principals;
-mod proxy_log;
 mod retained;
 mod rights;
 mod scheduling;
@@ -69,7 +68,6 @@ pub use mail_files::{MAIL_FILES_MEMORY_OCTETS, refers_to_mail_files, with_mail_f
 pub use mailer::{Languages, Letter, Mailer, Reception};
 pub use model::{COMPANY_BOOK, Collection, CollectionKey, Item, Scope, Sending, property};
 pub use move_shares::{FollowedShares, SourceShares};
-pub use proxy_log::ProxyLog;
 pub use retained::Retained;
 pub use rights::{Access, Action, Level};
 pub use scheduling::{Availability, FreeBusyResponse, SubmittingMailer, Verdict};

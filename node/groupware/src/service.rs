@@ -17,7 +17,6 @@ use crate::book::Book;
 use crate::error::{Error, Result};
 use crate::mailer::{Mailer, Reception};
 use crate::model::COMPANY_BOOK;
-use crate::proxy_log::ProxyLog;
 use crate::rights::{Access, Action, Level};
 use crate::uid_list::{self, UidLists};
 
@@ -73,7 +72,6 @@ pub struct Groupware {
     pub(crate) mailer: Option<Arc<dyn Mailer>>,
     pub(crate) notices: Option<Notices>,
     pub(crate) reception: Reception,
-    pub(crate) proxy_log: Option<Arc<dyn ProxyLog>>,
 }
 
 #[boxed]
@@ -99,7 +97,6 @@ impl Groupware {
             mailer: None,
             notices: None,
             reception: Reception::default(),
-            proxy_log: None,
         }
     }
 
@@ -119,12 +116,6 @@ impl Groupware {
     #[must_use]
     pub fn with_reception(self, reception: Reception) -> Self {
         Self { reception, ..self }
-    }
-
-    /// Sets where changes of proxies are recorded.
-    #[must_use]
-    pub fn with_proxy_log(self, proxy_log: Arc<dyn ProxyLog>) -> Self {
-        Self { proxy_log: Some(proxy_log), ..self }
     }
 
     /// Returns whether calendars and contacts are on for an account: for all, or because it has used them.

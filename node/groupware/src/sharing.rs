@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use sterna_gateway_net::budget::committing;
-use sterna_storage_directory::Account;
+use sterna_storage_directory::{Account, Act};
 use sterna_storage_groupware::{CollectionId, CollectionKind, Edit, Home, HomeEdit};
 use sterna_storage_kv::Transaction;
 use sterna_storage_mail::mailstore::{ACL_ENTRIES, Acl, AclChange, Grantee, MailStore, Rights, RightsChange};
@@ -50,35 +50,17 @@ impl Groupware {
     /// Replaces the rights of some grantees, all or none. Needs [`Action::Share`], and grants no right that the user
     /// lacks. An account whose rights change sees the collection again if it has hidden it.
     pub async fn share(&self, user: AccountId, key: CollectionKey, shares: &[Share]) -> Result<()> {
-        self.change_shares(Sharing { user, key, shares, ends_proxies: false }).await.map(drop)
+        self.change_shares(Sharing { user, key, shares, ends_proxies: false }).await
     }
 
     /// Like [`Self::share`], for clients that have no list of proxies. A grantee that has more rights on this calendar
-    /// as a proxy ceases to be one. Returns those, for [`Self::record_proxies`].
-    pub async fn set_access(
-        &self,
-        user: AccountId,
-        key: CollectionKey,
-        shares: &[Share],
-    ) -> Result<Vec<Share>> {
+    /// as a proxy ceases to be one.
+    pub async fn set_access(&self, user: AccountId, key: CollectionKey, shares: &[Share]) -> Result<()> {
         self.change_shares(Sharing { user, key, shares, ends_proxies: true }).await
     }
 
-    /// Records that the user has given proxies of `owner` these rights.
-    pub async fn record_proxies(&self, user: &Account, owner: &Account, changed: &[Share]) -> Result<()> {
-        let Some(log) = &self.proxy_log else { return Ok(()) };
-        let mut proxies = Vec::new();
-        for share in changed {
-            if let Some(name) = self.name_of_grantee(owner, share.grantee).await? {
-                proxies.push((name, Level::of(share.rights)));
-            }
-        }
-        log.record(&user.address, &owner.address, &proxies).await;
-        Ok(())
-    }
-
     #[boxed]
-    async fn change_shares(&self, sharing: Sharing<'_>) -> Result<Vec<Share>> {
+    async fn change_shares(&self, sharing: Sharing<'_>) -> Result<()> {
         let Sharing { user, key, shares, .. } = sharing;
         if shares.len() > 2 * ACL_ENTRIES {
             return Err(StorageError::TooLarge(format!("more than {ACL_ENTRIES} entries").into()).into());
@@ -91,11 +73,14 @@ impl Groupware {
         let edit = self.store.edit();
         let write = async |tx: &mut Transaction| outcome(self.share_in(edit, tx, sharing).await);
         let Changed { granted, ended_proxies } = committing(edit.run(write)).await??;
-        if kind == CollectionKind::Inbox {
-            let mut changed = shares.to_vec();
-            changed.retain(|share| granted.contains(&share.grantee));
-            self.record_proxies(&grants.user, &grants.owner, &changed).await?;
-        }
+        let mut changed = shares.to_vec();
+        changed.retain(|share| granted.contains(&share.grantee));
+        note(
+            if kind == CollectionKind::Inbox { Act::ChangeDelegates } else { Act::ChangeShare },
+            key,
+            &changed,
+        );
+        note(Act::ChangeDelegates, key, &ended_proxies);
         let show =
             CollectionChange { properties: vec![(property::HIDDEN.to_owned(), None)], ..Default::default() };
         for grantee in granted {
@@ -103,7 +88,7 @@ impl Groupware {
                 optional(self.change_collection(sharee, key, &show).await)?;
             }
         }
-        Ok(ended_proxies)
+        Ok(())
     }
 
     /// Returns the grantees that an address stands for in the lists of `owner`: an account, a group, or those behind an
@@ -218,6 +203,24 @@ struct Changed {
     /// The grantees whose entries have changed.
     granted: Vec<Grantee>,
     ended_proxies: Vec<Share>,
+}
+
+/// Notes changed shares for the audit log.
+fn note(act: Act, key: CollectionKey, shares: &[Share]) {
+    let detail = |share: &Share| {
+        let level = match Level::of(share.rights) {
+            None => "none",
+            Some(Level::FreeBusy) => "free_busy",
+            Some(Level::Read) => "read",
+            Some(Level::Write) => "write",
+            Some(Level::Delegate) => "delegate",
+        };
+        share.grantee.act_detail("with", level)
+    };
+    let collection = (act == Act::ChangeShare).then(|| ("collection", None, key.id.get().to_string()));
+    act.note(key.owner, shares.len(), &|| {
+        collection.iter().cloned().chain(shares.iter().map(detail)).collect()
+    });
 }
 
 /// Ends and returns the proxies that have more rights than their new shares are to give them.

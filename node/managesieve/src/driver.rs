@@ -9,7 +9,7 @@ use sterna_gateway_login::sasl::{Accepted, Credentials};
 use sterna_gateway_login::session_validity::SessionValidity;
 use sterna_gateway_net::Connection;
 use sterna_node_driver::{CloseReason, Driver, DriverContext, Flow, Handler, run};
-use sterna_storage_directory::{Directory, Requester};
+use sterna_storage_directory::{Actor, Directory, Requester};
 use sterna_storage_types::boxed;
 
 use super::codec::{Argument, CommandDecoder, DecodeError, bye};
@@ -119,7 +119,9 @@ impl ManageSieveHandler<'_> {
     async fn request(&mut self, request: ScriptRequest, driver: &mut Driver<'_>) -> Flow {
         let result = match driver.check_login().await {
             SessionValidity::Valid(account) => {
-                Requester::of(&account).scope(requests::run(self.directory, account.id, request)).await
+                let actor = self.directory.actor(account.id, "ManageSieve", driver.peer().ip());
+                let work = Actor::scope(Some(actor), requests::run(self.directory, account.id, request));
+                Requester::of(&account).scope(work).await
             }
             SessionValidity::Unknown => ScriptResult::Unavailable,
             SessionValidity::Revoked => {

@@ -19,6 +19,9 @@ const AUDIT_WAIT: Duration = Duration::from_secs(15);
 /// Actor of requests with the admin token.
 pub const TOKEN_ACTOR: &str = "admin token";
 
+/// Begins the name of a field whose new value is only for readers with the right to the account's mail.
+pub const PRIVATE_FIELD: &str = "private ";
+
 /// Longest name of a field, in octets. An entry that does not fit into one stored value would be lost.
 const NAME_OCTETS: usize = 100;
 
@@ -57,7 +60,9 @@ pub async fn store(audit: &TraceStore, change: RecordedChange) {
     details.extend(objects.iter().take(AUDIT_VALUES).map(|object| text("object", object)));
     for (field, (old, new)) in values.iter().take(AUDIT_VALUES) {
         details.extend(old.iter().map(|old| text(&format!("old {field}"), old)));
-        details.extend(new.iter().map(|new| text(&format!("new {field}"), new)));
+        // Sterna 1.1 shows each detail that begins with `new`.
+        let name = if field.starts_with(PRIVATE_FIELD) { field.clone() } else { format!("new {field}") };
+        details.extend(new.iter().map(|new| text(&name, new)));
     }
     let domains =
         objects.iter().filter_map(|object| object.rsplit_once('@')).map(|(_, domain)| domain.to_owned());

@@ -4,6 +4,7 @@
 
 pub mod acme;
 pub mod audit_log;
+pub mod audited_acts;
 pub mod backups;
 pub mod client_setup;
 pub mod dkim;

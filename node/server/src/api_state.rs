@@ -40,6 +40,7 @@ fn dav(context: &NodeContext) -> Arc<DavContext> {
     let services = DavServices {
         groupware: context.groupware.clone(),
         store: context.stores.groupware(),
+        directory: context.stores.directory.clone(),
         authenticator: context.authenticator.clone(),
         budget: context.budget.clone(),
         drain: context.drain.clone(),

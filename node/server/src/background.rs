@@ -22,6 +22,7 @@ use sterna_node_cluster::stores::Stores;
 use sterna_node_config::{Config, LiveConfig, MetadataEngine};
 use sterna_node_jmap::push_worker;
 use sterna_node_mailbox::search::Indexer;
+use sterna_node_operations::audited_acts::AuditedActs;
 use sterna_node_operations::dkim::{KeyManager, dkim_worker};
 use sterna_node_operations::webhooks::{Owners, WebhookEvents, Webhooks};
 use sterna_node_operations::{backups, doctor};
@@ -159,6 +160,9 @@ fn buffer_workers(context: &NodeContext) -> Vec<Worker> {
     workers.push(context.trace.tally().worker());
     workers.push(context.authenticator.recent_logins().worker(context.stores.mail.clone()));
     workers.extend(context.intake.clone().map(Intake::worker));
+    let Stores { directory, mail, mail_db, .. } = context.stores.clone();
+    let is_on = context.config.map(|config| config.audit.is_on());
+    workers.push(AuditedActs { directory, mail, audit: TraceStore::audit(mail_db), is_on }.worker());
     workers
 }
 

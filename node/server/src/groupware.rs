@@ -12,11 +12,9 @@ use sterna_gateway_net::dns::Resolver;
 use sterna_node_cluster::stores::Stores;
 use sterna_node_config::{Config, LiveConfig};
 use sterna_node_groupware::{
-    Error, Groupware, GroupwareConfig, GroupwareServices, Level, ProxyLog, Reception, SubmittingMailer,
+    Error, Groupware, GroupwareConfig, GroupwareServices, Reception, SubmittingMailer,
 };
-use sterna_node_operations::audit_log::{self, AUDIT_VALUES, RecordedChange};
-use sterna_storage_auxiliary::trace::TraceStore;
-use sterna_storage_types::{Address, Error as StorageError, Live, boxed};
+use sterna_storage_types::{Error as StorageError, Live};
 
 use crate::context::NodeContext;
 
@@ -39,45 +37,7 @@ pub(crate) fn service(
     // It looks up only TXT records, on which `[outbound]` has no effect.
     let started = config.current();
     let resolver = Some(Resolver::new(&started.dns.dns_config(&started.outbound))?);
-    let audit = ProxyAudit { config: config.clone(), store: TraceStore::audit(stores.mail_db.clone()) };
-    Ok(Groupware::new(services, settings)
-        .with_proxy_log(Arc::new(audit))
-        .with_reception(Reception { trace: trace.clone(), resolver }))
-}
-
-/// Records changes of proxies in the audit log.
-struct ProxyAudit {
-    config: LiveConfig,
-    store: TraceStore,
-}
-
-#[boxed]
-impl ProxyLog for ProxyAudit {
-    async fn record(&self, user: &Address, owner: &Address, proxies: &[(String, Option<Level>)]) {
-        if !self.config.current().audit.is_on() {
-            return;
-        }
-        for proxies in proxies.chunks(AUDIT_VALUES) {
-            let mut change = RecordedChange {
-                actor: user.to_string(),
-                action: "change delegates".to_owned(),
-                summary: "Shares all calendars".to_owned(),
-                objects: vec![owner.to_string()],
-                ..RecordedChange::default()
-            };
-            for (name, level) in proxies {
-                let level = match level {
-                    None => "none",
-                    Some(Level::FreeBusy) => "free_busy",
-                    Some(Level::Read) => "read",
-                    Some(Level::Write) => "write",
-                    Some(Level::Delegate) => "delegate",
-                };
-                change.values.insert(name.clone(), (None, Some(level.to_owned())));
-            }
-            audit_log::store(&self.store, change).await;
-        }
-    }
+    Ok(Groupware::new(services, settings).with_reception(Reception { trace: trace.clone(), resolver }))
 }
 
 /// Returns the test by which a delivery finds out whether an account's invitations go into its calendar.

@@ -66,6 +66,7 @@ pub use access::second_factor::{CodeMatch, CodeResult, SecondFactor};
 pub use access::web_session::WebSession;
 pub use accounts::account::{NewAccount, check_targets, held_error};
 pub use accounts::account_shards::ShardAccounts;
+pub use accounts::acts::{Act, ActDetail, ActKey, ActObject, ActSum, Actor, Acts};
 pub use accounts::create_accounts::ACCOUNTS_BATCH;
 pub use accounts::create_accounts::AccountCreation;
 pub use accounts::given_password::has_helpdesk_password_ended;

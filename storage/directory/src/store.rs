@@ -19,6 +19,7 @@ use super::change_log::{self, LogPosition};
 use super::model::{Page, Settings};
 use super::records::SettingsRecord;
 use super::revision::Precondition;
+use crate::accounts::acts::Acts;
 use crate::caching::account_notifier::AccountNotifier;
 use crate::caching::applied_changes::AppliedChanges;
 use crate::caching::cache::Cache;
@@ -101,6 +102,7 @@ pub(super) struct Shared {
     /// See [`Directory::with_lease_check`].
     pub(super) lease_check: OnceLock<LeaseCheck>,
     pub(super) cache: Cache,
+    pub(super) acts: Arc<Acts>,
     /// For a domain at a position of the change log: the hash of its listing, and whether that covers all entries.
     pub(super) listing_states: sterna_storage_types::Cache<(DomainId, LogPosition), (String, bool)>,
     applied: AppliedChanges,
@@ -160,6 +162,7 @@ impl Directory {
                 is_remote,
                 lease_check: OnceLock::new(),
                 cache,
+                acts: Arc::default(),
                 listing_states: sterna_storage_types::Cache::new(CACHED_LISTING_STATES),
                 applied,
                 own_changes: AtomicU64::new(0),

@@ -3,6 +3,7 @@
 mod customers;
 
 mod account_changes;
+mod audited_acts;
 mod jobs;
 mod limited_roles;
 mod logs;

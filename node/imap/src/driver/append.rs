@@ -12,6 +12,7 @@ use sterna_gateway_net::metrics;
 use sterna_node_mailbox::line_ends::{bare_line_feeds, needs_repair, repaired};
 use sterna_node_mailbox::memory::MAILBOX_MEMORY_TIMEOUT;
 use sterna_node_mailbox::pacer::compute_if;
+use sterna_storage_directory::Actor;
 use sterna_storage_mail::mailstore::NewMessage;
 use sterna_storage_types::spans::span;
 use tokio::time::Instant;
@@ -145,9 +146,12 @@ impl ImapConnection {
             match next {
                 Next::End => {
                     let started = Instant::now();
-                    let outcome = cmd::append(&mut self.command_context(tag), &head, target, messages)
-                        .instrument(span("imap", "append"))
-                        .await;
+                    let outcome = Actor::scope(
+                        self.actor(),
+                        cmd::append(&mut self.command_context(tag), &head, target, messages),
+                    )
+                    .instrument(span("imap", "append"))
+                    .await;
                     metrics::command_ended("imap", "append", started.elapsed());
                     return self.finish_command(tag, outcome);
                 }

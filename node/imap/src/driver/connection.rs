@@ -13,7 +13,7 @@ use sterna_gateway_login::sasl::Mechanisms;
 use sterna_gateway_net::budget::Reservation;
 use sterna_gateway_net::{Connection, ShutdownSlot, metrics};
 use sterna_node_mailbox::memory;
-use sterna_storage_directory::Generation;
+use sterna_storage_directory::{Actor, Generation};
 use sterna_storage_types::boxed;
 use sterna_storage_types::spans::span;
 use tokio::sync::Notify;
@@ -380,13 +380,19 @@ impl ImapConnection {
             command => {
                 let class = command.class();
                 let started = Instant::now();
-                let outcome = dispatch::run(&mut self.command_context(tag), command)
-                    .instrument(span("imap", class))
-                    .await;
+                let outcome =
+                    Actor::scope(self.actor(), dispatch::run(&mut self.command_context(tag), command))
+                        .instrument(span("imap", class))
+                        .await;
                 metrics::command_ended("imap", class, started.elapsed());
                 self.finish_command(tag, outcome)
             }
         }
+    }
+
+    /// Returns the user for the audit log, once it has logged in.
+    pub(super) fn actor(&self) -> Option<Actor> {
+        Some(self.imap.directory.actor(self.session.account.as_ref()?.id, "IMAP", self.connection.peer.ip()))
     }
 
     /// Returns the context for running a command.

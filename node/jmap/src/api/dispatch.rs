@@ -3,7 +3,7 @@
 use futures::future::BoxFuture;
 use serde_json::Value;
 use sterna_gateway_login::Protocol;
-use sterna_storage_directory::Requester;
+use sterna_storage_directory::{Actor, Requester};
 
 use super::capabilities::{
     self, AVAILABILITY, BLOB, CALENDARS, CALENDARS_PARSE, CONTACTS, CORE, MAIL, PRINCIPALS, QUOTA, SIEVE,
@@ -138,7 +138,10 @@ impl Method {
         }
         let named = arguments.get("accountId").and_then(Value::as_str);
         request.account = accounts::open(request.context, &request.user, self.right, named).await?;
-        Requester::of(&request.user).scope((self.run)(request, arguments)).await
+        let protocol = if request.mail_session.is_some() { "webmail" } else { "JMAP" };
+        let actor =
+            request.context.services.directory.actor(request.user.id, protocol, request.peer.address.ip());
+        Actor::scope(Some(actor), Requester::of(&request.user).scope((self.run)(request, arguments))).await
     }
 }
 

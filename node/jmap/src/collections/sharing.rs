@@ -78,8 +78,7 @@ pub(super) async fn share(
     }
     match request.groupware().set_access(request.user.id, key, &shares).await.map_err(SetError::from) {
         Err(error) if error.is_invalid() => Err(error.with("properties", ["shareWith"])),
-        Err(error) => Err(error),
-        Ok(ended) => Ok(request.groupware().record_proxies(&request.user, &request.account, &ended).await?),
+        done => done,
     }
 }
 

@@ -5,6 +5,7 @@ use sterna_storage_auxiliary::trace::Step;
 use sterna_storage_types::{QueueId, Result, boxed};
 
 use super::scope::CallerScope;
+use crate::audit_log::PRIVATE_FIELD;
 
 /// Removes the objects outside the caller's scope from an entry. Returns whether the entry is visible.
 #[boxed]
@@ -23,8 +24,8 @@ pub async fn restrict(scope: &mut CallerScope<'_>, step: &mut Step) -> Result<bo
     Ok(step.details.iter().any(|(name, _)| name == "object"))
 }
 
-/// Returns an entry in the form that the API and webhooks show.
-pub fn view(id: QueueId, step: Step) -> AuditView {
+/// Returns an entry in the form that the API and webhooks show. Its private fields need the right to the mail.
+pub fn view(id: QueueId, step: Step, shows_private: bool) -> AuditView {
     let mut entry = AuditView {
         id: id.to_string(),
         at: step.at,
@@ -41,6 +42,7 @@ pub fn view(id: QueueId, step: Step) -> AuditView {
         let (field, is_old) = match name.split_once(' ') {
             Some(("old", field)) => (field, true),
             Some(("new", field)) => (field, false),
+            Some((_, field)) if shows_private && name.starts_with(PRIVATE_FIELD) => (field, false),
             _ => {
                 match name.as_str() {
                     "actor" => entry.actor = value,

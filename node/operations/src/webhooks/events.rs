@@ -222,7 +222,7 @@ async fn audit_events(entry: &FeedEntry, mut scope: Option<CallerScope<'_>>) -> 
             None => true,
         };
         if is_visible && fed.is_new {
-            let body = body(AUDIT_EVENT, fed.step.at, &audit_entry::view(entry.id, step));
+            let body = body(AUDIT_EVENT, fed.step.at, &audit_entry::view(entry.id, step, false));
             events.push(Event { step: fed.id, kind: AUDIT_EVENT.into(), body });
         }
     }

@@ -8,6 +8,7 @@ use sterna_storage_types::{AccountId, Error, Result, boxed};
 
 use super::scripts::{ACCOUNT_SCRIPTS, check_script_name};
 use crate::accounts::account::check_exists;
+use crate::accounts::acts::Act;
 use crate::accounts::requester::{self, Requester};
 use crate::model::Maker;
 use crate::records::{ActiveScriptRecord, CacheKey, ScriptRecord};
@@ -127,7 +128,14 @@ impl Directory {
             }
             change_log::append(tx, vec![CacheKey::Account(account)]).await
         })
-        .await
+        .await?;
+        Act::ChangeFilter.note(account, 1, &|| {
+            let written =
+                after.scripts.iter().filter(|(name, script)| before.scripts.get(*name) != Some(*script));
+            let active = ("active", None, after.active.as_deref().unwrap_or("-").to_owned());
+            written.map(|(name, _)| ("script", None, name.clone())).chain([active]).collect()
+        });
+        Ok(())
     }
 }
 

@@ -8,6 +8,7 @@ use sterna_storage_kv::{RangeOptions, Transaction};
 use sterna_storage_types::{AccountId, Address, DomainId, Error, Result, boxed};
 
 use crate::accounts::account::check_exists;
+use crate::accounts::acts::Act;
 use crate::accounts::requester::{self, Requester};
 use crate::caching::cache::CachedValue;
 use crate::caching::source::ReadSource;
@@ -141,7 +142,11 @@ impl Directory {
             }
             change_log::append(tx, vec![touched(owner)]).await
         })
-        .await
+        .await?;
+        if let ScriptOwner::Account(account) = owner {
+            Act::ChangeFilter.note(account, 1, &|| vec![("script", None, script.name.clone())]);
+        }
+        Ok(())
     }
 
     /// Checks a stored script against the precondition, and returns it.
@@ -162,7 +167,9 @@ impl Directory {
     /// Makes a script the active one; with `None`, no script is active. Fails with `NotFound` if there is no
     /// such script.
     pub async fn activate_script(&self, account: AccountId, name: Option<&str>) -> Result<()> {
-        self.activate(account.into(), ACTIVE_ACCOUNT_SCRIPTS.key(account), name).await
+        self.activate(account.into(), ACTIVE_ACCOUNT_SCRIPTS.key(account), name).await?;
+        Act::ChangeFilter.note(account, 1, &|| vec![("active", None, name.unwrap_or("-").to_owned())]);
+        Ok(())
     }
 
     /// Chooses a domain's active script for one stage: before or after the scripts of the domain's accounts.

@@ -6,6 +6,7 @@ use sterna_storage_directory::{Account, Directory, Requester};
 use sterna_storage_kv::{RangeOptions, Read, Transaction, Watch};
 use sterna_storage_types::{AccountId, DomainId, Error, FlagMask, MailboxId, MailboxKey, Result, boxed};
 
+use super::acts::note_shares;
 use crate::mailstore::records::mailbox::{
     MAIL_ACCOUNTS, MAILBOX_NAMES, MAILBOXES, WHOLE_ACCOUNT, all_mailboxes, find, find_id, read_account,
 };
@@ -134,7 +135,9 @@ impl MailStore {
     ) -> Result<()> {
         let edit = AclEdit { changed_by, account, name, changes };
         let change = async |tx: &mut Transaction| self.change_acl_of_tree(tx, edit).await;
-        self.inner.db.run_idempotent(change).await
+        self.inner.db.run_idempotent(change).await?;
+        note_shares(account, &("mailbox", None, name.to_string()), changes);
+        Ok(())
     }
 
     pub(super) async fn change_acl_in(&self, tx: &mut Transaction, edit: AclEdit<'_>) -> Result<()> {

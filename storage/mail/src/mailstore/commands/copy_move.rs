@@ -9,6 +9,7 @@ use sterna_storage_types::{
     AccountId, Error, FlagMask, Flags, MailboxId, MailboxKey, Result, Timestamp, Uid, UidSet, boxed,
 };
 
+use super::acts::note_removal;
 use crate::mailstore::quota::QuotaHeadroom;
 use crate::mailstore::records::message::{StoredMessage, decode_summary};
 use crate::mailstore::search_index::schedule::schedule_copied_documents;
@@ -273,6 +274,7 @@ impl MailStore {
                 }
                 moved => moved?,
             };
+            note_removal(from, &part.source, Some(to.mailbox));
             copied.source.extend(part.source);
             copied.target.extend(part.target);
             cursor = rest;

@@ -5,6 +5,7 @@ use sterna_storage_bodies::StagedBody;
 use sterna_storage_kv::Transaction;
 use sterna_storage_types::{BodyId, DomainId, Error, MailboxKey, Result, Timestamp, Uid};
 
+use super::acts::note_removal;
 use super::copy_move::{BATCH_OCTETS, CopyTarget, CopyUid, TRANSFER_STEP_MESSAGES};
 use crate::mailstore::quota::QuotaHeadroom;
 use crate::mailstore::records::flag_ranges::FlagRanges;
@@ -86,6 +87,7 @@ impl MailStore {
                 }
                 part => part?,
             };
+            note_removal(from, &part.source, Some(to.mailbox));
             moved.source.extend(part.source);
             moved.target.extend(part.target);
             cursor = rest;

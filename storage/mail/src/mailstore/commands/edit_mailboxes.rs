@@ -1,10 +1,12 @@
 //! Sets several properties of a mailbox in one transaction: name, special use, sort order, subscription and
 //! access control list.
 
+use sterna_storage_directory::{Act, ActObject};
 use sterna_storage_kv::Transaction;
 use sterna_storage_types::{AccountId, Error, MailboxId, MailboxKey, Result, boxed};
 
 use super::acl::AclEdit;
+use super::acts::note_shares;
 use super::mailboxes::{Mailbox, Rename, create_in};
 use super::notifications::names_changed;
 use super::placement;
@@ -45,7 +47,9 @@ impl MailStore {
             self.set_properties(tx, user, MailboxKey { account, mailbox: created.id }, change).await?;
             Ok(created)
         };
-        self.run_exactly_once(create).await
+        let created: Mailbox = self.run_exactly_once(create).await?;
+        note_shares(account, &("mailbox", None, created.name.to_string()), &change.acl);
+        Ok(created)
     }
 
     /// Changes all the mailboxes or none. They can exchange their names and special uses. Fails like
@@ -58,7 +62,14 @@ impl MailStore {
     ) -> Result<()> {
         let _hierarchy = self.lock_hierarchy(account).await;
         let change = async |tx: &mut Transaction| self.change_in(tx, user, account, changes).await;
-        self.run_exactly_once(change).await
+        self.run_exactly_once(change).await?;
+        for (id, change) in changes {
+            let mailbox = Some(ActObject::Mailbox(MailboxKey { account, mailbox: *id }));
+            note_shares(account, &("mailbox", mailbox, String::new()), &change.acl);
+            Act::MoveMailbox
+                .note(account, usize::from(change.place.is_some()), &|| vec![("to", mailbox, String::new())]);
+        }
+        Ok(())
     }
 
     /// Gives a mailbox the special use and the sort order of one from elsewhere, as far as it has none. Fails with

@@ -10,6 +10,7 @@ use sterna_storage_types::{
     UidSet, boxed,
 };
 
+use super::acts::note_removal;
 use super::copy_move::{SINGLE_COMMIT_OCTETS, SharedCopy, TRANSFER_STEP_MESSAGES};
 use super::drafts;
 use crate::mailstore::locks::MailboxLockGuard;
@@ -85,6 +86,15 @@ impl MessageEdit {
         self.copies.iter().find(|copy| copy.is_removed).unwrap_or(&self.copies[0])
     }
 
+    /// Notes the removed copies for the audit log.
+    fn note(&self, account: AccountId) {
+        let key = |mailbox| MailboxKey { account, mailbox };
+        let to = self.new.first().map(|copy| key(copy.mailbox));
+        for copy in self.copies.iter().filter(|copy| copy.is_removed) {
+            note_removal(key(copy.mailbox), &[copy.uid], to);
+        }
+    }
+
     /// Returns the mailboxes of the present and the new copies.
     pub fn mailboxes(&self) -> impl Iterator<Item = MailboxId> + Send {
         self.copies.iter().map(|copy| copy.mailbox).chain(self.new.iter().map(|copy| copy.mailbox))
@@ -119,7 +129,10 @@ impl MailStore {
                 false => Box::pin(self.commit_edits(editor, batch)).await,
             };
             match outcome {
-                Ok(uids) => results.extend(uids.into_iter().map(Ok)),
+                Ok(uids) => {
+                    batch.iter().for_each(|edit| edit.note(editor.account));
+                    results.extend(uids.into_iter().map(Ok));
+                }
                 // Halving the batch finds the edits that cause the error.
                 Err(Error::Changed(_) | Error::NotFound(_) | Error::OverQuota(_) | Error::TooLarge(_))
                     if is_divisible =>

@@ -8,6 +8,7 @@ use sterna_storage_types::{
     AccountId, MailboxId, MailboxKey, ModSeq, Result, SystemFlag, Timestamp, Uid, UidSet, boxed,
 };
 
+use super::acts::note_removal;
 use super::copy_move::BATCH_OCTETS;
 use crate::mailstore::MailStore;
 use crate::mailstore::records::message::{MESSAGES, StoredMessage};
@@ -127,6 +128,7 @@ impl MailStore {
             let Some((gone, rest)) = self.commit_exactly_once(&[mailbox], expunge).await? else {
                 return Ok(None);
             };
+            note_removal(mailbox, &gone, None);
             expunged.extend(gone);
             cursor = rest;
         }

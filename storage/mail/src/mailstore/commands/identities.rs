@@ -2,7 +2,7 @@
 //! from which addresses it may send.
 
 use bytes::Bytes;
-use sterna_storage_directory::Requester;
+use sterna_storage_directory::{Act, Requester};
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{RangeOptions, Transaction};
 use sterna_storage_types::{AccountId, Error, Result, boxed};
@@ -48,22 +48,25 @@ impl MailStore {
         id: IdentityId,
         change: impl Fn(Option<StoredIdentity>) -> Result<Option<StoredIdentity>> + Send + Sync,
     ) -> Result<()> {
-        let write = async |tx: &mut Transaction| {
+        let write = async |tx: &mut Transaction| -> Result<Vec<String>> {
             read_account(tx, account).await?;
             let key = IDENTITIES.key(account, id);
             let before = tx.get(&key).await?;
             let old = before.as_deref().map(StoredIdentity::decode).transpose()?;
             let mut after = change(old.clone())?;
+            let mut addresses = Vec::new();
             if let Some(new) = after.as_mut().filter(|new| new.reply_to.is_some() || new.bcc.is_some()) {
                 self.check_requester(tx, account).await?;
                 if old.is_none_or(|old| old.reply_to != new.reply_to || old.bcc != new.bcc) {
                     new.maker = Requester::maker();
+                    addresses
+                        .extend(new.reply_to.iter().chain(&new.bcc).flatten().map(|to| to.email.clone()));
                     new.unconfirmed[0].take_if(|_| new.reply_to.is_some());
                     new.unconfirmed[1].take_if(|_| new.bcc.is_some());
                 }
             }
             match after.map(|identity| identity.encode()) {
-                after if after == before => return Ok(()),
+                after if after == before => return Ok(addresses),
                 Some(value) if value.len() > IDENTITY_OCTETS => {
                     return Err(Error::TooLarge(
                         format!("an identity has at most {IDENTITY_OCTETS} octets").into(),
@@ -79,9 +82,12 @@ impl MailStore {
             }
             IDENTITY_REVISIONS.at(account).add(tx, 1);
             account_changed(tx, account);
-            Ok(())
+            Ok(addresses)
         };
-        self.inner.db.run_idempotent(write).await
+        let addresses: Vec<String> = self.inner.db.run_idempotent(write).await?;
+        let details = || addresses.iter().map(|address| ("to", None, address.clone())).collect::<Vec<_>>();
+        Act::ChangeIdentity.note(account, addresses.len(), &details);
+        Ok(())
     }
 }
 

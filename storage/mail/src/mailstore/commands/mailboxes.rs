@@ -4,6 +4,7 @@
 use std::collections::HashSet;
 
 use bytes::Bytes;
+use sterna_storage_directory::Act;
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::table::Counter;
 use sterna_storage_kv::{RangeOptions, Read, Transaction};
@@ -213,7 +214,10 @@ impl MailStore {
         let from = &renamed.name;
         let moved = MailboxKey { account, mailbox: renamed.id };
         let rename = async |tx: &mut Transaction| self.rename_in(tx, Rename { user, moved, from, to }).await;
-        self.run_exactly_once(rename).await
+        self.run_exactly_once(rename).await?;
+        Act::MoveMailbox
+            .note(account, 1, &|| vec![("mailbox", None, from.to_string()), ("to", None, to.to_string())]);
+        Ok(())
     }
 
     /// Renames a mailbox other than INBOX, and its inferiors.
@@ -341,6 +345,8 @@ impl MailStore {
             Err(error) => (Err(error), false),
         };
         self.invalidate_view(known, &deleted);
+        Act::DeleteMailbox
+            .note(account, usize::from(is_deleted), &|| vec![("mailbox", None, name.to_string())]);
         deleted.map(|_| is_deleted)
     }
 

@@ -2,6 +2,7 @@
 
 pub(in crate::mailstore) mod accounts;
 pub(in crate::mailstore) mod acl;
+mod acts;
 pub(in crate::mailstore) mod append;
 pub(in crate::mailstore) mod changes;
 pub(in crate::mailstore) mod collections;

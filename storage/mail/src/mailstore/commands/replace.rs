@@ -3,6 +3,7 @@
 use sterna_storage_kv::Transaction;
 use sterna_storage_types::{AccountId, Error, MailboxId, MailboxKey, Result, Timestamp, Uid, boxed};
 
+use super::acts::note_removal;
 use crate::mailstore::quota::QuotaHeadroom;
 use crate::mailstore::records::flag_ranges::FlagRanges;
 use crate::mailstore::records::message::MESSAGES;
@@ -44,7 +45,9 @@ impl MailStore {
         let _turns = self.inner.locks.lock_pair(from, to).await;
         let replacement = &replacement;
         let replace = async |tx: &mut Transaction| self.replace_in(tx, account, replacement, limits).await;
-        self.commit_exactly_once(&[from, to], replace).await
+        let appended = self.commit_exactly_once(&[from, to], replace).await?;
+        note_removal(from, &[replacement.uid], None);
+        Ok(appended)
     }
 
     async fn replace_in(

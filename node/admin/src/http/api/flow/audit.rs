@@ -55,7 +55,9 @@ pub(crate) async fn search(
             }
             let is_shown = object.as_ref().is_none_or(|wanted| shows_object(&step, wanted));
             if page.select(id, std::slice::from_ref(&step), is_shown).await? {
-                page.push(view(id, step));
+                let own = caller.session().and(caller.account());
+                let is_own = own.is_some_and(|own| shows_object(&step, &own.address.to_string()));
+                page.push(view(id, step, is_own || caller.has_mail_access()));
             }
         }
     }
