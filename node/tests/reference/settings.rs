@@ -71,6 +71,6 @@ fn reference_page_of_settings_is_current() {
             page += &row(&[&names.join(", "), &values.join(", "), &kinds.join("; "), &description]);
         }
     }
-    let links = Regex::new(r"docs/([a-z]+)/([a-z-]+\.md)").expect("a valid pattern");
-    compare("settings.md", &links.replace_all(&page, "[$2](../$1/$2)"));
+    let links = Regex::new(r"docs/([a-z]+)/([a-z-]+\.md)(#[a-z0-9-]+)?").expect("a valid pattern");
+    compare("settings.md", &links.replace_all(&page, "[$2](../$1/$2$3)"));
 }
