@@ -32,6 +32,15 @@ pub fn contents(message: &[u8], most: usize) -> Option<Vec<Vec<u8>>> {
     Some(found)
 }
 
+/// Returns the names of the files that a part contains, if it is a calendar.
+pub fn names(message: &[u8], part: &Part<'_>) -> Vec<String> {
+    if !is_calendar(part) {
+        return Vec::new();
+    }
+    let lines = lines_of(message, part);
+    files(&lines).filter(|file| !file.content.is_empty()).flat_map(|file| file.names).collect()
+}
+
 /// Returns whether a calendar program might find another method than PUBLISH in a part of a message, however malformed
 /// that is. Otherwise the part changes no meeting (RFC 5546 §1.4).
 pub fn may_schedule(message: &[u8], part: &Part<'_>) -> bool {

@@ -4,7 +4,7 @@
 use memchr::memmem;
 use sterna_gateway_message::html::{self, Tag, Token};
 use sterna_gateway_message::search::{push_names, tolerant_decoder};
-use sterna_gateway_message::{Kind, Part, Structure, charset};
+use sterna_gateway_message::{Kind, Part, Structure, calendar_files, charset};
 
 use super::display_name::has_word;
 use super::html_links::is_password_field;
@@ -37,6 +37,9 @@ const HARMLESS: &str = "doc docx jpeg jpg mp3 mp4 pdf png pptx wav xls xlsx";
 /// Adds the signs in the files among the parts of a message.
 pub(super) fn inspect(message: &[u8], structure: &Structure<'_>, found: &mut Findings) {
     for part in structure.parts().iter().filter(|part| matches!(part.kind, Kind::Text | Kind::Leaf)) {
+        for name in calendar_files::names(message, part) {
+            inspect_name(&name.to_lowercase(), found);
+        }
         let mut names = String::new();
         push_names(part, &mut names);
         if names.is_empty() && part.kind == Kind::Text && !part.is_attachment() {
