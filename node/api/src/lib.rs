@@ -37,6 +37,7 @@ mod import;
 mod limited_role;
 mod lookup;
 mod mail_import;
+mod mail_search;
 mod mailbox;
 mod message;
 pub mod moment;
@@ -153,6 +154,10 @@ pub use lookup::{FoundKind, FoundView, LookupQuery, LookupView};
 pub use mail_import::{
     ImapImportView, ImportFailureView, ImportFolderView, MailImportQuery, MailImportView, NextPartView,
     ResumeView, SpecialFolderView, UploadView, UploadedFileView,
+};
+pub use mail_search::{
+    FoundMessageView, MailSearchRequest, MailSearchView, SearchExportQuery, SearchExportView,
+    SearchHoldRequest, SearchHoldView, SearchResultsQuery,
 };
 pub use mailbox::{MailboxView, NewMailboxView};
 pub use message::{

@@ -8,13 +8,17 @@ use super::moment;
 use super::text_schemas::AddressText;
 use super::typed_address::TypedAddress;
 
-/// Selects the messages to recall or to restore: either by `ids`, or by `message_id` and `sender`.
+/// Selects the messages to recall or to restore: by `ids`, by `search`, or by `message_id` and `sender`.
 #[derive(Debug, Clone, Default, Serialize, Deserialize, clap::Args, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct RecallRequest {
     /// Queue ids, as the message trace shows them.
     #[arg(value_name = "ID", value_parser = queue_id, conflicts_with_all = ["message_id", "sender", "since", "until"])]
     pub ids: Vec<String>,
+    /// Id of a search across accounts. Selects the messages of its hits, also their copies in other accounts.
+    #[arg(long, value_name = "ID", value_parser = queue_id, conflicts_with_all = ["ids", "message_id", "sender", "since", "until"])]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub search: Option<String>,
     /// Message-ID from the header.
     #[arg(long, value_name = "ID")]
     pub message_id: Option<String>,

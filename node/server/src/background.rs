@@ -245,6 +245,7 @@ pub(crate) fn sending_workers(
         context.groupware.scheduling_worker(),
         context.groupware.upkeep_worker(),
         state.clone().move_worker(),
+        state.clone().search_worker(),
         state.notice_worker(),
     ];
     if let Some(client) = context.push.clone() {

@@ -117,6 +117,7 @@ enum ExpiryJob {
     Observations,
     HeldJunk,
     Arrivals,
+    Searches,
     Derivations,
     Journal,
     Trace,
@@ -124,7 +125,7 @@ enum ExpiryJob {
 }
 
 /// The jobs with their names. The name determines the shard of a job that is not divided.
-const EXPIRY_JOBS: [(ExpiryJob, &str); 12] = [
+const EXPIRY_JOBS: [(ExpiryJob, &str); 13] = [
     (ExpiryJob::Results, "results of operations"),
     (ExpiryJob::AppPasswords, "expired app passwords"),
     (ExpiryJob::Counters, "shared counters"),
@@ -133,6 +134,7 @@ const EXPIRY_JOBS: [(ExpiryJob, &str); 12] = [
     (ExpiryJob::Observations, "old observations"),
     (ExpiryJob::HeldJunk, "held junk"),
     (ExpiryJob::Arrivals, "old arrivals"),
+    (ExpiryJob::Searches, "old searches"),
     (ExpiryJob::Derivations, "derived bodies"),
     (ExpiryJob::Journal, "journal"),
     (ExpiryJob::Trace, "message trace"),
@@ -165,6 +167,7 @@ impl ExpiryJob {
             }
             Self::HeldJunk => delete_held_junk(stores, kept.held_junk).await,
             Self::Arrivals => stores.mail.delete_expired_arrivals(mail.now().await?, share).await,
+            Self::Searches => stores.mail.delete_expired_searches().await,
             Self::Derivations => sterna_storage_transfer::standby::delete_expired_derivations(mail).await,
             Self::Journal => trim_journal(stores).await,
             Self::Trace => trim_trace(stores, kept.trace, share).await,

@@ -140,7 +140,7 @@ pub enum Command {
     /// Train the spam filter, explain its verdicts, and allow or block senders
     #[command(subcommand)]
     Spam(SpamCommand),
-    /// Show or rebuild the index for full-text search
+    /// Search the mail of many accounts, or show and rebuild the index
     #[command(subcommand)]
     Search(SearchCommand),
     /// Move a domain in from another mail server, or the metadata to or from FoundationDB

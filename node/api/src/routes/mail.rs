@@ -214,6 +214,51 @@ macro_rules! mail_routes {
                     => collections::deleted::restore_object, Unattended, ForOthers, records_parameter("id");
             }
 
+            /// Only the caller that has started a search sees it, and the admin token. The role `legal` and the
+            /// admin token read mail here. Administrators select only by sender, id, link and date, find only
+            /// mail that was delivered to their domains, and see no subjects.
+            "Search across accounts" {
+                /// Starts a search across accounts.
+                /// It runs in the background, and is kept for seven days.
+                /// Errors: 413 if the caller has 100 searches.
+                start_search() body(MailSearchRequest) -> MailSearchView = POST "/searches"
+                    => mail_search::searches::start, Admins, Free, also(&[Legal]);
+
+                /// Lists searches.
+                /// The newest 100, the newest first.
+                searches() -> Page<MailSearchView> = GET "/searches"
+                    => mail_search::searches::list, Admins, Free, also(&[Legal]);
+
+                /// Shows the progress of a search.
+                mail_search(id: QueueId) -> MailSearchView = GET "/searches/{id}"
+                    => mail_search::searches::show, Admins, Free, also(&[Legal]);
+
+                /// Deletes a search.
+                delete_search(id: QueueId) -> Empty = DELETE "/searches/{id}"
+                    => mail_search::searches::delete, Admins, Free, records_parameter("id"), also(&[Legal]);
+
+                /// Lists the results of a search.
+                /// Pages may be short or empty.
+                search_results(id: QueueId) filter(SearchResultsQuery) -> Page<FoundMessageView>
+                    = GET "/searches/{id}/messages"
+                    => mail_search::results::list, Admins, Free, also(&[Legal]);
+
+                /// Exports the results of a search.
+                /// A tar archive with a folder for each 1,000 messages, each with `manifest.json` and
+                /// `SHA256SUMS`. After an error the response is cut off, before the file `totals.json`.
+                /// Errors: 400 while the search runs; 403 for administrators.
+                export_search(id: QueueId) query(SearchExportQuery { unsearched: bool }) -> Bytes
+                    = GET "/searches/{id}/export"
+                    => mail_search::export::export, Limited, Always, records_parameter("id"),
+                       records_query(&["unsearched"]), also(&[Legal]);
+
+                /// Puts the accounts with hits under a legal hold.
+                /// A request stops after 100 accounts, and then returns `next`.
+                /// Errors: 400 while the search runs.
+                hold_search(id: QueueId) body(SearchHoldRequest) -> SearchHoldView = POST "/searches/{id}/hold"
+                    => mail_search::results::hold, Limited, Always, records_parameter("id"), also(&[Legal]);
+            }
+
             /// An administrator of domains changes and counts only the copies in these domains.
             "Recall" {
                 /// Removes messages from all mailboxes.

@@ -32,6 +32,7 @@ mod import_public_folders;
 mod import_rules;
 mod import_target;
 pub(super) mod list_input;
+mod mail_search;
 mod many_accounts;
 pub(super) mod migrate;
 pub(super) mod moving;

@@ -5,12 +5,16 @@ use sterna_node_api::MailboxIndexView;
 use sterna_node_api::client::requests;
 use sterna_storage_types::Address;
 
+use super::mail_search::MailSearchCommand;
 use crate::cli::api_commands::ApiCommands;
 use crate::cli::output::{Column, columns};
 
 /// `sterna search`
 #[derive(Debug, Subcommand)]
 pub enum SearchCommand {
+    /// A search across accounts.
+    #[command(flatten)]
+    Mail(MailSearchCommand),
     /// Show how much of an account's mail is indexed, or how many mailboxes are waiting for indexing
     Status {
         /// Address of the account
@@ -39,6 +43,7 @@ const COLUMNS: &[Column<MailboxIndexView>] = columns![
 impl ApiCommands {
     pub(in crate::cli) async fn search(&self, command: SearchCommand) -> anyhow::Result<()> {
         match command {
+            SearchCommand::Mail(command) => self.mail_search(command).await,
             SearchCommand::Status { account: Some(address) } => {
                 let index = self.client.send(&requests::index(&address)).await?;
                 if self.output.json {

@@ -14,7 +14,7 @@ use crate::cli::output::{Column, columns};
 
 /// `sterna recall`
 #[derive(Debug, Args)]
-#[command(group(ArgGroup::new("selection").args(["ids", "message_id", "sender", "list"]).required(true).multiple(true)))]
+#[command(group(ArgGroup::new("selection").args(["ids", "search", "message_id", "sender", "list"]).required(true).multiple(true)))]
 pub struct RecallArgs {
     /// The messages.
     #[command(flatten)]
@@ -23,7 +23,7 @@ pub struct RecallArgs {
     #[arg(long, conflicts_with = "dry_run")]
     pub restore: bool,
     /// List the recalled messages that can be restored
-    #[arg(long, conflicts_with_all = ["ids", "message_id", "sender", "since", "until", "reason", "dry_run", "restore"])]
+    #[arg(long, conflicts_with_all = ["ids", "search", "message_id", "sender", "since", "until", "reason", "dry_run", "restore"])]
     pub list: bool,
 }
 

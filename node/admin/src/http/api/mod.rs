@@ -13,5 +13,6 @@ pub(crate) mod installation;
 mod list_search;
 pub(crate) mod log_page;
 pub(crate) mod mail;
+pub(crate) mod mail_search;
 pub(crate) mod people;
 mod references;

@@ -41,6 +41,8 @@ const WITHOUT_RIGHT: &[&str] = &[
     "POST /queue/{id}/hold",
     "POST /queue/{id}/release",
     "POST /queue/{id}/retry",
+    "POST /searches",
+    "DELETE /searches/{id}",
     "POST /recalls",
     "POST /recalls/restore",
     "POST /webhooks",

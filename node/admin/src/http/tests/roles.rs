@@ -236,6 +236,11 @@ const DOMAIN: &[&str] = &[
     "POST /domains/{name}/move/pause",
     "POST /domains/{name}/move/resume",
     "POST /domains/{name}/move/end",
+    "POST /searches",
+    "GET /searches",
+    "GET /searches/{id}",
+    "DELETE /searches/{id}",
+    "GET /searches/{id}/messages",
     "POST /recalls",
     "POST /recalls/restore",
     "GET /recalls",
@@ -313,6 +318,8 @@ const SERVER: &[&str] = &[
     "DELETE /alias-domains/{name}",
     "POST /accounts/import",
     "GET /holds",
+    "GET /searches/{id}/export",
+    "POST /searches/{id}/hold",
     "GET /accounts/{address}/hold",
     "PUT /accounts/{address}/hold",
     "DELETE /accounts/{address}/hold",
@@ -417,6 +424,13 @@ const LIMITED: &[(&str, &str)] = &[
     ("GET /domains/{name}/groups", "auditor"),
     ("GET /groups/{address}", "auditor"),
     ("GET /groups/{address}/members", "auditor"),
+    ("POST /searches", "legal"),
+    ("GET /searches", "legal"),
+    ("GET /searches/{id}", "legal"),
+    ("DELETE /searches/{id}", "legal"),
+    ("GET /searches/{id}/messages", "legal"),
+    ("GET /searches/{id}/export", "legal"),
+    ("POST /searches/{id}/hold", "legal"),
     ("GET /holds", "legal"),
     ("GET /accounts/{address}/hold", "legal"),
     ("PUT /accounts/{address}/hold", "legal"),
@@ -463,7 +477,12 @@ async fn limited_role_opens_only_its_routes() {
                 let takes_object = route.path.contains("{name}") || route.path.contains("{address}");
                 let is_in_reach = match takes_object {
                     true => is_of_server || domain == "a.example",
-                    false => is_of_server || !SERVER.contains(&&*name) || name == "GET /holds",
+                    false => {
+                        is_of_server
+                            || !SERVER.contains(&&*name)
+                            || name == "GET /holds"
+                            || name.contains(" /searches/")
+                    }
                 };
                 let changes_administrator = route.method != Method::GET
                     && takes_object

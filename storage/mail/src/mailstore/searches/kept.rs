@@ -5,7 +5,9 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use sterna_storage_kv::test_limits::lowered;
 use sterna_storage_kv::{KeyRange, PageOptions};
-use sterna_storage_types::{Error, Flags, MailboxId, MailboxKey, Result, Timestamp, Uid, boxed};
+use sterna_storage_types::{
+    AccountId, DomainId, Error, Flags, MailboxId, MailboxKey, Result, Timestamp, Uid, boxed,
+};
 
 use super::records::{CopyState, SearchPosition};
 use super::store::SearchTask;
@@ -118,6 +120,14 @@ impl MailStore {
             .into_iter()
             .map(|value| value.and_then(|value| decode_summary(&value).ok()).unwrap_or_default())
             .collect())
+    }
+
+    /// Returns the domain of an account, also of a deleted one that is not purged.
+    pub async fn last_domain(&self, account: AccountId) -> Result<Option<DomainId>> {
+        match read_account(&mut self.inner.db.begin(), account).await {
+            Err(Error::NotFound(_)) => Ok(None),
+            record => Ok(Some(record?.domain)),
+        }
     }
 
     /// Returns the name of a mailbox, also of a deleted one that still has messages.

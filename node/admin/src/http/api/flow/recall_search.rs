@@ -7,12 +7,14 @@ use futures::{StreamExt as _, TryStreamExt as _, stream};
 use sterna_node_api::RecallRequest;
 use sterna_node_operations::log_views::scope::CallerScope;
 use sterna_storage_auxiliary::trace::{Scope, Search, Term};
-use sterna_storage_mail::mailstore::{PROMPT_ARRIVAL, WithheldKind};
+use sterna_storage_mail::mailstore::{PROMPT_ARRIVAL, ResultList, WithheldKind};
 use sterna_storage_types::{DomainId, Error, QueueId, Result, Timestamp};
 
 use super::recall_queue::Waiting;
 use super::trace_origin::{SENT_ON_STEPS, earlier_id};
 use super::withheld::{MESSAGES_CONCURRENCY, Reach, Selected};
+use crate::http::api::mail_search::results::PAGE_RESULTS;
+use crate::http::api::mail_search::searches::load_finished;
 use crate::http::error::{ApiError, ApiResult, InField as _};
 use crate::http::state::ApiState;
 
@@ -110,7 +112,7 @@ pub(in crate::http::api) async fn select(
     request: &RecallRequest,
     wanted: Wanted,
 ) -> ApiResult<Selection> {
-    let RecallRequest { ids, message_id, sender, since, until, .. } = request;
+    let RecallRequest { ids, search, message_id, sender, since, until, .. } = request;
     let message_id = message_id.as_deref().map(|id| id.trim().trim_matches(['<', '>']).to_owned());
     let sender = sender.as_deref().map(|sender| sender.trim().trim_start_matches('@').to_owned());
     if message_id.iter().chain(&sender).any(String::is_empty) {
@@ -120,25 +122,19 @@ pub(in crate::http::api) async fn select(
         message_id.map(Term::MessageId).into_iter().chain(sender.map(Term::Sender)).collect();
     let has_times = since.is_some() || until.is_some();
     let mut finder = Finder { state, reach, wanted, selection: Selection::default() };
-    match (ids.is_empty(), terms.is_empty()) {
-        (true, false) => {
+    match (ids.is_empty(), terms.is_empty(), search) {
+        (true, true, Some(search)) if !has_times => Box::pin(finder.add_hits(search)).await?,
+        (true, false, None) => {
             let search = Search { terms, since: *since, until: *until, before: None };
             Box::pin(finder.search(search.clone())).await?;
             Box::pin(finder.search_before(search.clone())).await?;
             Box::pin(finder.search_late_arrivals(search)).await?;
         }
-        (false, true) if ids.len() > RECALLED_MESSAGES => return Err(too_many()),
-        (false, true) if !has_times => {
+        (false, true, None) if ids.len() > RECALLED_MESSAGES => return Err(too_many()),
+        (false, true, None) if !has_times => {
             let ids =
                 ids.iter().map(|text| text.parse()).collect::<Result<Vec<QueueId>>>().in_field("ids")?;
-            for page in ids.chunks(RECALL_PAGE_MESSAGES) {
-                let reads: Vec<_> = page.iter().map(|id| original(state, *id)).collect();
-                let originals: Vec<QueueId> =
-                    stream::iter(reads).buffered(MESSAGES_CONCURRENCY).try_collect().await?;
-                // The entry of a group's members may itself still be in the queue.
-                let both: BTreeSet<QueueId> = originals.into_iter().chain(page.iter().copied()).collect();
-                finder.add(Vec::from_iter(both)).await?;
-            }
+            finder.add_named(&ids).await?;
         }
         _ => return Err(ApiError::invalid("select messages either by ids, or by message_id or sender")),
     }
@@ -153,6 +149,33 @@ struct Finder<'a> {
 }
 
 impl Finder<'_> {
+    /// Adds the messages with these ids.
+    async fn add_named(&mut self, ids: &[QueueId]) -> ApiResult<()> {
+        let state = self.state;
+        for page in ids.chunks(RECALL_PAGE_MESSAGES) {
+            let reads: Vec<_> = page.iter().map(|id| original(state, *id)).collect();
+            let originals: Vec<QueueId> =
+                stream::iter(reads).buffered(MESSAGES_CONCURRENCY).try_collect().await?;
+            // The entry of a group's members may itself still be in the queue.
+            let both: BTreeSet<QueueId> = originals.into_iter().chain(page.iter().copied()).collect();
+            self.add(Vec::from_iter(both)).await?;
+        }
+        Ok(())
+    }
+
+    /// Adds the messages that a search across accounts has found.
+    async fn add_hits(&mut self, search: &str) -> ApiResult<()> {
+        let (search, _) = load_finished(self.state, self.reach.caller(), search).await.in_field("search")?;
+        let mut after = None;
+        loop {
+            let hits = self.state.mail.search_results(search, ResultList::Hits, after, PAGE_RESULTS).await?;
+            let Some((mailbox, uid, _)) = hits.last() else { return Ok(()) };
+            after = Some((*mailbox, *uid));
+            let ids: BTreeSet<QueueId> = hits.iter().filter_map(|(_, _, hit)| hit.id).collect();
+            self.add_named(&Vec::from_iter(&ids - &self.selection.ids)).await?;
+        }
+    }
+
     /// Adds the messages that were accepted at the times of the search.
     async fn search(&mut self, mut search: Search) -> ApiResult<()> {
         let domains = self.reach.domains();

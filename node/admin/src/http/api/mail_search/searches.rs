@@ -1,0 +1,138 @@
+//! Handlers that start, show and delete searches, and the rule of which caller sees a search.
+
+use axum::Json;
+use sterna_node_api::{Empty, MailSearchRequest, MailSearchView, Page};
+use sterna_storage_mail::mailstore::{SEARCH_RETENTION, SearchCounts, StoredSearch};
+use sterna_storage_types::{QueueId, Timestamp};
+
+use super::{accounts, conditions};
+use crate::http::api::flow::withheld::domain_objects;
+use crate::http::caller::Caller;
+use crate::http::error::{ApiError, ApiResult, InField as _};
+use crate::http::extract::{ApiJson, ApiPath};
+use crate::http::reply::Naming;
+use crate::http::state::{ApiState, Context};
+
+/// Maximum searches across accounts that one account has stored.
+///
+/// Past the limit: `413`.
+const STORED_SEARCHES: usize = 100;
+/// Maximum size of a request for a search across accounts, in octets: about a thousand accounts.
+///
+/// Past the limit: `413`.
+const SEARCH_REQUEST_OCTETS: usize = 32 * 1024;
+
+/// Returns whether the caller may read the mail of others. `legal` is the only limited role on these routes.
+pub(super) fn reads_mail(caller: &Caller) -> bool {
+    caller.signed_in().is_none() || caller.is_limited()
+}
+
+/// Returns whether the caller is the admin token, or has started the search and still has the rights of that time.
+fn sees(caller: &Caller, search: &StoredSearch) -> bool {
+    let Some(account) = caller.account() else { return true };
+    search.owner.is_some_and(|(owner, _)| owner == account.id)
+        && (reads_mail(caller) || !search.reads_mail)
+        && caller.domains().is_none_or(|own| search.scope.as_ref().is_some_and(|scope| scope.is_subset(own)))
+}
+
+/// Returns a search that the caller sees.
+pub(super) async fn load(
+    state: &ApiState,
+    caller: &Caller,
+    id: &str,
+) -> ApiResult<(QueueId, MailSearchView)> {
+    let id = id.parse::<QueueId>().in_field("id")?;
+    let search = state.mail.stored_search(id).await?.filter(|search| sees(caller, search));
+    Ok((id, view(state, id, search.ok_or_else(|| ApiError::not_found("the search"))?).await?))
+}
+
+/// Like [`load`], but fails while the results are incomplete.
+pub(in crate::http::api) async fn load_finished(
+    state: &ApiState,
+    caller: &Caller,
+    id: &str,
+) -> ApiResult<(QueueId, MailSearchView)> {
+    let (id, search) = load(state, caller, id).await?;
+    if search.done { Ok((id, search)) } else { Err(ApiError::invalid("the search is still running")) }
+}
+
+async fn view(state: &ApiState, id: QueueId, search: StoredSearch) -> ApiResult<MailSearchView> {
+    let SearchCounts { accounts, messages, hits, unsearched } = state.mail.search_counts(id).await?;
+    Ok(MailSearchView {
+        id: id.to_string(),
+        author: search.author,
+        created: search.started,
+        expires: search.started.plus(SEARCH_RETENTION),
+        request: serde_json::from_str(&search.request).map_err(ApiError::internal)?,
+        done: accounts >= search.accounts,
+        accounts: search.accounts,
+        searched_accounts: accounts,
+        messages,
+        hits,
+        unsearched,
+    })
+}
+
+pub(crate) async fn start(
+    state: Context,
+    caller: Caller,
+    given: ApiJson<MailSearchRequest>,
+) -> ApiResult<Naming<Json<MailSearchView>>> {
+    let reads_mail = reads_mail(&caller);
+    if !reads_mail {
+        conditions::check_for_administrator(&given.0)?;
+    }
+    conditions::compile(&given.0)?;
+    let request = serde_json::to_string(&given.0).map_err(ApiError::internal)?;
+    if request.len() > SEARCH_REQUEST_OCTETS {
+        return Err(ApiError::too_large(
+            "the search is too long: name groups or domains in place of accounts",
+        ));
+    }
+    let owner = caller.account().map(|account| (account.id, account.domain));
+    if let Some((owner, _)) = owner {
+        let stored = state.mail.stored_searches(Some(owner)).await?;
+        if stored.iter().filter(|(_, search)| sees(&caller, search)).count() >= STORED_SEARCHES {
+            return Err(ApiError::too_large(format!("you have {STORED_SEARCHES} searches: delete one")));
+        }
+    }
+    let accounts = Box::pin(accounts::select(&state, &caller, &given.0)).await?;
+    let search = StoredSearch {
+        owner,
+        author: caller.name(),
+        scope: caller.domains().cloned(),
+        reads_mail,
+        started: Timestamp::now(),
+        accounts: accounts.len() as u64,
+        request,
+    };
+    // A legal search is as confidential as a hold. Without objects, only those of the whole server see its entry.
+    let objects =
+        domain_objects(&state, search.scope.clone().filter(|_| !reads_mail).unwrap_or_default()).await?;
+    let id = state.mail.start_search(&search, &accounts).await?;
+    Ok(Naming(objects, Json(view(&state, id, search).await?)))
+}
+
+pub(crate) async fn list(state: Context, caller: Caller) -> ApiResult<Json<Page<MailSearchView>>> {
+    let mut stored = state.mail.stored_searches(caller.account().map(|account| account.id)).await?;
+    stored.retain(|(_, search)| sees(&caller, search));
+    let mut items = Vec::new();
+    for (id, search) in stored.into_iter().rev().take(STORED_SEARCHES) {
+        items.push(view(&state, id, search).await?);
+    }
+    Ok(Json(Page { items, next: None }))
+}
+
+pub(crate) async fn show(
+    state: Context,
+    caller: Caller,
+    id: ApiPath<String>,
+) -> ApiResult<Json<MailSearchView>> {
+    Ok(Json(load(&state, &caller, &id).await?.1))
+}
+
+pub(crate) async fn delete(state: Context, caller: Caller, id: ApiPath<String>) -> ApiResult<Json<Empty>> {
+    let (id, _) = load(&state, &caller, &id).await?;
+    state.mail.delete_search(id).await?;
+    Ok(Json(Empty {}))
+}
