@@ -455,7 +455,7 @@ def delete_all() -> None:
     for address in (BOB, CARL):
         http("DELETE", f"/v1/accounts/{address}/hold", None, SETUP["token"])
     for domain in ("example.test", "other.test"):
-        sterna(f"domain delete {domain} --with-accounts")
+        sterna(f"domain delete {domain} --with-accounts --yes")
 
 
 if __name__ == "__main__":

@@ -179,7 +179,7 @@ def fill(command):
         submission.sendmail(BOB, ["someone@elsewhere.example", "away@example.org"], message(33, 300), ["HOLDFOR=1"])
         submission.sendmail(BOB, ["someone@elsewhere.example"], message(34, 70_000))
     # Nothing refers to the object of the long one any more: garbage collection will delete it later.
-    command("queue", "cancel", max(entries(command), key=lambda entry: entry["size_octets"])["id"])
+    command("queue", "cancel", "--yes", max(entries(command), key=lambda entry: entry["size_octets"])["id"])
 
 
 def sort():

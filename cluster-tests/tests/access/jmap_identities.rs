@@ -76,7 +76,7 @@ fn each_sending_address_has_identity() {
     let before = state(&ann, KIND);
     server.cli(&["alias", "set", "sales@other.test", "bob@example.test"]);
     assert_eq!(changes(&ann, KIND, &before), json!([[], [], [identities[3]["id"]]]));
-    server.cli(&["domain", "delete", "other.test"]);
+    server.cli(&["domain", "delete", "--yes", "other.test"]);
     wait_for("the domain's aliases to go", || (addresses(&ann).len() == expected.len() - 2).then_some(()));
 }
 

@@ -76,7 +76,7 @@ fn submission_shows_status_of_each_recipient() {
     assert_eq!(cancel(&ann, &id), Err(json!("cannotUnsend")));
 
     let before = state(&ann, KIND);
-    server.cli(&["queue", "cancel", &id[1..]]);
+    server.cli(&["queue", "cancel", "--yes", &id[1..]]);
     wait_for_status(&ann, &id, "c@slow.test", "no", "554 ");
     assert_eq!(changes(&ann, KIND, &before), json!([[], [id], []]));
 }

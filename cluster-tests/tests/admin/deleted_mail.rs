@@ -136,7 +136,7 @@ fn legal_hold_keeps_account_and_its_deleted_mail() {
     server.cli(&["account", "hold", &ann, "--reason", "case 17"]);
     assert_eq!(json(&server, &["account", "hold", &ann])["reason"], "case 17");
     for deletion in
-        [&["account", "delete", &ann, "--yes"][..], &["domain", "delete", DOMAIN, "--with-accounts"]]
+        [&["account", "delete", &ann, "--yes"][..], &["domain", "delete", "--yes", DOMAIN, "--with-accounts"]]
     {
         let refusal = run(&mut server.command(deletion)).failed().stderr;
         assert!(refusal.contains("under a legal hold"), "{refusal}");

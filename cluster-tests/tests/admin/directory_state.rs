@@ -274,7 +274,7 @@ fn apply_revives_no_account() {
         "account purge old@ --yes",
         "account rename cid@ cindy@",
         "alias delete info@",
-        "domain delete gone.test --with-accounts",
+        "domain delete gone.test --with-accounts --yes",
     ] {
         site.cli(line);
     }

@@ -82,7 +82,7 @@ fn first_keys_sign_before_dns_shows_them() {
     server.cli(&["domain", "add-key", DOMAIN, "rsa2"]);
     assert_eq!(signing(&server), ["ed1", "rsa1"], "a further key waits");
     for selector in ["rsa1", "rsa2"] {
-        server.cli(&["domain", "delete-key", DOMAIN, selector]);
+        server.cli(&["domain", "delete-key", "--yes", DOMAIN, selector]);
     }
     server.cli(&["domain", "add-key", DOMAIN, "rsa3"]);
     assert_eq!(signing(&server), ["ed1", "rsa3"]);
@@ -185,7 +185,7 @@ fn new_key_waits_for_servers_aliases_and_caches() {
     publish(DOMAIN, &knots[1]);
     wait_for("the key on both name servers", usable_at);
     assert_eq!(signing(&server), ["ed1", "rsa1"]);
-    server.cli(&["domain", "delete-key", DOMAIN, "rsa2"]);
+    server.cli(&["domain", "delete-key", "--yes", DOMAIN, "rsa2"]);
     for alias in [ALIAS, "unpublished.example.test", "without-name-servers.test"] {
         server.cli(&["domain", "add-name", alias, DOMAIN]);
     }
@@ -266,7 +266,7 @@ fn deleted_key_loses_record_after_failed_update() {
     wait_for("the first keys", || (in_state(&check(&server), "active").len() == 2).then_some(()));
     let tsig_key = fs::read(knot.key()).expect("a key");
     fs::write(knot.key(), "hmac-sha256:sterna:d3Jvbmc=").expect("written");
-    server.cli(&["domain", "delete-key", DOMAIN, "rsa1"]);
+    server.cli(&["domain", "delete-key", "--yes", DOMAIN, "rsa1"]);
     assert_eq!(signing(&server), ["ed1"]);
     assert!(is_published(&knot, "rsa1", DOMAIN));
     wait_for("the finding", || {
@@ -347,7 +347,7 @@ fn restored_key_is_published_again() {
     // After this look, the next one is at the rotation.
     check(&server);
     server.cli(&["backup", "run"]);
-    server.cli(&["domain", "delete-key", DOMAIN, "rsa1"]);
+    server.cli(&["domain", "delete-key", "--yes", DOMAIN, "rsa1"]);
     assert!(!is_published(&knot, "rsa1", DOMAIN));
 
     let key = fs::read(server.data().join("cluster.key")).expect("a key");

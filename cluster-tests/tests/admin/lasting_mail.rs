@@ -114,7 +114,7 @@ fn restored_mail_outlasts_key_of_deleted_domain() {
     let folder = tempfile::tempdir().expect("a temporary folder");
     let mut server = start(folder.path(), 1);
     back_up(&server);
-    server.cli(&["domain", "delete", DOMAIN, "--with-accounts"]);
+    server.cli(&["domain", "delete", "--yes", DOMAIN, "--with-accounts"]);
     server.cli(&["domain", "add", DOMAIN]);
     assert_eq!(json(&server, &["backup", "restore", "--account", &address("ann")])["restored"], 3);
     pass_key_retention(&mut server);
@@ -158,7 +158,7 @@ fn mail_that_last_release_has_restored_is_saved() {
 fn share_key_of_deleted_domain(server: &mut TestServer) {
     server.cli(&["domain", "add", "between.test"]);
     server.cli(&["account", "rename", &address("ann"), "ann@between.test"]);
-    server.cli(&["domain", "delete", DOMAIN]);
+    server.cli(&["domain", "delete", "--yes", DOMAIN]);
     server.cli(&["domain", "add", DOMAIN]);
     server.cli(&["account", "rename", "ann@between.test", &address("ann")]);
     server.stop();
@@ -208,11 +208,11 @@ fn queued_mail_keeps_key_of_deleted_domain() {
     mail::submit_with(&server, "ann", " HOLDFOR=3600", &["someone@elsewhere.test"], text);
     let id = mail::queue(&server).remove(0);
     server.cli(&["queue", "hold", &id]);
-    server.cli(&["domain", "delete", DOMAIN, "--with-accounts"]);
+    server.cli(&["domain", "delete", "--yes", DOMAIN, "--with-accounts"]);
     pass_key_retention(&mut server);
     wait_for_log(&server, "encryption key of a deleted domain");
     assert!(!server.log().contains(KEY_DESTROYED), "the queue needs the key");
-    server.cli(&["queue", "cancel", &id]);
+    server.cli(&["queue", "cancel", "--yes", &id]);
     wait_for_log(&server, KEY_DESTROYED);
     server.cli(&["bodies", "verify", "--read"]);
 }

@@ -18,6 +18,7 @@ mod doctor;
 mod early_service;
 mod first_tasks;
 mod group_trace;
+mod irreversible;
 mod lasting_mail;
 mod legal_holds;
 mod mail_backup;

@@ -99,7 +99,7 @@ fn each_domain_has_its_own_quarantine() {
     assert_eq!(boss.call("POST", &format!("/quarantine/{id}/release"), &json!({})).0, 404);
     assert_eq!(boss.call("GET", &format!("/quarantine/{id}"), &json!(null)).0, 404);
 
-    server.cli(&["quarantine", "delete", &id, "--domain", "other.test"]);
+    server.cli(&["quarantine", "delete", "--yes", &id, "--domain", "other.test"]);
     assert!(trace_with(&server, &id, "deleted").contains("deleted from quarantine"));
     run(&mut server.command(&["quarantine", "release", &id])).failed();
     assert_eq!(token.get("/accounts/eve@other.test")["messages"], 0);

@@ -144,7 +144,7 @@ fn repeat(machine: &ScratchMachine, setup: &str, process: &str) {
     // The mail of this domain is on the other machine.
     let in_use = machine.run("sterna setup --domain far.test --admin ida@far.test").succeeded().stdout;
     assert!(in_use.contains("1. Change no MX record yet") && !in_use.contains(" IN MX "), "{in_use}");
-    machine.run("sterna domain delete far.test --with-accounts").succeeded();
+    machine.run("sterna domain delete far.test --with-accounts --yes").succeeded();
 
     let second = document(machine, "sterna setup --domain example.net --admin bob@example.net");
     let link = second["password_link"].as_str().expect("a link");
@@ -167,7 +167,7 @@ fn repeat_after_removal(machine: &ScratchMachine) {
     for (removal, warning) in [
         ("account role bob@example.net --none", "revoked on purpose"),
         ("account delete bob@example.net --yes", "deleted on purpose"),
-        ("domain delete example.net --with-accounts", "deleted on purpose"),
+        ("domain delete example.net --with-accounts --yes", "deleted on purpose"),
     ] {
         machine.run(&format!("sterna {removal}")).succeeded();
         let error = machine.run_with(setup, "").failed().stderr;

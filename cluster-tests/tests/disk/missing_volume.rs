@@ -20,9 +20,9 @@ fn server_without_domains_bounces_no_mail() {
     }
     // The deletion leaves a domain, but no default domain.
     for command in
-        [["domain", "add", "first.test"], ["domain", "add", DOMAIN], ["domain", "delete", "first.test"]]
+        [&["domain", "add", "first.test"][..], &["domain", "add", DOMAIN], &["domain", "delete", "first.test", "--yes"]]
     {
-        server.cli(&command);
+        server.cli(command);
         assert!(refusal("ann@elsewhere.test").contains("550 5.7.1"));
     }
 }

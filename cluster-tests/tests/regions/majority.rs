@@ -84,7 +84,7 @@ fn held_mail_survives_loss_of_accepting_node() {
     let cancelled = send(&one, "cancelled").expect("held");
     wait_until(&three, "copies", 2);
     assert_eq!([&one, &two, &three].map(|node| number(node, "held")), [1, 1, 0]);
-    one.cli(&["region", "cancel", &cancelled]);
+    one.cli(&["region", "cancel", "--yes", &cancelled]);
     wait_until(&three, "copies", 1);
     wait_until(&two, "copies", 0);
 

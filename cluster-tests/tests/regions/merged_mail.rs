@@ -157,14 +157,14 @@ fn before_the_cut(south: &TestServer, ids: &mut Ids) {
 
 /// Returns the data of the node as it was before its last change.
 fn after_the_cut(south: &TestServer, ids: &mut Ids) -> DataCopy {
-    south.cli(&["queue", "cancel", ids.of("cancelled")]);
-    south.cli(&["queue", "cancel", ids.of("later cancelled")]);
+    south.cli(&["queue", "cancel", "--yes", ids.of("cancelled")]);
+    south.cli(&["queue", "cancel", "--yes", ids.of("later cancelled")]);
     south.cli(&["queue", "hold", ids.of("later held")]);
     south.cli(&["recall", ids.of("older phishing")]);
     south.cli(&["recall", "--restore", ids.of("restored")]);
     south.cli(&["quarantine", "release", ids.of("casino released")]);
     south.cli(&["quarantine", "release", ids.of("casino disputed")]);
-    south.cli(&["quarantine", "delete", ids.of("casino deleted"), "--domain", DOMAIN]);
+    south.cli(&["quarantine", "delete", "--yes", ids.of("casino deleted"), "--domain", DOMAIN]);
     south.cli(&["account", "undelete", &address("dora"), "--since", "1h"]);
     south.cli(&["account", "undelete", &address("emil"), "--since", "1h"]);
     ids.deliver(south, "bob", "long casino");
@@ -187,7 +187,7 @@ fn after_the_cut(south: &TestServer, ids: &mut Ids) -> DataCopy {
     south.pause();
     let earlier = DataCopy::of(south);
     south.resume();
-    south.cli(&["queue", "cancel", ids.of("later withdrawn")]);
+    south.cli(&["queue", "cancel", "--yes", ids.of("later withdrawn")]);
     earlier
 }
 
@@ -258,7 +258,7 @@ fn merge_keeps_marks_and_returns_nothing() {
     north.cli(&["account", "purge", &address("fay"), "--yes"]);
     wait_for("the purge", || north.log().contains("removing the mail of a deleted account").then_some(()));
     north.add_account("fay");
-    north.cli(&["quarantine", "delete", ids.of("casino disputed"), "--domain", DOMAIN]);
+    north.cli(&["quarantine", "delete", "--yes", ids.of("casino disputed"), "--domain", DOMAIN]);
 
     let mut wrong = Differences::default();
     wrong.check("overdue mail", queue(&north, &ids)["sent"].clone(), json!("held"));
@@ -279,7 +279,7 @@ fn merge_keeps_marks_and_returns_nothing() {
     printed(&north, &["quarantine", "release", ids.of("long casino")]);
     printed(&north, &["recall", "--restore", ids.of("older phishing"), ids.of("recalled")]);
     printed(&north, &["queue", "release", ids.of("later held")]);
-    printed(&north, &["queue", "cancel", ids.of("later new")]);
+    printed(&north, &["queue", "cancel", "--yes", ids.of("later new")]);
     merge(&north, &south);
     earlier.put_back(&south);
     let second = merge(&north, &south);

@@ -96,7 +96,7 @@ fn account_holds_at_most_hundred_messages() {
     }
     assert!(wire.ask(&command, "552")[0].contains("5.7.16"));
     schedule(&server, "bob", "bob", "HOLDFOR=3600");
-    server.cli(&["queue", "cancel", &mail::queue(&server)[0]]);
+    server.cli(&["queue", "cancel", "--yes", &mail::queue(&server)[0]]);
     wire.ask(&command, "250");
     assert_eq!(mail::count(&server, "bob"), 0);
 }

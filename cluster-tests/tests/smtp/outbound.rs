@@ -239,13 +239,13 @@ fn queue_commands_act_on_selected_messages() {
     let held = server.cli(&["queue", "hold", "--destination", "two.test"]).stdout;
     assert!(held.contains("2 messages are on hold"), "{held}");
     assert_eq!((count(&["--state", "held"]), count(&["--state", "waiting"])), (2, 1));
-    server.cli(&["queue", "cancel", "--recipient", "y@two.test"]);
+    server.cli(&["queue", "cancel", "--yes", "--recipient", "y@two.test"]);
     assert_eq!(count(&[]), 2);
     assert!(
-        !server.command(&["queue", "cancel"]).output().expect("runs").status.success(),
+        !server.command(&["queue", "cancel", "--yes"]).output().expect("runs").status.success(),
         "`queue cancel` without a filter must fail"
     );
-    server.cli(&["queue", "cancel", "--all"]);
+    server.cli(&["queue", "cancel", "--yes", "--all"]);
     assert_eq!(count(&[]), 0);
     let audit = server.cli(&["audit"]).stdout;
     let expected =

@@ -12,6 +12,7 @@ mod api_commands;
 mod command_line;
 mod commands;
 mod config_file;
+mod consent;
 mod data_owner;
 mod dead_ends;
 mod directory_state;

@@ -219,7 +219,7 @@ impl Ledger {
         let is_scheduled = |at: &usize| self.messages[*at].fate == Fate::Scheduled;
         let places: Vec<usize> = (0..self.messages.len()).filter(is_scheduled).collect();
         let Some(place) = places.choose(&mut self.dice) else { return };
-        node.cli(&["queue", "cancel", &self.messages[*place].id]);
+        node.cli(&["queue", "cancel", "--yes", &self.messages[*place].id]);
         self.messages[*place].fate = Fate::Cancelled;
     }
 

@@ -85,7 +85,7 @@ fn stolen_account_reaches_300_on_all_nodes() {
     assert!(is_held(server, "ann") && is_named_by_doctor(server, "ann") && !is_held(server, "bob"));
     assert!(server.cli(&["account", "show", &ann]).stdout.contains("held"));
 
-    server.cli(&["queue", "cancel", "--state", "held", "--sender", &ann]);
+    server.cli(&["queue", "cancel", "--yes", "--state", "held", "--sender", &ann]);
     assert!(!is_held(server, "ann") && !is_named_by_doctor(server, "ann"));
     submit(&cluster.nodes[1], "ann", "", &outsiders(2));
     mail::wait_for_empty_queue(server);
@@ -204,7 +204,7 @@ fn stolen_owner_adds_members_within_its_limit() {
 
     let shown = server.cli(&["account", "password", &ann, "--generate", "--revoke-all"]).stdout;
     assert!(shown.contains(&club) && !shown.contains("kept@"), "{shown}");
-    server.cli(&["queue", "cancel", "--state", "held", "--sender", &ann]);
+    server.cli(&["queue", "cancel", "--yes", "--state", "held", "--sender", &ann]);
     customers.deliver("thief@away.test", &club, "paused");
     assert!(customers.reached() == 1 && customers.subjects("bob").contains(&"paused".to_owned()));
     let admin = ApiCaller::token(server);

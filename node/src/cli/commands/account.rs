@@ -25,6 +25,7 @@ use super::roles::{RoleArguments, TokenArgs};
 use super::setting_change::{SettingChange, ensure_given, given_addresses};
 use super::share::ShareArgs;
 use crate::cli::api_commands::ApiCommands;
+use crate::cli::consent::Consent;
 use crate::cli::old_server::OldServerArgs;
 use crate::cli::output::{Column, columns, time};
 use crate::cli::password::{self, PasswordInput, PasswordSource};
@@ -215,9 +216,9 @@ pub enum AccountCommand {
         /// Id of the account, from `sterna account list --deleted`. Default: the one deleted last
         #[arg(long)]
         id: Option<u64>,
-        /// Do not ask for confirmation. Without a terminal, as in a script, the command never asks
-        #[arg(long)]
-        yes: bool,
+        /// Confirmation.
+        #[command(flatten)]
+        consent: Consent,
     },
 }
 
@@ -332,7 +333,7 @@ impl ApiCommands {
             AccountCommand::Hold(arguments) => self.hold(arguments).await,
             AccountCommand::Holds(query) => self.holds(&query).await,
             AccountCommand::Delete { address, yes } => self.delete_account(&address, yes).await,
-            AccountCommand::Purge { address, id, yes } => self.purge_account(&address, id, yes).await,
+            AccountCommand::Purge { address, id, consent } => self.purge_account(&address, id, &consent).await,
         }
     }
 

@@ -9,6 +9,7 @@ use sterna_node_api::client::{Refusal, requests};
 use sterna_storage_types::{Address, DomainName};
 
 use crate::cli::api_commands::ApiCommands;
+use crate::cli::consent::Consent;
 use crate::cli::output::{Column, columns};
 use crate::cli::password;
 
@@ -70,12 +71,9 @@ impl ApiCommands {
         &self,
         address: &Address,
         id: Option<u64>,
-        yes: bool,
+        consent: &Consent,
     ) -> anyhow::Result<()> {
-        let question = format!("Remove the mail of the deleted {address}? This cannot be undone. [y/N] ");
-        if !yes && io::stdin().is_terminal() && !password::confirm(&question)? {
-            return Ok(self.output.say("Nothing is removed.")?);
-        }
+        consent.require(&format!("the mail of the deleted account {address}"))?;
         self.change(
             &requests::purge_account(address, id),
             &format!("The deleted account {address} is removed for good."),

@@ -23,6 +23,7 @@ use sterna_storage_types::DomainName;
 use super::dns_publish::PublishArgs;
 use super::setting_change::{Outcome, SettingChange, ensure_given, given_addresses};
 use crate::cli::api_commands::ApiCommands;
+use crate::cli::consent::Consent;
 use crate::cli::output::{Column, columns};
 
 /// `sterna domain`
@@ -53,6 +54,9 @@ pub enum DomainCommand {
         /// Also delete its accounts and their mail
         #[arg(long)]
         with_accounts: bool,
+        /// Confirmation.
+        #[command(flatten)]
+        consent: Consent,
     },
     /// Set the logo that users see in the webmail and in My account
     SetLogo {
@@ -155,6 +159,9 @@ pub enum DomainCommand {
         name: DomainName,
         /// DKIM selector: the label below _domainkey
         selector: String,
+        /// Confirmation.
+        #[command(flatten)]
+        consent: Consent,
     },
 }
 
@@ -197,7 +204,9 @@ impl ApiCommands {
             DomainCommand::List => self.show_all(&requests::domains(), DOMAIN_COLUMNS).await,
             DomainCommand::Show { name } => self.show(&requests::domain(&name)).await,
             DomainCommand::Set(changes) => self.change_domain(changes).await,
-            DomainCommand::Delete { name, with_accounts } => {
+            DomainCommand::Delete { name, with_accounts, consent } => {
+                let parts = if with_accounts { "all its accounts and their mail" } else { "its aliases and keys" };
+                consent.require(&format!("the domain {name} with {parts}"))?;
                 let result =
                     self.follow(&requests::delete_domain(&name, with_accounts), "accounts deleted").await?;
                 self.changed(&format!("Domain {name} is deleted."), &result)
@@ -233,7 +242,8 @@ impl ApiCommands {
             DomainCommand::RotateKeys { name } => self.rotate_keys(&name).await,
             DomainCommand::ActivateKey { name, selector } => self.activate_key(&name, &selector).await,
             DomainCommand::RetireKey { name, selector } => self.retire_key(&name, &selector).await,
-            DomainCommand::DeleteKey { name, selector } => {
+            DomainCommand::DeleteKey { name, selector, consent } => {
+                consent.require(&format!("the key {selector} of {name}"))?;
                 self.change(
                     &requests::delete_dkim_key(&name, &selector),
                     &format!("The key {selector} of {name} is deleted."),

@@ -11,6 +11,7 @@ use sterna_node_api::{Empty, FailureView, QueueQuery, QueueView};
 use sterna_storage_types::{CompactSort as _, QueueId, Timestamp};
 
 use crate::cli::api_commands::ApiCommands;
+use crate::cli::consent::Consent;
 use crate::cli::output::{Column, columns, first_of, time};
 
 /// `sterna queue`
@@ -48,7 +49,14 @@ pub enum QueueCommand {
         selected: QueueSelection,
     },
     /// Delete a message, or all matching messages, from the queue. The sender gets no bounce
-    Cancel(QueueSelection),
+    Cancel {
+        /// The messages.
+        #[command(flatten)]
+        selected: QueueSelection,
+        /// Confirmation.
+        #[command(flatten)]
+        consent: Consent,
+    },
 }
 
 /// Selects one message by its id, or several messages by a filter.
@@ -171,7 +179,13 @@ impl ApiCommands {
             QueueCommand::Release(selected) => self.act(&selected, RELEASE).await,
             QueueCommand::Retry(selected) => self.act(&selected, RETRY).await,
             QueueCommand::Redirect { to, selected } => self.redirect(&to, &selected).await,
-            QueueCommand::Cancel(selected) => self.act(&selected, CANCEL).await,
+            QueueCommand::Cancel { selected, consent } => {
+                consent.require(&match selection(&selected)?.id {
+                    Some(id) => format!("the queued message {id}"),
+                    None => "all selected messages of the queue".to_owned(),
+                })?;
+                self.act(&selected, CANCEL).await
+            }
         }
     }
 

@@ -21,6 +21,7 @@ use sterna_storage_types::QueueId;
 use super::cluster::TokenSource;
 use super::queue::QUEUE_COLUMNS;
 use crate::cli::api_commands::ApiCommands;
+use crate::cli::consent::Consent;
 use crate::cli::output::{Column, columns, time};
 
 /// `sterna region`
@@ -92,6 +93,9 @@ pub enum RegionCommand {
     Cancel {
         /// Queue id
         id: QueueId,
+        /// Confirmation.
+        #[command(flatten)]
+        consent: Consent,
     },
 }
 
@@ -121,7 +125,8 @@ impl ApiCommands {
             RegionCommand::Retry { id } => {
                 self.change(&requests::retry_held(id), &format!("Message {id} is handed over again.")).await
             }
-            RegionCommand::Cancel { id } => {
+            RegionCommand::Cancel { id, consent } => {
+                consent.require(&format!("the held message {id}"))?;
                 self.change(&requests::cancel_held(id), &format!("Message {id} is deleted.")).await
             }
         }

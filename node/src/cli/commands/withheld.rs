@@ -10,6 +10,7 @@ use sterna_node_api::{
 use sterna_storage_types::{DomainName, QueueId};
 
 use crate::cli::api_commands::ApiCommands;
+use crate::cli::consent::Consent;
 use crate::cli::output::{Column, columns};
 
 /// `sterna recall`
@@ -60,6 +61,9 @@ pub enum QuarantineCommand {
         /// The domain
         #[arg(long)]
         domain: DomainName,
+        /// Confirmation.
+        #[command(flatten)]
+        consent: Consent,
     },
 }
 
@@ -128,7 +132,8 @@ impl ApiCommands {
                 let result = self.client.send(&requests::decline_release(id, &copies)).await?;
                 self.changed(&format!("Requests declined: {}.", result.requests), &result)
             }
-            QuarantineCommand::Delete { id, domain } => {
+            QuarantineCommand::Delete { id, domain, consent } => {
+                consent.require(&format!("the message {id} in the quarantine of {domain}"))?;
                 self.change(
                     &requests::delete_quarantined(&domain, id),
                     &format!("Message {id} is deleted from the quarantine of {domain}."),

@@ -1,0 +1,44 @@
+//! A command that destroys mail or keys for good needs an answer on a terminal, or `--yes`.
+
+use std::process::Command;
+
+use sterna_cluster_tests::programs::{run, run_with};
+use sterna_cluster_tests::server::{DOMAIN, TestServer, address};
+use sterna_cluster_tests::{needs, require};
+
+#[test]
+fn script_destroys_nothing_without_yes() {
+    let server = TestServer::start(&["ann", "bob"]);
+    let bob = address("bob");
+    server.cli(&["account", "delete", &bob]);
+    for line in [
+        format!("account purge {bob}"),
+        format!("domain delete {DOMAIN} --with-accounts"),
+        format!("domain delete-key {DOMAIN} rsa1"),
+        "queue cancel --all".to_owned(),
+        format!("quarantine delete 38M3ASWA0JFQCZ25 --domain {DOMAIN}"),
+        "region cancel 38M3ASWA0JFQCZ25".to_owned(),
+    ] {
+        // An answer in a pipe does not count: the input of a script can be anything.
+        let refusal = run_with(&mut server.command(&Vec::from_iter(line.split(' '))), b"y\n").failed().stderr;
+        assert!(refusal.contains("confirm it with --yes"), "{line}: {refusal}");
+    }
+    server.cli(&["account", "undelete", &bob]);
+    server.cli(&["domain", "delete", DOMAIN, "--with-accounts", "--yes"]);
+    run(&mut server.command(&["domain", "show", DOMAIN])).failed();
+}
+
+#[test]
+fn answer_on_terminal_decides_deletion() {
+    require!(needs::program("script"));
+    let server = TestServer::start(&["ann"]);
+    let sterna = server.command(&["domain", "delete", DOMAIN, "--with-accounts"]);
+    let words: Vec<_> = sterna.get_args().map(|word| word.to_string_lossy()).collect();
+    let line = format!("{} {}", server.binary().display(), words.join(" "));
+    let answer = |answer: &[u8]| run_with(Command::new("script").args(["-qec", &line, "/dev/null"]), answer);
+    let asked = answer(b"n\n").failed().stdout;
+    assert!(asked.contains("with all its accounts and their mail for good"), "{asked}");
+    server.cli(&["account", "show", &address("ann")]);
+    answer(b"y\n").succeeded();
+    run(&mut server.command(&["domain", "show", DOMAIN])).failed();
+}
