@@ -160,6 +160,13 @@ async function settings(page) {
   await page.getByLabel('Reason').fill('Case 7');
   await finish(page, 'Begin the hold');
   assert.equal((await api('GET', `/accounts/${bob}/hold`)).reason, 'Case 7');
+  await button(page, 'Release the hold').waitFor();
+  await api('PUT', `/accounts/${bob}/hold`, { reason: 'Case 8' });
+  await button(page, 'Release the hold').click();
+  await finish(page, 'Release the hold');
+  assert.equal((await api('GET', `/accounts/${bob}/hold`)).reason, 'Case 8');
+  await visit(page, `#/holds?search=${bob}`);
+  await page.getByRole('row', { name: /Case 7.*@.*@/ }).waitFor();
   await button(page, 'Release the hold').click();
   await finish(page, 'Release the hold');
   assert.equal((await api('GET', `/accounts/${bob}/hold`)).held, false);

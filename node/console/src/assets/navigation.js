@@ -65,6 +65,8 @@ export function pageGroups() {
           icon: 'M12 3l8 3v6c0 5-4 8-8 9-4-1-8-4-8-9V6z' },
         { name: 'recall', title: t('Recall'), isFor: isAdmin, load: () => import('./pages/recall.js'),
           icon: 'M9 5L4 10l5 5M4 10h11a5 5 0 010 10h-3' },
+        { name: 'holds', title: t('Legal holds'), isFor: (session) => isServerAdmin(session) || holds(session, 'legal'), load: () => import('./pages/holds.js'),
+          icon: 'M6 11h12v9H6zM9 11V8a3 3 0 016 0v3' },
         { name: 'reports', title: t('Reports'), isFor: isAdmin, load: () => import('./pages/reports.js'),
           icon: 'M5 20V11M12 20V4M19 20v-6' },
       ],

@@ -45,29 +45,39 @@ export function folders(address) {
 }
 
 /**
- * A card with the legal hold of an account.
+ * A button that releases one legal hold.
+ * @param {string} address
+ * @param {string} name
+ */
+export function releaseHold(address, name) {
+  return button(t('Release the hold'), () => confirm({
+    title: t('Release the legal hold?'),
+    text: `${address}: ${name}. ${t('Deleted mail that only the hold has kept is then removed permanently.')}`,
+    label: t('Release the hold'),
+    submit: () => call('DELETE /accounts/{address}/hold', { path: { address }, query: { name } }).then(reloadPage),
+  }), 'plain danger');
+}
+
+/**
+ * A card with the legal holds of an account.
  * @param {string} address
  * @param {boolean} mayChange
  */
 export async function legalHold(address, mayChange) {
   const path = { address };
-  const { held, created, reason } = await call('GET /accounts/{address}/hold', { path });
+  const { holds = [] } = await call('GET /accounts/{address}/hold', { path });
   const begin = () => dialog({
     title: t('Legal hold'),
     content: field(t('Reason'), h('input', { name: 'reason', required: true }), t('Neither the user nor administrators of domains see it.')),
     label: t('Begin the hold'),
     submit: (given) => call('PUT /accounts/{address}/hold', { path, body: { reason: given.reason } }).then(reloadPage),
   });
-  const end = () => confirm({
-    title: t('Release the legal hold?'),
-    text: t('Deleted mail that only the hold has kept is then removed permanently.'),
-    label: t('Release the hold'),
-    submit: () => call('DELETE /accounts/{address}/hold', { path }).then(reloadPage),
-  });
   return card(t('Legal hold'), body(
-    held && h('p', { class: 'message warn' }, t('On hold since {date}: {reason}', { date: date(created ?? 0), reason })),
+    holds.filter((hold) => !hold.released).map(({ name, created }) => h('p', { class: 'message warn' },
+      t('On hold since {date}: {reason}', { date: date(created), reason: name }), ' ', mayChange && releaseHold(address, name))),
     h('p', { class: 'muted' }, t('Under a hold, deleted mail is kept without a time limit, and the account cannot be deleted.')),
-    mayChange && h('div', {}, held ? button(t('Release the hold'), end, 'danger') : button(t('Put under a legal hold'), begin))));
+    h('div', { class: 'row' }, mayChange && button(t('Put under a legal hold'), begin),
+      holds.length > 0 && h('a', { href: href(['holds'], { search: address }) }, t('Legal holds')))));
 }
 
 /** @param {string} address */

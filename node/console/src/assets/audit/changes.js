@@ -32,7 +32,7 @@ export function otherActors() {
   return new Map([['admin token', t('Admin token')], ['server', t('Server')]]);
 }
 
-/** @param {Entry} entry */
+/** @param {{actor: string}} entry */
 export function actorOf({ actor }) {
   return otherActors().get(actor) ?? readable(actor);
 }
@@ -70,7 +70,8 @@ export function changesByOthers(address) {
   const load = async (/** @type {string | undefined} */ after) => {
     const page = await unless(call('GET /audit', { query: { object: address, kind: 'changes', after } }), 400);
     if (!page) throw new Error(t('This server keeps no log of changes.'));
-    return { ...page, items: page.items.filter((entry) => entry.actor !== address) };
+    // Deletions and moves in shared folders are the work of colleagues.
+    return { ...page, items: page.items.filter((entry) => entry.actor !== address && !/^(delete|move) /.test(entry.action)) };
   };
   const row = (/** @type {Entry} */ entry) => h('details', { class: 'message-row' },
     h('summary', {}, h('span', { class: 'muted' }, time(entry.at)), described(entry), h('span', { class: 'break small' }, actorOf(entry))),
