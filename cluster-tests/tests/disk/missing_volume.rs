@@ -19,9 +19,11 @@ fn server_without_domains_bounces_no_mail() {
         assert!(reply.contains("451 4."), "{recipient}: {reply}");
     }
     // The deletion leaves a domain, but no default domain.
-    for command in
-        [&["domain", "add", "first.test"][..], &["domain", "add", DOMAIN], &["domain", "delete", "first.test", "--yes"]]
-    {
+    for command in [
+        &["domain", "add", "first.test"][..],
+        &["domain", "add", DOMAIN],
+        &["domain", "delete", "first.test", "--yes"],
+    ] {
         server.cli(command);
         assert!(refusal("ann@elsewhere.test").contains("550 5.7.1"));
     }

@@ -21,7 +21,10 @@ impl Consent {
         if self.yes {
             return Ok(());
         }
-        ensure!(io::stdin().is_terminal(), "nothing is deleted: this deletes {effect} for good, so confirm it with --yes");
+        ensure!(
+            io::stdin().is_terminal(),
+            "nothing is deleted: this deletes {effect} for good, so confirm it with --yes"
+        );
         ensure!(confirm(&format!("This deletes {effect} for good. Continue? [y/N] "))?, "nothing is deleted");
         Ok(())
     }

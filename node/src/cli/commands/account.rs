@@ -333,7 +333,9 @@ impl ApiCommands {
             AccountCommand::Hold(arguments) => self.hold(arguments).await,
             AccountCommand::Holds(query) => self.holds(&query).await,
             AccountCommand::Delete { address, yes } => self.delete_account(&address, yes).await,
-            AccountCommand::Purge { address, id, consent } => self.purge_account(&address, id, &consent).await,
+            AccountCommand::Purge { address, id, consent } => {
+                self.purge_account(&address, id, &consent).await
+            }
         }
     }
 

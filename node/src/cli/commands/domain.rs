@@ -205,7 +205,8 @@ impl ApiCommands {
             DomainCommand::Show { name } => self.show(&requests::domain(&name)).await,
             DomainCommand::Set(changes) => self.change_domain(changes).await,
             DomainCommand::Delete { name, with_accounts, consent } => {
-                let parts = if with_accounts { "all its accounts and their mail" } else { "its aliases and keys" };
+                let parts =
+                    if with_accounts { "all its accounts and their mail" } else { "its aliases and keys" };
                 consent.require(&format!("the domain {name} with {parts}"))?;
                 let result =
                     self.follow(&requests::delete_domain(&name, with_accounts), "accounts deleted").await?;
