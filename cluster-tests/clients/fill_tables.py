@@ -279,6 +279,7 @@ def delivery() -> None:
     wait_for("the trace", lambda: api("GET", "/trace?sender=phish.test&outcome=delivered")["items"])
     sterna(f"account share {OLGA} --with {BOB}")
     imap(User(BOB), "SELECT INBOX", f'COPY 1 "Other Users/{OLGA}/INBOX"')
+    sterna(f"search find --account {ANN} --sender phish.test")
     sterna("recall --sender phish.test --since 1d")
     sterna("domain set example.test --quarantine-digest request")
     [held] = api("GET", f"/accounts/{ANN}/quarantine")["items"]

@@ -19,7 +19,7 @@ mod jmap_sharing;
 mod jmap_sieve;
 mod jmap_submissions;
 mod mute;
-mod search_index;
+pub(crate) mod search_index;
 mod searchable_text;
 mod sharing;
 mod snooze;

@@ -65,7 +65,7 @@ fn search(server: &TestServer) -> Vec<Vec<String>> {
     KEYS.iter().map(search).collect()
 }
 
-pub(super) fn wait_for_index(server: &TestServer) {
+pub(crate) fn wait_for_index(server: &TestServer) {
     let all = found(server, "ALL");
     let last: u64 = all.rsplit(' ').next().and_then(|uid| uid.parse().ok()).expect("a UID");
     wait_for("the index", || {
@@ -116,7 +116,7 @@ fn index_changes_no_search_result() {
 }
 
 /// Starts a server with two messages that contain "hare", and damages the body of the first.
-fn server_with_damaged_body() -> TestServer {
+pub(crate) fn server_with_damaged_body() -> TestServer {
     server_with_damaged_body_below("")
 }
 
@@ -223,7 +223,7 @@ fn damaged_body_without_summary_fails_no_list() {
 }
 
 /// Returns a message with these documents, as a literal.
-fn message_with_documents(documents: &[(&str, Vec<u8>)]) -> String {
+pub(crate) fn message_with_documents(documents: &[(&str, Vec<u8>)]) -> String {
     let mut message = String::from(
         "Subject: documents\r\nMIME-Version: 1.0\r\nContent-Type: multipart/mixed; boundary=b\r\n\r\n",
     );

@@ -22,6 +22,7 @@ mod irreversible;
 mod lasting_mail;
 mod legal_holds;
 mod mail_backup;
+mod mail_search;
 mod manual_setup;
 mod migrate;
 mod monitoring;
