@@ -1,5 +1,4 @@
-//! Finds the links in a folded text, which may have the tags of HTML. A change of the hosts that are found needs a new
-//! [`super::TEXT_VERSION`].
+//! Finds the links in a folded text, which may have the tags of HTML. The search index notes their hosts.
 
 use super::folding::folded;
 

@@ -48,4 +48,4 @@ pub use unsearched::{has_unsearched_files, is_encrypted};
 
 /// Version of the searchable text. Raise it whenever a code change alters the text extracted from a message.
 /// Index data of earlier versions is then replaced, and is searched until then.
-pub const TEXT_VERSION: u8 = 5;
+pub const TEXT_VERSION: u8 = 4;

@@ -13,7 +13,7 @@ use crate::error::MailboxResult;
 use crate::memory;
 use crate::message_loader::MessageLoader;
 use crate::pacer::Pacer;
-use crate::search::notes::Note;
+use crate::search::notes::{NOTED, Note};
 
 /// Estimated length of the text that the index has for one message, in octets.
 const TEXT_OCTETS: usize = 4 * 1024;
@@ -61,7 +61,8 @@ impl IndexedTexts {
                 with_header: text.with_header,
             })
             .collect();
-        for pattern in notes.iter().map(|note| SearchPattern::new(&note.word())) {
+        let noted = (!notes.is_empty()).then_some(&NOTED);
+        for pattern in noted.into_iter().chain(notes).map(|note| SearchPattern::new(&note.word())) {
             queries.push(TextQuery { earlier_pattern: pattern.clone(), pattern, with_header: false });
         }
         let mailbox = MailboxKey { account, mailbox };
@@ -88,8 +89,9 @@ impl IndexedTexts {
 
     /// Returns for each note whether the message has it, or `None` if the index has no notes of the message.
     pub(super) fn notes(&self, query: &CompiledQuery, uid: Uid) -> Option<Vec<bool>> {
-        let notes = self.of(uid).filter(|_| !self.answer.earlier.contains(uid))?;
-        Some(notes[query.texts.len()..].to_vec())
+        let found = self.of(uid)?;
+        let (is_noted, notes) = found[query.texts.len()..].split_first()?;
+        is_noted.then(|| notes.to_vec())
     }
 
     /// Returns whether the index shows that the message contains none of the strings.

@@ -1,5 +1,6 @@
-//! Words that the index has beside the text of a message, since text version 5. They consist of two characters
-//! without a width, which folding removes from every search string. So only a search across accounts finds them.
+//! Words that the index has beside the text of a message. They consist of two characters without a width,
+//! which folding removes from every search string. So only a search across accounts finds them, and nodes of earlier
+//! releases search and merge such an index as their own.
 
 use std::collections::BTreeSet;
 
@@ -9,7 +10,11 @@ use super::message_text::MessageText;
 
 /// Hashes of hosts that are noted for one message. With more, each search for a link reads the message.
 const NOTED_HOSTS: usize = 100;
+/// The least note of a host.
+const FIRST_HOST: u32 = 256;
 
+/// The message has its notes. Earlier releases wrote none. If the hosts that are noted change, this needs another value.
+pub(crate) const NOTED: Note = Note(2);
 /// The message has a document whose text is not all in the index.
 pub(crate) const UNREAD_DOCUMENT: Note = Note(0);
 /// The message has links whose hosts are not noted.
@@ -29,7 +34,7 @@ impl Note {
         let end = host.rmatch_indices('.').nth(labels - 1).map_or(host, |(at, _)| &host[at + 1..]);
         let hash = blake3::hash(end.as_bytes());
         let [first, second, third, ..] = *hash.as_bytes();
-        Self(u32::from_be_bytes([0, first, second, third]).max(MANY_LINKS.0 + 1))
+        Self(u32::from_be_bytes([0, first, second, third]).max(FIRST_HOST))
     }
 
     pub(crate) fn word(self) -> String {
@@ -39,7 +44,8 @@ impl Note {
 
 /// Returns the notes of a message, one per line.
 pub(super) async fn of_message(message: MessageText<'_>, has_unread_document: bool) -> Result<String> {
-    let mut notes = BTreeSet::from_iter(has_unread_document.then_some(UNREAD_DOCUMENT));
+    let mut notes = BTreeSet::from([NOTED]);
+    notes.extend(has_unread_document.then_some(UNREAD_DOCUMENT));
     let mut note = |host: &str, _: &str| {
         if notes.len() < NOTED_HOSTS {
             notes.extend([Note::of_labels(host, 2), Note::of_host(host)]);

@@ -27,15 +27,12 @@ pub const INDEX_READS_CONCURRENCY: usize = 8;
 /// many octets.
 const INDEX_TEXT_GAP_OCTETS: u64 = 64 * 1024;
 
-/// The first text version whose texts are simplified. Later ones find the same words.
-const SIMPLIFIED_TEXT_VERSION: u8 = 4;
-
 /// A text to look up in the index.
 #[derive(Debug, Clone)]
 pub struct TextQuery {
     /// The text.
     pub pattern: SearchPattern,
-    /// The text in the form that parts have whose texts are not simplified.
+    /// The text in the form that parts of earlier text versions have.
     pub earlier_pattern: SearchPattern,
     /// Whether the header text is searched too, or only the body text.
     pub with_header: bool,
@@ -49,8 +46,6 @@ pub struct IndexAnswer {
     /// For each query, the covered messages that match it.
     pub matches: Vec<UidSet>,
     /// The covered messages whose text is of an earlier version.
-    pub earlier: UidSet,
-    /// Those of them whose text is not simplified, so that the index may miss a word.
     pub outdated: UidSet,
     /// For the bodies of recent copies, which queries the index of their former mailbox has found in them.
     pub copies: HashMap<BodyId, Vec<bool>>,
@@ -119,9 +114,6 @@ impl MailStore {
                     let is_in_range = |uid: &Uid| *uid >= part.first;
                     let uids = table.messages.iter().map(|message| message.uid).filter(is_in_range);
                     if part.text_version() < text_version {
-                        answer.earlier.extend(uids.clone());
-                    }
-                    if is_unsimplified(part, text_version) {
                         answer.outdated.extend(uids.clone());
                     }
                     answer.covered.extend(uids);
@@ -166,7 +158,7 @@ impl MailStore {
         let table = self.word_table(part).await?;
         let mut matches = Vec::with_capacity(queries.len());
         for TextQuery { pattern, earlier_pattern, with_header } in queries {
-            let pattern = if is_unsimplified(part, text_version) { earlier_pattern } else { pattern };
+            let pattern = if part.text_version() < text_version { earlier_pattern } else { pattern };
             let mut candidates = table.find(pattern)?;
             if !with_header {
                 candidates.in_header = DocSet::none(table.messages.len());
@@ -235,10 +227,6 @@ impl MailStore {
         };
         self.inner.word_tables.get_or_load(id, load).await
     }
-}
-
-fn is_unsimplified(part: &IndexPart, text_version: u8) -> bool {
-    part.text_version() < text_version.min(SIMPLIFIED_TEXT_VERSION)
 }
 
 /// The sections of a message's text that may contain a pattern.
