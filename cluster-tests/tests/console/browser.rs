@@ -147,6 +147,12 @@ fn users_and_administrators_work_with_quarantine() {
 }
 
 #[test]
+fn console_holds_and_recalls_hits_of_search() {
+    require!(script::needs());
+    run("searches");
+}
+
+#[test]
 fn limited_roles_have_their_pages() {
     require!(script::needs());
     run("limited_roles");

@@ -65,6 +65,8 @@ export function pageGroups() {
           icon: 'M12 3l8 3v6c0 5-4 8-8 9-4-1-8-4-8-9V6z' },
         { name: 'recall', title: t('Recall'), isFor: isAdmin, load: () => import('./pages/recall.js'),
           icon: 'M9 5L4 10l5 5M4 10h11a5 5 0 010 10h-3' },
+        { name: 'searches', title: t('Mail search'), isFor: adminsAnd('legal'), load: () => import('./pages/searches.js'),
+          icon: 'M10 18H3V5h18v6M3 6l9 6 9-6M17 13a3 3 0 100 6 3 3 0 000-6zM19 18l3 3' },
         { name: 'holds', title: t('Legal holds'), isFor: (session) => isServerAdmin(session) || holds(session, 'legal'), load: () => import('./pages/holds.js'),
           icon: 'M6 11h12v9H6zM9 11V8a3 3 0 016 0v3' },
         { name: 'reports', title: t('Reports'), isFor: isAdmin, load: () => import('./pages/reports.js'),

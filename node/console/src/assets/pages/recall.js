@@ -97,7 +97,7 @@ function groupChoice([{ id, at, from, to, subject }, ...others]) {
  * @param {Schema<'RecallView'>} preview
  * @param {() => void} done
  */
-function ask({ messages, copies, queued, waiting, selected = [], older_ids: olderIds = [] }, done) {
+export function ask({ messages, copies, queued, waiting, selected = [], older_ids: olderIds = [] }, done) {
   const groups = grouped(selected);
   const submit = async (/** @type {FormValues} */ given) => {
     const ids = groups.filter(([{ id }]) => given[id]).flat().map(({ id }) => id);
