@@ -42,7 +42,7 @@ await withBrowser(async (page) => {
   await visit(page, '#/review');
   await page.getByRole('heading', { name: 'The whole server' }).waitFor();
 
-  await tour(page, 'legal', { domains: [DOMAIN] }, ['users', 'holds']);
+  await tour(page, 'legal', { domains: [DOMAIN] }, ['users', 'searches', 'holds']);
   await button(page, 'Put under a legal hold').click();
   await page.locator('dialog [name=reason]').fill('Case 12');
   await button(page, 'Begin the hold').click();
