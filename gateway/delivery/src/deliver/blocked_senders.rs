@@ -4,11 +4,12 @@ use sterna_gateway_checks::spam::Sender;
 use sterna_gateway_checks::{BlockedSenders, Verdict};
 use sterna_gateway_message::header;
 use sterna_gateway_smtp::codec::{ReversePath, SmtpAddress};
-use sterna_storage_types::Result;
+use sterna_storage_types::{AccountId, DomainId, Result};
 
 use super::envelope::{AuthorCheck, DeliveryTarget, Envelope};
 
 /// A message as it has arrived, before a mailing list has changed its From and its envelope sender.
+#[derive(Clone, Copy)]
 pub(crate) struct Original<'a> {
     pub(crate) sender: &'a ReversePath,
     pub(crate) octets: &'a [u8],
@@ -30,17 +31,25 @@ pub(crate) async fn apply(
     envelope: &mut Envelope,
     first: usize,
 ) -> Result<()> {
+    let local = envelope.recipients[first..].iter().filter_map(|recipient| match recipient.target {
+        DeliveryTarget::Local { account, domain } => Some((account, domain)),
+        DeliveryTarget::Remote => None,
+    });
+    let local = local.collect();
+    apply_to(lists, original, envelope, local).await
+}
+
+/// Like [`apply`], for these accounts.
+pub(super) async fn apply_to(
+    lists: Option<&BlockedSenders>,
+    original: Original<'_>,
+    envelope: &mut Envelope,
+    mut accounts: Vec<(AccountId, DomainId)>,
+) -> Result<()> {
     let Some(lists) = lists.filter(|_| is_covered(envelope)) else { return Ok(()) };
-    let mut accounts = Vec::new();
-    for recipient in &envelope.recipients[first..] {
-        // A user's list must not replace the verdict of a domain, which may put the message into quarantine.
-        if let DeliveryTarget::Local { account, domain } = recipient.target
-            && envelope.origin.account != Some(account)
-            && !envelope.is_junk_for(account, domain)
-        {
-            accounts.push(account);
-        }
-    }
+    // A user's list must not replace the verdict of a domain, which may put the message into quarantine.
+    accounts.retain(|(id, domain)| envelope.origin.account != Some(*id) && !envelope.is_junk_for(*id, *domain));
+    let accounts: Vec<AccountId> = accounts.into_iter().map(|(id, _)| id).collect();
     if accounts.is_empty() {
         return Ok(());
     }

@@ -103,15 +103,8 @@ impl RestrictedForwards {
     /// message if an administrator releases it.
     pub fn hold(&self, envelope: &mut Envelope) {
         for at in 0..envelope.recipients.len() {
-            let recipient = &envelope.recipients[at];
-            if self.holds(recipient) {
-                let failure = RecipientFailure::permanent("5.7.1", JUNK_HELD, None);
-                let now = recipient.next_attempt;
-                envelope.record_failure(at, failure, now);
-                // Mark the recipient as unreported even if no DSN is due, so that the entry is not removed as
-                // done.
-                envelope.recipients[at].reported = false;
-                envelope.holds_on_failure = true;
+            if self.holds(&envelope.recipients[at]) {
+                hold_junk(envelope, at);
             }
         }
     }
@@ -120,6 +113,15 @@ impl RestrictedForwards {
     pub fn record(self, trace: &Trace, id: QueueId) {
         self.steps.into_iter().take(TRACE_RECIPIENTS).for_each(|step| trace.record(step.of(id)));
     }
+}
+
+/// Does what [`RestrictedForwards::hold`] does, for one recipient.
+pub(super) fn hold_junk(envelope: &mut Envelope, at: usize) {
+    let now = envelope.recipients[at].next_attempt;
+    envelope.record_failure(at, RecipientFailure::permanent("5.7.1", JUNK_HELD, None), now);
+    // Mark the recipient as unreported even if no DSN is due, so that the entry is not removed as done.
+    envelope.recipients[at].reported = false;
+    envelope.holds_on_failure = true;
 }
 
 /// Returns whether [`RestrictedForwards::hold`] has marked the recipient. Such a recipient does not count as

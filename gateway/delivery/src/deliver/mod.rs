@@ -5,7 +5,8 @@
 //! [`submission`] (scheduled and tracked mail),
 //! [`envelope`] (the payload of a queue entry), [`filing`] (what scripts decide), [`expand`]
 //! (turns resolved addresses into distinct recipients), [`forwarding`] (restricts forwards after the checks),
-//! `ruling` (asks the judge about accepted mail) with `rule_actions`, `sent_only` (the recipient for the copy in Sent),
+//! `ruling` (asks the judge about accepted mail) with `rule_actions` and `later_forwards`,
+//! `sent_only` (the recipient for the copy in Sent),
 //! `submission_status` (what senders see of their deliveries), [`parties`] (in whose statistics they count),
 //! [`Deliverer`] (takes responsibility for a message), [`AutomaticMail`] (messages that this server
 //! generates), `reach` (the final recipients of addresses), [`journal`] (copies for archives),
@@ -35,6 +36,7 @@ mod handoff;
 pub mod invitations;
 pub mod journal;
 mod journal_customers;
+pub(crate) mod later_forwards;
 pub mod list_bounces;
 mod local;
 pub(crate) mod marking;

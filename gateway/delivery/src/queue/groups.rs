@@ -32,6 +32,7 @@ use crate::deliver::envelope::{
 use crate::deliver::forwarding;
 use crate::deliver::group_delivery::{GroupDelivery, ListCopy};
 use crate::deliver::journal::{self, JournalCopy};
+use crate::deliver::later_forwards::{self, Added};
 use crate::deliver::routes::Routes;
 use crate::deliver::ruling::Ruling;
 use crate::deliver::{PreparedMessage, RecipientFailure, list_bounces, reserve_queue_id};
@@ -258,7 +259,14 @@ impl Worker {
             let journal = Some(Box::new(Journal { recipients: members.clone(), ..Journal::default() }));
             let mut of_members = Envelope { routes: Some(routes), journal, ..of_members };
             page.restricted.hold(&mut of_members);
-            Box::pin(self.judge_for_members(claim.entry.id, original, mailing, &mut of_members)).await?;
+            let added = Added {
+                id: claim.entry.id,
+                passer: mailing.group.domain,
+                octets: &mailing.message,
+                original: Original { sender: &original.sender, octets: &mailing.arrived },
+                recipients: members.iter().cloned().enumerate().collect(),
+            };
+            Box::pin(self.judge_for_members(added, &mut of_members)).await?;
             let reached: HashSet<_> =
                 of_members.journal.take().into_iter().flat_map(|one| one.recipients).collect();
             page.stopped.extend(members.into_iter().filter(|member| !reached.contains(member)));
@@ -271,19 +279,12 @@ impl Worker {
     }
 
     /// Asks the members' domains for their verdicts, and then applies the members' blocked senders.
-    async fn judge_for_members(
-        &self,
-        id: QueueId,
-        original: &Envelope,
-        mailing: &Mailing<'_>,
-        envelope: &mut Envelope,
-    ) -> Result<()> {
+    async fn judge_for_members(&self, added: Added<'_>, envelope: &mut Envelope) -> Result<()> {
         let parts = &self.inner.parts;
-        let octets = async { Ok((mailing.message.clone(), ())) };
-        Ruling { deliverer: &parts.deliverer, directory: &parts.directory }
-            .apply(id, envelope, octets)
-            .await?;
-        let arrived = Original { sender: &original.sender, octets: &mailing.arrived };
+        let Added { id, octets, original: arrived, .. } = added;
+        let ruling = Ruling { deliverer: &parts.deliverer, directory: &parts.directory };
+        later_forwards::restrict(ruling, added, envelope).await?;
+        ruling.apply(id, envelope, async { Ok((octets.clone(), ())) }).await?;
         blocked_senders::apply(parts.deliverer.blocked_senders().as_ref(), arrived, envelope, 0).await
     }
 

@@ -20,6 +20,7 @@ use super::rejection::Rejection;
 use super::results::{RECIPIENT_FILING_OCTETS, Space};
 use super::return_path::{self, ReturnPaths};
 use crate::deliver::blocked_senders::{self, Original};
+use crate::deliver::later_forwards::{self, Added};
 use crate::deliver::envelope::{DeliveryTarget, Envelope, Recipient};
 use crate::deliver::filing::FiledCopy;
 use crate::deliver::paths::DeliveryPath;
@@ -198,24 +199,19 @@ impl MailFilter {
             decision.steps.into_iter().for_each(|step| self.deliverer.trace().record(step.of(message.id)));
             round.rejections.extend(decision.rejection.map(|rejection| (at, rejection)));
             let before = message.envelope.recipients.len();
+            let mut added = Vec::new();
             for redirect in decision.redirects {
                 if let Some(journal) = &mut message.envelope.journal {
                     journal.redirects.extend(redirect.target.clone().map(|target| (domain, target)));
                 }
+                let target = redirect.target.as_ref().map(SmtpAddress::from);
+                let first = message.envelope.recipients.len();
                 space.add_recipients(&mut message.envelope, at, redirect, decision.route.clone());
+                added.extend((first..message.envelope.recipients.len()).filter_map(|at| Some((at, target.clone()?))));
             }
             space.add_filing(&mut message.envelope, decision.filing);
             if message.envelope.recipients.len() > before {
-                self.check_and_mark(message).await?;
-                let sender = message.envelope.sender.clone();
-                let original = Original { sender: &sender, octets: &message.octets };
-                blocked_senders::apply(
-                    self.deliverer.blocked_senders().as_ref(),
-                    original,
-                    &mut message.envelope,
-                    before,
-                )
-                .await?;
+                self.check_added(message, domain, before, added).await?;
             }
             waiting.extend(before..message.envelope.recipients.len());
         }
@@ -237,6 +233,25 @@ impl MailFilter {
         let is_recalled = self.mail.withheld_message(domain, WithheldKind::Recalled, id).await?.is_some();
         round.recalls.insert(domain, is_recalled);
         Ok(is_recalled)
+    }
+
+    /// Checks the recipients from the position `first` on, which a script in the domain `passer` has added. See
+    /// [`Added::recipients`].
+    async fn check_added(
+        &self,
+        message: &mut PreparedMessage,
+        passer: DomainId,
+        first: usize,
+        recipients: Vec<(usize, SmtpAddress)>,
+    ) -> Result<()> {
+        let sender = message.envelope.sender.clone();
+        let octets = message.octets.clone();
+        let original = Original { sender: &sender, octets: &octets };
+        let added = Added { id: message.id, passer, octets: &octets, original, recipients };
+        let ruling = Ruling { deliverer: &self.deliverer, directory: &self.directory };
+        later_forwards::restrict(ruling, added, &mut message.envelope).await?;
+        self.check_and_mark(message).await?;
+        blocked_senders::apply(self.deliverer.blocked_senders().as_ref(), original, &mut message.envelope, first).await
     }
 
     /// Asks the domains of the recipients for their verdicts and marks, which the scripts see.

@@ -1,0 +1,102 @@
+//! Keeps junk from leaving through an alias or a forwarding account that a group or a script has added. On arrival,
+//! its domain and its account have not seen the message (invariant I15).
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use sterna_gateway_checks::Leg;
+use sterna_gateway_smtp::codec::SmtpAddress;
+use sterna_storage_directory::{Account, Directory, Resolution};
+use sterna_storage_types::{DomainId, QueueId, Result, boxed};
+
+use super::blocked_senders::{self, Original};
+use super::envelope::{DeliveryTarget, Envelope, Recipient};
+use super::forwarding;
+use super::ruling::{Ruling, local_domain};
+
+/// The recipients that a group or a script has added to a message.
+pub(crate) struct Added<'a> {
+    pub(crate) id: QueueId,
+    /// The domain of the group or script.
+    pub(crate) passer: DomainId,
+    pub(crate) octets: &'a Bytes,
+    pub(crate) original: Original<'a>,
+    /// The position of each recipient, with the member or the target of the redirect that has led to it.
+    pub(crate) recipients: Vec<(usize, SmtpAddress)>,
+}
+
+/// An address of this system that forwards to a recipient at another system.
+struct Forwarder {
+    /// The position of that recipient.
+    at: usize,
+    address: SmtpAddress,
+    /// The domain of the account, or else that of the address.
+    domain: DomainId,
+    /// The account whose setting it is; `None` for the target of an alias.
+    account: Option<Arc<Account>>,
+}
+
+/// Judges the message for the forwarders. Junk goes to an account in place of its targets, and is put on hold for
+/// those of an alias. Call it before the recipients themselves are judged.
+#[boxed]
+pub(crate) async fn restrict(ruling: Ruling<'_>, added: Added<'_>, envelope: &mut Envelope) -> Result<()> {
+    let Added { id, passer, octets, original, recipients } = added;
+    let mut forwarders = Vec::new();
+    for (at, address) in recipients {
+        forwarders.extend(forwarder(ruling.directory, &envelope.recipients[at], at, address).await?);
+    }
+    if forwarders.is_empty() {
+        return Ok(());
+    }
+    let leg = |one: &Forwarder| Leg {
+        addresses: one.address.address().into_iter().chain(one.account.iter().map(|own| own.address.clone())).collect(),
+        domain: Some(one.domain),
+        account: one.account.as_ref().map(|account| account.id),
+        passer: Some(passer),
+        is_added: true,
+    };
+    ruling.add_verdicts(envelope, octets, forwarders.iter().map(leg).collect()).await?;
+    let accounts = forwarders.iter().filter_map(|one| Some((one.account.as_ref()?.id, one.domain))).collect();
+    blocked_senders::apply_to(ruling.deliverer.blocked_senders().as_ref(), original, envelope, accounts).await?;
+    for Forwarder { at, address, domain, account } in forwarders {
+        let recipient = envelope.recipients[at].clone();
+        let step = forwarding::not_forwarded(&address, std::iter::once(recipient.address.to_string()));
+        match account {
+            Some(account) if envelope.is_junk_for(account.id, domain) => {
+                let target = DeliveryTarget::Local { account: account.id, domain };
+                match envelope.recipients.iter().any(|known| known.target == target) {
+                    true => envelope.finish_duplicate(at),
+                    false => envelope.recipients[at] = Recipient { address, target, ..recipient },
+                }
+            }
+            None if envelope.is_junk(domain) => forwarding::hold_junk(envelope, at),
+            _ => continue,
+        }
+        ruling.deliverer.trace().record(step.of(id));
+    }
+    Ok(())
+}
+
+/// Returns the forwarder, if `address` has led to a recipient at another system.
+async fn forwarder(
+    directory: &Directory,
+    recipient: &Recipient,
+    at: usize,
+    address: SmtpAddress,
+) -> Result<Option<Forwarder>> {
+    if recipient.target != DeliveryTarget::Remote || recipient.is_final() || recipient.address == address {
+        return Ok(None);
+    }
+    let Some((named, target)) = address.address().zip(recipient.address.address()) else { return Ok(None) };
+    let Resolution::Deliver { accounts, external, .. } = directory.resolve(&named).await? else {
+        return Ok(None);
+    };
+    let key = target.lookup_key();
+    if !external.addresses.iter().any(|one| one.lookup_key() == key) {
+        return Ok(None);
+    }
+    let mut accounts = accounts.into_iter().chain(external.accounts);
+    let account = accounts.find(|account| account.forward.iter().any(|one| one.lookup_key() == key));
+    let domain = account.as_ref().map(|account| account.domain).or(local_domain(directory, Some(&named)).await?);
+    Ok(domain.map(|domain| Forwarder { at, address, domain, account }))
+}
