@@ -204,6 +204,27 @@ fn junk_is_copied_only_within_company() {
 }
 
 #[test]
+fn foreign_group_passes_no_junk_through_forwarders() {
+    require!(needs::program("smtp-sink"));
+    let customers = Customers::start(&["ann"], "");
+    let server = &customers.server;
+    let [team, away] = [address("team"), "away@other.test".to_owned()];
+    server.cli(&["alias", "add", &away, FRIEND]);
+    server.cli(&["account", "set", EVE, "--forward", "eve@away.test", "--no-copy"]);
+    customers.add_group(&team, &[away, EVE.to_owned()], &[]);
+    set_rules(server, "other.test", &["junk header Subject: offer"]);
+    customers.deliver("x@away.test", &team, "news");
+    mail::wait_for_empty_queue(server);
+    let stored = || ApiCaller::token(server).get(&format!("/accounts/{EVE}"))["messages"].as_u64();
+    let before = stored().expect("a number");
+    send(server, "x@away.test", &[&team], "From: x@away.test\r\nSubject: offer\r\n\r\nHello.\r\n");
+    wait_for("the hold", || entries(server).iter().any(|one| one["state"] == "held").then_some(()));
+    wait_for("the account's copy", || (stored() == Some(before + 1)).then_some(()));
+    assert!(!customers.sink.messages().concat().contains("offer"));
+    assert!(customers.reached() >= 2);
+}
+
+#[test]
 fn copies_do_not_loop() {
     require!(needs::program("smtp-sink"));
     let customers = Customers::start(&["ann"], "");

@@ -48,7 +48,8 @@ pub(super) async fn apply_to(
 ) -> Result<()> {
     let Some(lists) = lists.filter(|_| is_covered(envelope)) else { return Ok(()) };
     // A user's list must not replace the verdict of a domain, which may put the message into quarantine.
-    accounts.retain(|(id, domain)| envelope.origin.account != Some(*id) && !envelope.is_junk_for(*id, *domain));
+    accounts
+        .retain(|(id, domain)| envelope.origin.account != Some(*id) && !envelope.is_junk_for(*id, *domain));
     let accounts: Vec<AccountId> = accounts.into_iter().map(|(id, _)| id).collect();
     if accounts.is_empty() {
         return Ok(());

@@ -49,7 +49,12 @@ pub(crate) async fn restrict(ruling: Ruling<'_>, added: Added<'_>, envelope: &mu
         return Ok(());
     }
     let leg = |one: &Forwarder| Leg {
-        addresses: one.address.address().into_iter().chain(one.account.iter().map(|own| own.address.clone())).collect(),
+        addresses: one
+            .address
+            .address()
+            .into_iter()
+            .chain(one.account.iter().map(|own| own.address.clone()))
+            .collect(),
         domain: Some(one.domain),
         account: one.account.as_ref().map(|account| account.id),
         passer: Some(passer),
@@ -57,7 +62,8 @@ pub(crate) async fn restrict(ruling: Ruling<'_>, added: Added<'_>, envelope: &mu
     };
     ruling.add_verdicts(envelope, octets, forwarders.iter().map(leg).collect()).await?;
     let accounts = forwarders.iter().filter_map(|one| Some((one.account.as_ref()?.id, one.domain))).collect();
-    blocked_senders::apply_to(ruling.deliverer.blocked_senders().as_ref(), original, envelope, accounts).await?;
+    blocked_senders::apply_to(ruling.deliverer.blocked_senders().as_ref(), original, envelope, accounts)
+        .await?;
     for Forwarder { at, address, domain, account } in forwarders {
         let recipient = envelope.recipients[at].clone();
         let step = forwarding::not_forwarded(&address, std::iter::once(recipient.address.to_string()));
@@ -97,6 +103,7 @@ async fn forwarder(
     }
     let mut accounts = accounts.into_iter().chain(external.accounts);
     let account = accounts.find(|account| account.forward.iter().any(|one| one.lookup_key() == key));
-    let domain = account.as_ref().map(|account| account.domain).or(local_domain(directory, Some(&named)).await?);
+    let domain =
+        account.as_ref().map(|account| account.domain).or(local_domain(directory, Some(&named)).await?);
     Ok(domain.map(|domain| Forwarder { at, address, domain, account }))
 }

@@ -104,19 +104,27 @@ impl Ruling<'_> {
     }
 
     /// Stores the verdicts for addresses that only pass the message on.
-    pub(super) async fn add_verdicts(self, envelope: &mut Envelope, octets: &Bytes, legs: Vec<Leg>) -> Result<()> {
+    pub(super) async fn add_verdicts(
+        self,
+        envelope: &mut Envelope,
+        octets: &Bytes,
+        legs: Vec<Leg>,
+    ) -> Result<()> {
         let Some((judge, checked)) = self.deliverer.judge().zip(envelope.checked_domains.clone()) else {
             return Ok(());
         };
         let mut due = Vec::new();
         for leg in legs {
-            if self.needs_verdict(envelope, leg.domain).await? || self.has_actions([leg.domain, None]).await? {
+            if self.needs_verdict(envelope, leg.domain).await? || self.has_actions([leg.domain, None]).await?
+            {
                 due.push((0, leg));
             }
         }
         while let Some(domain) = next_domains(&due) {
-            let legs: Vec<Leg> = due.extract_if(.., |(_, leg)| leg.domain <= domain).map(|(_, leg)| leg).collect();
-            let question = Question { legs: &legs, octets, checked: &checked, submitter: envelope.submitter_domain };
+            let legs: Vec<Leg> =
+                due.extract_if(.., |(_, leg)| leg.domain <= domain).map(|(_, leg)| leg).collect();
+            let question =
+                Question { legs: &legs, octets, checked: &checked, submitter: envelope.submitter_domain };
             if let Some(judged) = self.ask(&judge, envelope, question).await? {
                 record(envelope, &legs, judged);
             }

@@ -20,9 +20,9 @@ use super::rejection::Rejection;
 use super::results::{RECIPIENT_FILING_OCTETS, Space};
 use super::return_path::{self, ReturnPaths};
 use crate::deliver::blocked_senders::{self, Original};
-use crate::deliver::later_forwards::{self, Added};
 use crate::deliver::envelope::{DeliveryTarget, Envelope, Recipient};
 use crate::deliver::filing::FiledCopy;
+use crate::deliver::later_forwards::{self, Added};
 use crate::deliver::paths::DeliveryPath;
 use crate::deliver::ruling::Ruling;
 use crate::deliver::storage_reply::reply_for;
@@ -207,7 +207,9 @@ impl MailFilter {
                 let target = redirect.target.as_ref().map(SmtpAddress::from);
                 let first = message.envelope.recipients.len();
                 space.add_recipients(&mut message.envelope, at, redirect, decision.route.clone());
-                added.extend((first..message.envelope.recipients.len()).filter_map(|at| Some((at, target.clone()?))));
+                added.extend(
+                    (first..message.envelope.recipients.len()).filter_map(|at| Some((at, target.clone()?))),
+                );
             }
             space.add_filing(&mut message.envelope, decision.filing);
             if message.envelope.recipients.len() > before {
@@ -251,7 +253,13 @@ impl MailFilter {
         let ruling = Ruling { deliverer: &self.deliverer, directory: &self.directory };
         later_forwards::restrict(ruling, added, &mut message.envelope).await?;
         self.check_and_mark(message).await?;
-        blocked_senders::apply(self.deliverer.blocked_senders().as_ref(), original, &mut message.envelope, first).await
+        blocked_senders::apply(
+            self.deliverer.blocked_senders().as_ref(),
+            original,
+            &mut message.envelope,
+            first,
+        )
+        .await
     }
 
     /// Asks the domains of the recipients for their verdicts and marks, which the scripts see.
