@@ -259,7 +259,7 @@ impl Directory {
         }
         account.id = before.id;
         account.domain = before.domain;
-        account.address = before.address;
+        account.address.clone_from(&before.address);
         account.mail_group = before.mail_group;
         account.created = before.created;
         account.address_since = before.address_since;
