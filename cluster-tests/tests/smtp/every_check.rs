@@ -153,7 +153,7 @@ impl Site {
         let devices: String = (0..EVES).map(device).collect();
         let spool = format!("[sendmail]\nspool = {:?}\ntrusted_users = []\n", folder.path());
         let settings = format!("{}[public]\ndav = true\n{spool}{devices}", options.settings);
-        let server = TestServer::start_with(&["bob"], &Options { settings, ..options.clone() });
+        let server = TestServer::start_with(&["ann", "bob"], &Options { settings, ..options.clone() });
         let site = Self { server, backup: None, folder };
         site.add_recipients(options, "other.test", (0..EVES).map(eve));
         site

@@ -573,7 +573,7 @@ impl Envelope {
         self.judged_header(self.domain_verdict(domain).map(|own| own.spam_status.as_str()))
     }
 
-    pub(super) fn judged_header(&self, spam_status: Option<&str>) -> Cow<'_, str> {
+    fn judged_header(&self, spam_status: Option<&str>) -> Cow<'_, str> {
         let Some(spam_status) = spam_status else { return Cow::Borrowed(&self.added_header) };
         match spam_fields::replaced(&self.added_header, spam_status) {
             // Submitted mail has no verdict to replace.

@@ -1,12 +1,11 @@
 //! Carries out the rules of a domain that give no verdict. What a rule copies or redirects becomes a message of its own
 //! from the domain's postmaster, so that no report or reply about it reaches the sender.
 
-use std::borrow::Cow;
 use std::collections::HashSet;
 use std::fmt::Write as _;
 
 use bytes::Bytes;
-use sterna_gateway_checks::{Action, Leg, RuleMatch, Verdict};
+use sterna_gateway_checks::{Leg, RuleMatch};
 use sterna_gateway_message::header;
 use sterna_gateway_smtp::codec::SmtpAddress;
 use sterna_storage_directory::{Directory, Domain, Resolution, RuleAction, RuleDirection};
@@ -246,25 +245,6 @@ impl RuleCopy {
         OperationId::derived(&[b"copy by rule", &original.0, self.mark.as_bytes()])
     }
 
-    /// Returns the verdict and the added header of the first recipient, if the message is junk for all of them.
-    fn junk<'e>(&self, message: &'e Envelope) -> Option<(&'e Verdict, Cow<'e, str>)> {
-        let own = |at: &u32| match message.recipients.get(*at as usize)?.target {
-            DeliveryTarget::Local { account, domain } if domain == self.domain => {
-                message.account_verdict(account)
-            }
-            _ => None,
-        };
-        let verdict = |at: &u32| own(at).map(|own| &own.verdict).or(message.verdict_for(self.domain));
-        let first = self.recipients.first()?;
-        let header = match own(first) {
-            Some(own) => message.judged_header(Some(&own.spam_status)),
-            None => message.judged_header_in(self.domain),
-        };
-        let is_junk =
-            self.recipients.iter().all(|at| verdict(at).is_some_and(|one| one.action == Action::Junk));
-        Some((verdict(first).filter(|_| is_junk)?, header))
-    }
-
     /// Returns the copy of a message that stems from `original`. If it cannot be delivered, it is put on hold.
     pub(crate) async fn of(
         &self,
@@ -285,13 +265,12 @@ impl RuleCopy {
         routes.usual = Route::from_client(DeliveryPath::Journal, account);
         let peer = message.origin.peer.filter(|_| account.is_none());
         let copy = journal::copy(message, &self.postmaster, &to, &header);
-        let (verdict, judged_header) = self.junk(message).unzip();
-        let judged_header = judged_header.unwrap_or_else(|| message.judged_header_in(self.domain));
         let envelope = Envelope {
             // A bounce of the copy could match the rule again, and so on.
             sender: copy.sender.clone().filter(|_| message.sender.is_some()),
-            added_header: header + &judged_header,
-            verdict: verdict.cloned(),
+            added_header: header + &message.judged_header_in(self.domain),
+            // Not the verdict of an account, whose user could otherwise send the copies to Junk.
+            verdict: message.verdict_for(self.domain).filter(|_| message.is_junk(self.domain)).cloned(),
             origin: Origin { account: None, peer, ..message.origin.clone() },
             routes: Some(routes),
             holds_on_failure: true,

@@ -44,6 +44,10 @@ pub async fn unread_holds(directory: &Directory, queue: &Queue) -> Result<BTreeS
 /// a digest.
 #[boxed]
 pub async fn has_unread_quarantine(directory: &Directory, mail: &MailStore) -> Result<bool> {
+    if has_reader(directory, None).await? {
+        return Ok(false);
+    }
+    let mut asked = BTreeSet::new();
     let mut after = None;
     loop {
         let (page, next) = mail.due_digests(ShardSet::ALL, after).await?;
@@ -51,6 +55,7 @@ pub async fn has_unread_quarantine(directory: &Directory, mail: &MailStore) -> R
             if let Some(account) = directory.account(due.account).await?
                 && let Some(domain) = directory.domain_by_id(account.domain).await?
                 && !gets_digest(&account, &domain)
+                && asked.insert(domain.id)
                 && !has_reader(directory, Some(domain.id)).await?
             {
                 return Ok(true);
