@@ -292,6 +292,24 @@ fn administrator_recalls_by_link_in_own_domains() {
 }
 
 #[test]
+fn recall_of_search_reaches_queued_mail() {
+    let (server, token) = start(&["ann", "bob"]);
+    let wave = message("wave", "text/html", "<a href=https://evil.test/a>Here</a>")
+        .replace(STRANGER, &address("ann"));
+    for text in [&wave[..], "Subject: harmless\r\n\r\nhttps://good.test/\r\n"] {
+        mail::submit_with(&server, "ann", "HOLDFOR=3600", &[&address("bob")], text);
+    }
+    let id = find(&server, "--link evil.test --since 1h");
+    assert_eq!(json(&server, &["recall", "--search", &id])["waiting"], 1);
+    for queued in mail::queue(&server) {
+        token.ok("POST", &format!("/queue/{queued}/release"), &Value::Null);
+    }
+    mail::wait_for_empty_queue(&server);
+    let found = json(&server, &["search", "show", &find(&server, &format!("--account {}", address("bob")))]);
+    assert_eq!(lines(&found, &["subject", "state"]), ["harmless present", "wave recalled"]);
+}
+
+#[test]
 fn killed_node_leaves_search_to_others() {
     let bodies = tempfile::tempdir().expect("a temporary folder");
     let settings = format!("{QUICK_LOGINS}[bodies]\nfolder = {:?}\n", bodies.path());

@@ -4,6 +4,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use sterna_gateway_message::Summary;
 use sterna_gateway_message::documents::DocumentConverter;
 use sterna_gateway_message::search::{TextMatch, documents, has_unsearched_files, is_encrypted};
 use sterna_gateway_net::budget;
@@ -11,7 +12,7 @@ use sterna_storage_bodies::Extent;
 use sterna_storage_mail::mailstore::{
     CopyState, FlagSetId, FoundCopy, Gap, KeptMessage, MessageEntry, MessageMetadata, MessageReader,
 };
-use sterna_storage_types::{Flags, MailboxKey, QueueId, Uid, UidSet, boxed};
+use sterna_storage_types::{BodyId, Flags, MailboxKey, ModSeq, QueueId, Uid, UidSet, boxed};
 
 use super::indexed_texts::IndexedTexts;
 use super::search::{Candidate, matches, reading_octets, texts};
@@ -86,6 +87,35 @@ impl Examination<'_> {
             Box::pin(self.examine(&indexed, batch, &mut found)).await?;
         }
         Ok(found)
+    }
+
+    /// Returns whether a message in the queue matches, apart from its date. The loader's mailbox is not read.
+    pub async fn matches_queued(&self, body: BodyId, reader: MessageReader) -> MailboxResult<bool> {
+        let MessageLoader { context, account, mailbox } = self.loader;
+        let held = memory::hold(context.budget, reader.len() as usize).await?;
+        let local_header = reader.prefix().clone();
+        let text = reader.read_all(local_header.len() as u64..reader.len()).await?;
+        let summary = budget::compute(move || Summary::from_message(&text).encode_whole()).await;
+        drop(held);
+        let record = MessageMetadata {
+            account,
+            mailbox,
+            uid: Uid::MIN,
+            flags: Flags::default(),
+            modseq: ModSeq(0),
+            internal_date: body.time(),
+            save_date: body.time(),
+            size_octets: reader.len(),
+            local_header_octets: local_header.len() as u32,
+            body,
+        };
+        let indexed = IndexedTexts::default();
+        let screened =
+            Box::pin(self.screen(&indexed, &record, CopyState::Present, (local_header, summary))).await?;
+        match screened {
+            Some(mut one) if one.is_match.is_none() => Box::pin(self.read(&indexed, &mut one, reader)).await,
+            one => Ok(one.is_some_and(|one| one.is_match == Some(true))),
+        }
     }
 
     async fn examine(

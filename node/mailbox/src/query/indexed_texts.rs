@@ -23,6 +23,7 @@ const TEXT_OCTETS: usize = 4 * 1024;
 const RECHECKED_MESSAGES: usize = 1_000;
 
 /// Records which of the search strings each message contains, for the messages that the index covers.
+#[derive(Default)]
 pub(super) struct IndexedTexts {
     answer: IndexAnswer,
     /// The newest messages of an outdated index, for which only its matches are final.
@@ -50,7 +51,7 @@ impl IndexedTexts {
     ) -> MailboxResult<Self> {
         let MessageLoader { context, account, mailbox } = loader;
         if query.texts.is_empty() && notes.is_empty() || !context.search_index {
-            return Ok(Self { answer: IndexAnswer::default(), rechecked: UidSet::new(), _held: None });
+            return Ok(Self::default());
         }
         let mut queries: Vec<_> = query
             .texts

@@ -115,8 +115,8 @@ async function showOne(id, session) {
   const search = await call('GET /searches/{id}', { path: { id } });
   const isLegal = holds(session, 'legal');
   const recall = () => attempt(async () => ask(await follow('POST /recalls', { body: { search: id, dry_run: true } }), reloadPage));
-  const actions = search.done ? search.hits > 0 && [
-    (isLegal || (isServerAdmin(session) && session.role.mail_access)) && button(t('Hold the accounts'), () => hold(id)),
+  const actions = search.done ? [
+    search.hits > 0 && (isLegal || (isServerAdmin(session) && session.role.mail_access)) && button(t('Hold the accounts'), () => hold(id)),
     !isLegal && button(t('Recall'), recall),
   ] : button(t('Show the progress'), () => attempt(() => awaitEnd(search).then(reloadPage)));
   return [

@@ -114,6 +114,11 @@ pub struct MessageReader {
 
 #[boxed]
 impl MessageReader {
+    /// Returns a reader of a message that is in no mailbox.
+    pub fn new(prefix: Bytes, body: BodyReader) -> Self {
+        Self { prefix, body }
+    }
+
     /// Size of the whole message in octets.
     pub fn len(&self) -> u64 {
         self.prefix.len() as u64 + self.body.len()

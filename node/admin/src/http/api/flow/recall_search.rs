@@ -13,6 +13,7 @@ use sterna_storage_types::{DomainId, Error, QueueId, Result, Timestamp};
 use super::recall_queue::Waiting;
 use super::trace_origin::{SENT_ON_STEPS, earlier_id};
 use super::withheld::{MESSAGES_CONCURRENCY, Reach, Selected};
+use crate::http::api::mail_search::queued;
 use crate::http::api::mail_search::results::PAGE_RESULTS;
 use crate::http::api::mail_search::searches::load_finished;
 use crate::http::error::{ApiError, ApiResult, InField as _};
@@ -163,9 +164,11 @@ impl Finder<'_> {
         Ok(())
     }
 
-    /// Adds the messages that a search across accounts has found.
+    /// Adds the messages that a search across accounts has found, and those in the queue that meet its conditions.
     async fn add_hits(&mut self, search: &str) -> ApiResult<()> {
-        let (search, _) = load_finished(self.state, self.reach.caller(), search).await.in_field("search")?;
+        let caller = self.reach.caller();
+        let (search, view) = load_finished(self.state, caller, search).await.in_field("search")?;
+        self.add_named(&Box::pin(queued::find(self.state, caller, &view.request)).await?).await?;
         let mut after = None;
         loop {
             let hits = self.state.mail.search_results(search, ResultList::Hits, after, PAGE_RESULTS).await?;

@@ -6,7 +6,6 @@ use sterna_node_api::MailSearchRequest;
 use sterna_storage_directory::{Domain, Resolution, RestorableAccount};
 use sterna_storage_types::{AccountId, Address, DomainId, DomainName, Result};
 
-use crate::http::api::domain::load_or_404;
 use crate::http::caller::Caller;
 use crate::http::error::{ApiError, ApiResult, InField as _};
 use crate::http::state::ApiState;
@@ -14,27 +13,38 @@ use crate::http::state::ApiState;
 /// Entries of the directory that are read at once.
 const DIRECTORY_BATCH: usize = 1000;
 
-/// Returns the accounts that a request names within the caller's domains.
+/// Returns the accounts that a request names within the caller's domains, sorted. The error is about a name that is
+/// unknown or in another domain: that refuses a new search, but may happen to a stored one.
 pub(super) async fn select(
     state: &ApiState,
     caller: &Caller,
     request: &MailSearchRequest,
-) -> ApiResult<Vec<AccountId>> {
+) -> Result<(Vec<AccountId>, ApiResult<()>)> {
     let mut finder = Finder { state, caller, accounts: BTreeSet::new(), deleted: Deleted::default() };
+    let mut refusal = Ok(());
     for name in &request.domains {
-        caller.check_domain(state, name).await.in_field("domains")?;
-        finder.add_domain(&*load_or_404(state, name).await.in_field("domains")?).await?;
+        match state.directory.domain(name).await?.filter(|domain| caller.administers(domain.id)) {
+            Some(domain) => finder.add_domain(&domain).await?,
+            None => {
+                refusal = unknown(state, caller, name, format!("domain {name}")).await.in_field("domains")
+            }
+        }
     }
     for address in &request.accounts {
-        caller.check_domain(state, address.domain()).await.in_field("accounts")?;
         if !finder.add_named(address).await? {
-            return Err(ApiError::not_found(format!("account or group {}", **address)).in_field("accounts"));
+            let what = format!("account or group {}", **address);
+            refusal = unknown(state, caller, address.domain(), what).await.in_field("accounts");
         }
     }
     if request.domains.is_empty() && request.accounts.is_empty() {
         finder.add_all().await?;
     }
-    Ok(Vec::from_iter(finder.accounts))
+    Ok((Vec::from_iter(finder.accounts), refusal))
+}
+
+async fn unknown(state: &ApiState, caller: &Caller, domain: &DomainName, what: String) -> ApiResult<()> {
+    caller.check_domain(state, domain).await?;
+    Err(ApiError::not_found(what))
 }
 
 struct Finder<'a> {
@@ -86,7 +96,10 @@ impl Finder<'_> {
     /// whether the address is known.
     async fn add_named(&mut self, address: &Address) -> Result<bool> {
         let directory = &self.state.directory;
-        let Some(domain) = directory.domain(address.domain()).await? else { return Ok(false) };
+        let domain = directory.domain(address.domain()).await?;
+        let Some(domain) = domain.filter(|domain| self.caller.administers(domain.id)) else {
+            return Ok(false);
+        };
         let key = Address::new(address.local_part(), domain.name.clone()).ok().map(|own| own.lookup_key());
         let deleted = self.deleted.of(self.state, domain.id).await?.iter();
         let mut found: Vec<AccountId> = deleted

@@ -96,7 +96,8 @@ pub(crate) async fn start(
             return Err(ApiError::too_large(format!("you have {STORED_SEARCHES} searches: delete one")));
         }
     }
-    let accounts = Box::pin(accounts::select(&state, &caller, &given.0)).await?;
+    let (accounts, refusal) = Box::pin(accounts::select(&state, &caller, &given.0)).await?;
+    refusal?;
     let search = StoredSearch {
         owner,
         author: caller.name(),
