@@ -100,6 +100,31 @@ impl NameServer {
         records.retain(|key, _| key.name != owner || key.record_type != kind);
     }
 
+    /// Returns the address of a name server in front of this one, which fails for all names with this label.
+    pub fn failing_for(&self, label: &'static str) -> SocketAddr {
+        let bind = || self.runtime.block_on(UdpSocket::bind((Ipv4Addr::LOCALHOST, 0))).expect("a socket");
+        let (front, back, target) = (bind(), bind(), self.address);
+        let address = front.local_addr().expect("a bound socket");
+        self.runtime.spawn(async move {
+            let mut packet = [0; 4096];
+            while let Ok((mut length, client)) = front.recv_from(&mut packet).await {
+                if packet[..length]
+                    .windows(label.len())
+                    .any(|part| part.eq_ignore_ascii_case(label.as_bytes()))
+                {
+                    // A response with the code SERVFAIL (RFC 1035 §4.1.1).
+                    packet[2] |= 0x80;
+                    packet[3] = 0x82;
+                } else {
+                    back.send_to(&packet[..length], target).await.expect("sent");
+                    length = back.recv(&mut packet).await.expect("a response");
+                }
+                front.send_to(&packet[..length], client).await.expect("sent");
+            }
+        });
+        address
+    }
+
     fn add(&self, owner: Name, data: RData) {
         let record = Record::from_rdata(owner, self.ttl_seconds, data);
         self.runtime.block_on(self.zone.upsert(record, 1));

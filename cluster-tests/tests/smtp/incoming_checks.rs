@@ -201,6 +201,23 @@ fn mail_is_accepted_without_name_server() {
 }
 
 #[test]
+fn unconfirmed_mail_waits_for_its_authors_policy() {
+    let names = NameServer::start();
+    names.add_text("good.test", "v=spf1 ip4:127.0.0.1 -all");
+    let options = Options {
+        name_server: Some(names.failing_for("_dmarc")),
+        settings: "[policy]\nunchecked_networks = []\nunknown_sender_score = 0\n".into(),
+        ..Options::default()
+    };
+    let server = TestServer::start_with(&["ann"], &options);
+    let reply = send(&server, "bank.test", "");
+    assert!(reply.starts_with("451"), "{reply}");
+    // No policy could count against this one.
+    assert!(send(&server, "good.test", "").starts_with("250"));
+    assert!(message_in(&server, "INBOX").contains("dmarc=temperror header.from=good.test"));
+}
+
+#[test]
 fn key_of_block_list_is_never_shown() {
     let names = NameServer::start();
     let client = Ipv4Addr::new(127, 0, 0, 2);

@@ -6,7 +6,7 @@ use sterna_storage_directory::RuleAction;
 use sterna_storage_types::CompactSort;
 
 use super::dmarc::{DmarcResult, Policy};
-use super::domain_names::is_same_or_below;
+use super::domain_names::{are_related, is_same_or_below};
 use super::facts::{Addressees, Facts, ReverseName};
 use super::policy::{FailureAction, ListedAction, MalwareAction, PolicyConfig, UnforwardedAction};
 use super::rules::MatchedRule;
@@ -270,8 +270,7 @@ fn has_trusted_seal(facts: &Facts, policy: &PolicyConfig) -> bool {
 
 /// Returns whether a lookup has failed that could have confirmed the author. A forger controls the DNS of other domains.
 fn has_failed_lookup(facts: &Facts) -> bool {
-    let author = facts.dmarc.domain.as_str();
-    let is_related = |domain: &str| is_same_or_below(domain, author) || is_same_or_below(author, domain);
+    let is_related = |domain: &str| are_related(domain, &facts.dmarc.domain);
     facts.dmarc.result == DmarcResult::TempError
         || (facts.spf.result == SpfResult::TempError && is_related(&facts.spf.domain))
         || facts
@@ -291,9 +290,10 @@ fn sender_signals(facts: &Facts, policy: &PolicyConfig) -> Vec<Signal> {
         FailureAction::Junk => signal(code, policy.junk_score_tenths(), false),
         FailureAction::Refuse => signal(code, policy.junk_score_tenths(), may_refuse),
     };
-    let is_enforced = matches!(facts.dmarc.policy, Some(Policy::Quarantine | Policy::Reject));
+    let may_be_enforced = facts.dmarc.is_policy_missed
+        || matches!(facts.dmarc.policy, Some(Policy::Quarantine | Policy::Reject));
     let could_be_junk = (facts.is_own_domain && policy.own_domain_unauthenticated != FailureAction::Accept)
-        || (is_enforced && policy.dmarc_fail != FailureAction::Accept);
+        || (may_be_enforced && policy.dmarc_fail != FailureAction::Accept);
     let mut signals = Vec::new();
     match (facts.dmarc.result, facts.dmarc.policy) {
         // A strict policy must not protect an own domain less than none does.

@@ -8,3 +8,8 @@ pub fn is_same_or_below(name: &str, domain: &str) -> bool {
         name[split..].eq_ignore_ascii_case(domain) && (split == 0 || name[..split].ends_with('.'))
     })
 }
+
+/// Returns whether two names are the same, or one is a subdomain of the other.
+pub(crate) fn are_related(one: &str, other: &str) -> bool {
+    is_same_or_below(one, other) || is_same_or_below(other, one)
+}

@@ -11,12 +11,13 @@ use sterna_gateway_net::dns::Resolver;
 use sterna_gateway_smtp::codec::{MailDomain, ReversePath, SmtpAddress};
 use sterna_storage_types::spans::span;
 use sterna_storage_types::{AccountId, Address, DomainId, DomainName, Timestamp};
-use tokio::time::{Instant, timeout_at};
+use tokio::time::{Instant, timeout, timeout_at};
 use tracing::Instrument;
 
 use super::arrival::{Arrival, Check};
 use super::blocklist::Blocklists;
 use super::dmarc::{self, DmarcOutcome, DmarcResult, Identifier};
+use super::domain_names::are_related;
 use super::facts::{Addressees, Facts, ReverseName, SpfFact};
 use super::gateways::Passage;
 use super::signatures::{self, ArcChain, DkimSignature, Service, SignatureResult};
@@ -33,6 +34,8 @@ pub(super) const CHECKS_TIMEOUT: Duration = Duration::from_secs(20);
 ///
 /// Past the limit: the results that are missing do not count.
 pub(super) const DMARC_TIMEOUT: Duration = Duration::from_secs(5);
+/// Time in which a working name server answers from its cache.
+const RESOLVER_TEST_TIMEOUT: Duration = Duration::from_secs(1);
 /// Maximum number of domains in From that are checked. A well-formed message has one.
 pub(super) const AUTHOR_DOMAINS: usize = 4;
 /// Maximum PTR names of a client that are checked by a forward lookup.
@@ -214,7 +217,8 @@ pub(super) async fn gather(sources: &Sources, message: MessageToCheck<'_>, inqui
         // SPF might have passed, so a failure says nothing.
         let outcome = dmarc(resolver, authors, &facts).await;
         if is_below_own_domain || outcome.is_aligned || outcome.result == DmarcResult::TempError {
-            facts.dmarc = DmarcOutcome { reported: None, ..outcome };
+            let is_policy_missed = outcome.is_policy_missed && is_below_own_domain;
+            facts.dmarc = DmarcOutcome { reported: None, is_policy_missed, ..outcome };
         }
     }
     facts
@@ -265,9 +269,15 @@ async fn dmarc(resolver: &Resolver, authors: &[DomainName], facts: &Facts) -> Dm
             domain: author.as_str().to_owned(),
             ..DmarcOutcome::default()
         };
-        timeout_at(deadline, dmarc::evaluate(resolver, author, &identifiers))
-            .await
-            .unwrap_or_else(|_| failed())
+        let outcome = timeout_at(deadline, dmarc::evaluate(resolver, author, &identifiers)).await;
+        let outcome = outcome.unwrap_or_else(|_| failed());
+        let confirms =
+            |one: &Identifier| one.is_confirmed == Some(true) && are_related(&one.domain, author.as_str());
+        let is_policy_missed = outcome.result == DmarcResult::TempError
+            && outcome.policy.is_none()
+            && !identifiers.iter().any(confirms)
+            && timeout(RESOLVER_TEST_TIMEOUT, resolver.is_working()).await.unwrap_or(false);
+        DmarcOutcome { is_policy_missed, ..outcome }
     }));
     worst(outcomes.instrument(span("check", "dmarc")).await)
 }
@@ -304,7 +314,10 @@ fn worst(outcomes: Vec<DmarcOutcome>) -> DmarcOutcome {
         DmarcResult::None if !outcome.is_aligned => 1,
         DmarcResult::None | DmarcResult::Pass => 0,
     };
-    outcomes.into_iter().max_by_key(|outcome| (rank(outcome), outcome.policy)).unwrap_or_default()
+    outcomes
+        .into_iter()
+        .max_by_key(|outcome| (rank(outcome), outcome.is_policy_missed, outcome.policy))
+        .unwrap_or_default()
 }
 
 fn scan_request(message: MessageToCheck<'_>) -> ScanRequest<'_> {

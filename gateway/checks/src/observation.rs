@@ -153,6 +153,7 @@ mod tests {
                 is_aligned_by_spf: false,
                 is_aligned_by_dkim: is_aligned,
                 is_protected: true,
+                is_policy_missed: false,
                 reported: Some("far.example".into()),
             },
             author_domains: 1,

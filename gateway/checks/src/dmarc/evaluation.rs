@@ -7,7 +7,7 @@ use sterna_storage_types::{DomainName, boxed};
 
 use super::discovery::{self, AppliedPolicy};
 use super::record::Policy;
-use crate::domain_names::is_same_or_below;
+use crate::domain_names::{are_related, is_same_or_below};
 
 /// Timeout for the alignment of signatures after SPF has passed, so that these lookups cannot spoil the result.
 const SIGNERS_TIMEOUT: Duration = Duration::from_secs(2);
@@ -45,6 +45,8 @@ pub struct DmarcOutcome {
     /// Whether the published policy is quarantine or reject, even if only as a test: receivers that follow
     /// RFC 7489 ignore `t=y`.
     pub is_protected: bool,
+    /// Whether the domain's name servers have failed to give its policy, and neither SPF nor DKIM speaks for it.
+    pub is_policy_missed: bool,
     /// The domain that publishes the policy, if it requests reports.
     pub reported: Option<String>,
 }
@@ -138,9 +140,7 @@ async fn is_aligned(
     }
     let Some(applied) = applied else {
         // Without a policy record, alignment is decided by comparing the names alone.
-        return Ok(
-            is_same_or_below(&identifier.domain, author) || is_same_or_below(author, &identifier.domain)
-        );
+        return Ok(are_related(&identifier.domain, author));
     };
     let is_strict =
         if identifier.is_spf { applied.record.is_spf_strict } else { applied.record.is_dkim_strict };

@@ -165,6 +165,15 @@ impl Resolver {
         }
     }
 
+    /// Returns whether a name server can resolve the root zone. If so, a failed lookup is the fault of its domain.
+    pub async fn is_working(&self) -> bool {
+        !self.silence.is_open()
+            && match self.servers.lookup(&Name::root(), RecordType::NS).await {
+                Ok(_) => true,
+                Err(error) => error.is_no_records_found(),
+            }
+    }
+
     /// Tests whether the name servers are down. An ordinary query that times out does not prove this, because
     /// the authoritative servers of the queried domain may be at fault. So the test queries the root zone,
     /// which every resolver can answer.
