@@ -154,6 +154,10 @@ impl Model {
         })
     }
 
+    pub(crate) fn weight(&self, feature: u16) -> f32 {
+        f32::from(self.weights[usize::from(feature)]) * self.unit
+    }
+
     /// Returns the score of each section.
     pub(crate) fn scores(&self, features: &Features) -> [f32; SECTIONS] {
         std::array::from_fn(|section| {

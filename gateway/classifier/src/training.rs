@@ -92,7 +92,7 @@ pub fn train(examples: &[Example]) -> Option<Model> {
     Some(Model::new(&fit(&examples.iter().collect::<Vec<_>>()), threshold, languages(examples)))
 }
 
-fn languages(examples: &[Example]) -> Languages {
+pub(crate) fn languages(examples: &[Example]) -> Languages {
     let mut newest_first: Vec<&Example> = examples.iter().collect();
     newest_first.sort_by_key(|example| Reverse(example.day));
     let bodies = |is_junk: bool| -> Vec<&[u16]> {
@@ -125,7 +125,7 @@ fn squared_scales(examples: &[&Example]) -> Vec<f32> {
 }
 
 /// Returns the weights that separate the examples.
-fn fit(examples: &[&Example]) -> Vec<f32> {
+pub(crate) fn fit(examples: &[&Example]) -> Vec<f32> {
     let scales = squared_scales(examples);
     let newest = examples.iter().map(|example| example.day).max().unwrap_or(0);
     let describe = |example: &&Example| {
