@@ -52,6 +52,7 @@ mod referrers;
 mod reseal;
 mod revision;
 mod scim;
+mod script_commands;
 mod store;
 mod tables;
 #[cfg(test)]
@@ -87,7 +88,6 @@ pub use configuration::{check_configuration_size, former_configuration_history};
 pub use domains::dkim_tasks::DkimWork;
 pub use domains::domain::{DKIM_KEYS, NewDomain};
 pub use domains::relay_recipients::RELAY_RECIPIENTS_BATCH;
-pub use filters::commands::{may_drop_mail, may_send_mail_on};
 pub use filters::script_set::{ScriptId, ScriptSet, StoredScript};
 pub use filters::scripts::{ACCOUNT_SCRIPTS, SCRIPT_NAME_CHARACTERS, check_script_name};
 pub use groups::group::NewGroup;
@@ -124,6 +124,7 @@ pub use records::{
 pub use revision::of_octets as revision_of;
 pub use revision::{Precondition, Revised};
 pub use scim::{Departure, HeldSuspensions, ScimStore, Suspension};
+pub use script_commands::{may_drop_mail, may_send_mail_on};
 pub use store::DIRECTORY_PAGE_ITEMS;
 pub use store::{Directory, DirectoryConfig, Generation, LeaseCheck, PAGE_ADDRESSES};
 pub use tables::{TABLES, is_account_key};

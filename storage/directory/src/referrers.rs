@@ -11,11 +11,11 @@ use sterna_storage_kv::shards::Conversion;
 use sterna_storage_kv::{Database, KeyRange, Pager, RangeOptions, Read, Transaction};
 use sterna_storage_types::{Address, DomainId, DomainName, Result};
 
-use crate::filters::commands::targets_in;
 use crate::model::{Account, Domain};
 use crate::records::{
     AccountRecord, AddressRecord, DomainRecord, GroupMemberRecord, GroupRecord, ScriptRecord,
 };
+use crate::script_commands::targets_in;
 use crate::store::{DIRECTORY_PAGE, Directory};
 use crate::tables::{
     ACCOUNTS, ADDRESSES, DOMAINS, GROUP_MEMBERSHIPS, GROUPS, REFERRERS, RESTORABLE_ACCOUNTS,

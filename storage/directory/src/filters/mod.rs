@@ -1,5 +1,4 @@
 //! Mail filter scripts of accounts and domains.
 
-pub(crate) mod commands;
 pub(crate) mod script_set;
 pub(crate) mod scripts;

@@ -10,7 +10,6 @@ use super::{closed, last_access};
 use crate::addresses::occupants::Occupant;
 use crate::addresses::resolve::PLACEHOLDER_PREFIX;
 use crate::change_log;
-use crate::filters::commands::{rewrite, targets_in};
 use crate::filters::scripts::touched;
 use crate::groups::group_references::Spellings;
 use crate::linked::Linked;
@@ -18,6 +17,7 @@ use crate::model::{Account, Addressee, Domain, ScriptOwner};
 use crate::records::{AccountRecord, AddressRecord, DomainRecord, ScriptRecord};
 use crate::referrers::{self, Candidates};
 use crate::revision::Precondition;
+use crate::script_commands::{rewrite, targets_in};
 use crate::store::{Directory, encode_bounded};
 use crate::tables::{
     ACCOUNTS, ADDRESSES, DOMAINS, RESTORABLE_ACCOUNTS, SCRIPTS_OF_ACCOUNTS, SCRIPTS_OF_DOMAINS, address_of,

@@ -8,10 +8,10 @@ use sterna_storage_types::{AccountId, Result, boxed};
 
 use super::merger::{DIRECTORY_RANGE, DirectoryMerger};
 use crate::accounts::given_password::has_helpdesk_password_ended;
-use crate::filters::commands::may_send_mail_on;
 use crate::filters::script_set::StoredScript;
 use crate::model::Account;
 use crate::records::{ActiveScriptRecord, ScriptRecord};
+use crate::script_commands::may_send_mail_on;
 use crate::tables::{ACCOUNTS, ACTIVE_ACCOUNT_SCRIPTS, SCRIPTS_OF_ACCOUNTS};
 
 const TEXTS: ComparedRange = ComparedRange { prefix: SCRIPTS_OF_ACCOUNTS.schema().prefix, ..DIRECTORY_RANGE };
