@@ -152,6 +152,7 @@ impl AuditedActs {
 /// Returns an entry that has only its action and summary.
 fn described(act: Act) -> RecordedChange {
     let (action, summary) = match act {
+        Act::MarkDeleted => ("delete flag", "Marks shared messages as deleted"),
         Act::DeleteMessages => ("delete messages", "Deletes shared messages"),
         Act::MoveMessages => ("move messages", "Moves shared messages"),
         Act::DeleteMailbox => ("delete mailbox", "Deletes a shared folder"),

@@ -43,7 +43,7 @@ fn deletions_in_shared_mailbox_name_their_user() {
     }
     mail::wait_for_empty_queue(&server);
     let mut wire = mail::log_in(&server, "ann");
-    let [inbox, done] = ["INBOX", "Done"].map(|name| format!("\"Other Users/{team}/{name}\""));
+    let [inbox, done] = ["INBOX", "Done"].map(|name| format!("\"Shared/{team}/{name}\""));
     for mailbox in ["INBOX", inbox.as_str()] {
         command(&mut wire, &format!("SELECT {mailbox}"));
         command(&mut wire, "UID STORE 1:2 +FLAGS (\\Deleted)");
@@ -51,6 +51,7 @@ fn deletions_in_shared_mailbox_name_their_user() {
     }
     let expunged = json!([team, "IMAP", { "count": "2", "messages": "INBOX 1:2" }]);
     assert_eq!(entry(&token, "delete messages", 0), expunged);
+    assert_eq!(entry(&token, "delete flag", 0), expunged);
     command(&mut wire, &format!("CREATE {done}"));
     command(&mut wire, &format!("UID MOVE 3 {done}"));
     let moved = json!([team, "IMAP", { "count": "1", "messages": "INBOX 3", "to": "Done" }]);
@@ -118,6 +119,10 @@ fn filters_and_shares_of_mail_programs_are_audited() {
     update(&owner, "Identity", identity.as_str().expect("an id"), json!({ "bcc": [{ "email": bob }] }))
         .expect("updated");
     assert_eq!(entry(&token, "change identity", 0), json!([ann, "JMAP", { "count": "1", "to": bob }]));
+
+    let forwarding = json!({ "forwarding": { "to": [bob], "keep_copy": true } });
+    ApiCaller::log_in(&server, &ann).ok("PATCH", &format!("/accounts/{ann}/filter"), &forwarding);
+    assert_eq!(entry(&token, "PATCH /accounts/{address}/filter", 0)[2]["forwards"], "1");
 }
 
 #[test]

@@ -166,6 +166,12 @@ impl<S> Route<S> {
         self
     }
 
+    /// Sets [`AuditRules::counts_forwards`].
+    fn counts_forwards(mut self) -> Self {
+        self.audit.counts_forwards = true;
+        self
+    }
+
     /// Sets [`AuditRules::renames`].
     fn renames(mut self) -> Self {
         self.audit.renames = true;

@@ -33,7 +33,9 @@ tokio::task_local! {
 /// What a user has done.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum Act {
-    /// Deleted messages. This and the next three are noted only in the accounts of others.
+    /// Gave messages the flag `\Deleted`. This and the next four are noted only in the accounts of others.
+    MarkDeleted,
+    /// Deleted messages.
     DeleteMessages,
     /// Moved messages.
     MoveMessages,
@@ -165,7 +167,11 @@ impl Act {
     pub fn note(self, owner: AccountId, count: usize, details: &dyn Fn() -> Vec<ActDetail>) {
         let is_about_mail = matches!(
             self,
-            Self::DeleteMessages | Self::MoveMessages | Self::DeleteMailbox | Self::MoveMailbox
+            Self::MarkDeleted
+                | Self::DeleteMessages
+                | Self::MoveMessages
+                | Self::DeleteMailbox
+                | Self::MoveMailbox
         );
         let _ = ACTOR.try_with(|actor| {
             if let Some(Actor { acts, user, client }) = actor

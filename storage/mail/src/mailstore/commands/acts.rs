@@ -1,9 +1,9 @@
 //! Describes the changes of the mail store as acts for the audit log.
 
 use sterna_storage_directory::{Act, ActDetail, ActObject};
-use sterna_storage_types::{AccountId, MailboxKey, Uid, UidSet};
+use sterna_storage_types::{AccountId, MailboxKey, ModSeq, SystemFlag, Uid, UidSet};
 
-use crate::mailstore::{AclChange, Grantee, RightsChange};
+use crate::mailstore::{AclChange, FlagChange, Grantee, RightsChange};
 
 /// Notes that messages have left a mailbox. They are deleted, unless they are now in `to`.
 pub(super) fn note_removal(from: MailboxKey, uids: &[Uid], to: Option<MailboxKey>) {
@@ -13,6 +13,19 @@ pub(super) fn note_removal(from: MailboxKey, uids: &[Uid], to: Option<MailboxKey
         let mut details = vec![("messages", Some(ActObject::Mailbox(from)), uids.to_string())];
         details.extend(to.map(|to| ("to", Some(ActObject::Mailbox(to)), String::new())));
         details
+    });
+}
+
+/// Notes the messages that a change has marked as deleted. Another user's program may be the one that expunges them.
+pub(super) fn note_marks(mailbox: MailboxKey, change: &FlagChange, changed: &[(Uid, ModSeq)]) {
+    let is_marking = match change {
+        FlagChange::Add(flags) | FlagChange::Replace(flags) => flags.system.contains(SystemFlag::Deleted),
+        FlagChange::ReplaceSome(flags, mask) => mask.restrict(flags).system.contains(SystemFlag::Deleted),
+        FlagChange::Remove(_) => false,
+    };
+    Act::MarkDeleted.note(mailbox.account, if is_marking { changed.len() } else { 0 }, &|| {
+        let uids: UidSet = changed.iter().map(|(uid, _)| *uid).collect();
+        vec![("messages", Some(ActObject::Mailbox(mailbox)), uids.to_string())]
     });
 }
 

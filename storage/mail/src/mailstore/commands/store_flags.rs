@@ -5,6 +5,7 @@ use sterna_storage_types::{
     AccountId, Error, FlagMask, Flags, MailboxId, MailboxKey, ModSeq, Result, SystemFlag, Uid, UidSet, boxed,
 };
 
+use super::acts::note_marks;
 use crate::mailstore::MailStore;
 use crate::mailstore::message::KEYWORDS_PER_MESSAGE;
 use crate::mailstore::records::flag_ranges::{FLAG_RANGES, FlagRange, FlagRanges};
@@ -165,6 +166,7 @@ impl MailStore {
                     Ok(((batch, rest), edit.finish(tx, domain).into_iter().collect()))
                 })
                 .await?;
+            note_marks(mailbox, store.change, &batch.changed);
             stored.changed.extend(batch.changed);
             stored.modified.extend(batch.modified.iter());
             cursor = rest;
