@@ -222,6 +222,14 @@ fn foreign_group_passes_no_junk_through_forwarders() {
     wait_for("the account's copy", || (stored() == Some(before + 1)).then_some(()));
     assert!(!customers.sink.messages().concat().contains("offer"));
     assert!(customers.reached() >= 2);
+
+    // Ann's list does not take the message from Eve.
+    let [ann, desk] = ["ann", "desk"].map(address);
+    server.cli(&["account", "set", &ann, "--forward", "eve@away.test", "--no-copy"]);
+    server.cli(&["spam", "block", &ann, "x@away.test"]);
+    customers.add_group(&desk, &[ann, EVE.to_owned()], &[]);
+    send(server, "x@away.test", &[&desk], "From: x@away.test\r\nSubject: shared\r\n\r\nHello.\r\n");
+    wait_for("the forward", || customers.sink.messages().concat().contains("Subject: shared").then_some(()));
 }
 
 #[test]

@@ -1,6 +1,7 @@
 //! Keeps junk from leaving through an alias or a forwarding account that a group or a script has added. On arrival,
 //! its domain and its account have not seen the message (invariant I15).
 
+use std::collections::HashMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -32,7 +33,7 @@ struct Forwarder {
     address: SmtpAddress,
     /// The domain of the account, or else that of the address.
     domain: DomainId,
-    /// The account whose setting it is; `None` for the target of an alias.
+    /// The account whose setting it is; `None` for the target of an alias, or of several accounts.
     account: Option<Arc<Account>>,
 }
 
@@ -42,8 +43,8 @@ struct Forwarder {
 pub(crate) async fn restrict(ruling: Ruling<'_>, added: Added<'_>, envelope: &mut Envelope) -> Result<()> {
     let Added { id, passer, octets, original, recipients } = added;
     let mut forwarders = Vec::new();
-    for (at, address) in recipients {
-        forwarders.extend(forwarder(ruling.directory, &envelope.recipients[at], at, address).await?);
+    for same in recipients.chunk_by(|one, other| one.1 == other.1) {
+        forwarders.extend(forwarders_of(ruling.directory, envelope, same).await?);
     }
     if forwarders.is_empty() {
         return Ok(());
@@ -83,27 +84,35 @@ pub(crate) async fn restrict(ruling: Ruling<'_>, added: Added<'_>, envelope: &mu
     Ok(())
 }
 
-/// Returns the forwarder, if `address` has led to a recipient at another system.
-async fn forwarder(
+/// Returns the forwarders of those recipients of one address that are at other systems.
+async fn forwarders_of(
     directory: &Directory,
-    recipient: &Recipient,
-    at: usize,
-    address: SmtpAddress,
-) -> Result<Option<Forwarder>> {
-    if recipient.target != DeliveryTarget::Remote || recipient.is_final() || recipient.address == address {
-        return Ok(None);
-    }
-    let Some((named, target)) = address.address().zip(recipient.address.address()) else { return Ok(None) };
+    envelope: &Envelope,
+    recipients: &[(usize, SmtpAddress)],
+) -> Result<Vec<Forwarder>> {
+    let mut forwarded = recipients.iter().filter(|(at, address)| {
+        let recipient = &envelope.recipients[*at];
+        recipient.target == DeliveryTarget::Remote && !recipient.is_final() && recipient.address != *address
+    });
+    let Some(first) = forwarded.next() else { return Ok(Vec::new()) };
+    let Some(named) = first.1.address() else { return Ok(Vec::new()) };
     let Resolution::Deliver { accounts, external, .. } = directory.resolve(&named).await? else {
-        return Ok(None);
+        return Ok(Vec::new());
     };
-    let key = target.lookup_key();
-    if !external.addresses.iter().any(|one| one.lookup_key() == key) {
-        return Ok(None);
+    let own = local_domain(directory, Some(&named)).await?;
+    let mut owners: HashMap<_, Vec<&Arc<Account>>> =
+        external.addresses.iter().map(|one| (one.lookup_key(), Vec::new())).collect();
+    for account in accounts.iter().chain(&external.accounts) {
+        for target in &account.forward {
+            owners.entry(target.lookup_key()).and_modify(|known| known.push(account));
+        }
     }
-    let mut accounts = accounts.into_iter().chain(external.accounts);
-    let account = accounts.find(|account| account.forward.iter().any(|one| one.lookup_key() == key));
-    let domain =
-        account.as_ref().map(|account| account.domain).or(local_domain(directory, Some(&named)).await?);
-    Ok(domain.map(|domain| Forwarder { at, address, domain, account }))
+    let forwarder = |(at, address): &(usize, SmtpAddress)| {
+        let owners = owners.get(&envelope.recipients[*at].address.address()?.lookup_key())?;
+        // One account's verdict must not take the message from another.
+        let account = owners.first().filter(|_| owners.len() == 1).map(|account| Arc::clone(account));
+        let domain = account.as_ref().map(|account| account.domain).or(own)?;
+        Some(Forwarder { at: *at, address: address.clone(), domain, account })
+    };
+    Ok(std::iter::once(first).chain(forwarded).filter_map(forwarder).collect())
 }

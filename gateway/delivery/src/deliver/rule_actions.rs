@@ -269,7 +269,7 @@ impl RuleCopy {
             // A bounce of the copy could match the rule again, and so on.
             sender: copy.sender.clone().filter(|_| message.sender.is_some()),
             added_header: header + &message.judged_header_in(self.domain),
-            // Not the verdict of an account, whose user could otherwise send the copies to Junk.
+            // A colleague's mail is junk only for the account that has blocked it, and so not for the target.
             verdict: message.verdict_for(self.domain).filter(|_| message.is_junk(self.domain)).cloned(),
             origin: Origin { account: None, peer, ..message.origin.clone() },
             routes: Some(routes),

@@ -259,14 +259,25 @@ impl Worker {
             let journal = Some(Box::new(Journal { recipients: members.clone(), ..Journal::default() }));
             let mut of_members = Envelope { routes: Some(routes), journal, ..of_members };
             page.restricted.hold(&mut of_members);
+            let first = mailing.routes.original.unwrap_or(claim.entry.id);
+            let keys: Vec<_> =
+                of_members.recipients.iter().map(|one| served::recipient_key(first, one)).collect();
+            // One member's verdict must not take the message from another.
+            let own = members.iter().cloned().enumerate().filter(|(at, _)| !page.shared.contains(&keys[*at]));
             let added = Added {
                 id: claim.entry.id,
                 passer: mailing.group.domain,
                 octets: &mailing.message,
                 original: Original { sender: &original.sender, octets: &mailing.arrived },
-                recipients: members.iter().cloned().enumerate().collect(),
+                recipients: own.collect(),
             };
             Box::pin(self.judge_for_members(added, &mut of_members)).await?;
+            for (key, one) in keys.iter().zip(&of_members.recipients) {
+                // A later member may still lead to a recipient that has not got this junk.
+                if forwarding::is_held(one) || served::recipient_key(first, one) != *key {
+                    page.served.retain(|known| known != key);
+                }
+            }
             let reached: HashSet<_> =
                 of_members.journal.take().into_iter().flat_map(|one| one.recipients).collect();
             page.stopped.extend(members.into_iter().filter(|member| !reached.contains(member)));

@@ -42,6 +42,8 @@ pub(super) struct MemberPage {
     /// Ids of the restricted groups among the recipients that accept whatever this group distributes.
     pub(super) invited: Vec<u64>,
     pub(super) restricted: RestrictedForwards,
+    /// The recipients to which several members lead.
+    pub(super) shared: HashSet<ServedKey>,
     /// The members in other companies from which a rule has kept the message.
     pub(super) stopped: HashSet<SmtpAddress>,
     /// The last member of the page, or [`ALL_MEMBERS`].
@@ -100,6 +102,7 @@ impl Worker {
                 let is_group =
                     recipient.target == DeliveryTarget::Remote && page.groups.contains(&recipient.address);
                 // A group is recorded when it distributes the message, because it may refuse this route only.
+                page.shared.extend(seen.contains(&key).then_some(key));
                 let is_new = seen.insert(key)
                     && (is_group
                         || !(distribution.addressed.contains(&key)

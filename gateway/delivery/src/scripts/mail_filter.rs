@@ -199,7 +199,6 @@ impl MailFilter {
             decision.steps.into_iter().for_each(|step| self.deliverer.trace().record(step.of(message.id)));
             round.rejections.extend(decision.rejection.map(|rejection| (at, rejection)));
             let before = message.envelope.recipients.len();
-            let mut added = Vec::new();
             for redirect in decision.redirects {
                 if let Some(journal) = &mut message.envelope.journal {
                     journal.redirects.extend(redirect.target.clone().map(|target| (domain, target)));
@@ -207,13 +206,15 @@ impl MailFilter {
                 let target = redirect.target.as_ref().map(SmtpAddress::from);
                 let first = message.envelope.recipients.len();
                 space.add_recipients(&mut message.envelope, at, redirect, decision.route.clone());
-                added.extend(
-                    (first..message.envelope.recipients.len()).filter_map(|at| Some((at, target.clone()?))),
-                );
+                self.restrict_forwards(message, domain, first, target).await?;
             }
             space.add_filing(&mut message.envelope, decision.filing);
             if message.envelope.recipients.len() > before {
-                self.check_added(message, domain, before, added).await?;
+                self.check_and_mark(message).await?;
+                let sender = message.envelope.sender.clone();
+                let original = Original { sender: &sender, octets: &message.octets };
+                let lists = self.deliverer.blocked_senders();
+                blocked_senders::apply(lists.as_ref(), original, &mut message.envelope, before).await?;
             }
             waiting.extend(before..message.envelope.recipients.len());
         }
@@ -237,29 +238,23 @@ impl MailFilter {
         Ok(is_recalled)
     }
 
-    /// Checks the recipients from the position `first` on, which a script in the domain `passer` has added. See
-    /// [`Added::recipients`].
-    async fn check_added(
+    /// Keeps junk from leaving through `target`, to which a script in the domain `passer` has redirected the message.
+    /// Its recipients begin at the position `first`.
+    async fn restrict_forwards(
         &self,
         message: &mut PreparedMessage,
         passer: DomainId,
         first: usize,
-        recipients: Vec<(usize, SmtpAddress)>,
+        target: Option<SmtpAddress>,
     ) -> Result<()> {
-        let sender = message.envelope.sender.clone();
-        let octets = message.octets.clone();
-        let original = Original { sender: &sender, octets: &octets };
-        let added = Added { id: message.id, passer, octets: &octets, original, recipients };
+        let PreparedMessage { id, envelope, octets, .. } = message;
+        let recipients =
+            (first..envelope.recipients.len()).filter_map(|at| Some((at, target.clone()?))).collect();
+        let sender = envelope.sender.clone();
+        let original = Original { sender: &sender, octets: &octets[..] };
+        let added = Added { id: *id, passer, octets: &*octets, original, recipients };
         let ruling = Ruling { deliverer: &self.deliverer, directory: &self.directory };
-        later_forwards::restrict(ruling, added, &mut message.envelope).await?;
-        self.check_and_mark(message).await?;
-        blocked_senders::apply(
-            self.deliverer.blocked_senders().as_ref(),
-            original,
-            &mut message.envelope,
-            first,
-        )
-        .await
+        later_forwards::restrict(ruling, added, envelope).await
     }
 
     /// Asks the domains of the recipients for their verdicts and marks, which the scripts see.
