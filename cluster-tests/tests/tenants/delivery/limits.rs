@@ -97,6 +97,20 @@ fn groups_and_aliases_count_towards_limit() {
 }
 
 #[test]
+fn only_named_senders_are_spared_the_members() {
+    require!(needs::program("smtp-sink"));
+    let customers = Customers::start(&["ann", "bob", "cid"], "recipients_per_day = 2\n");
+    let [news, bob, cid] = ["news", "bob", "cid"].map(address);
+    customers.add_group(&news, &outsiders(3), &[]);
+    customers.server.cli(&["group", "set", &news, "--named-sender", &bob]);
+    customers.submit(&bob, &[&news], "named");
+    customers.submit(&cid, &[&news], "any colleague");
+    let waiting = customers.settle();
+    assert_eq!((customers.reached(), waiting.len()), (3 + 2, 1));
+    assert!(waiting[0].to_string().contains("--named-sender"), "{waiting:?}");
+}
+
+#[test]
 fn group_has_daily_limit_of_its_own() {
     require!(needs::program("smtp-sink"));
     // A group may reach ten times as many recipients as an account.

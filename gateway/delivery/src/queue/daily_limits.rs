@@ -20,6 +20,9 @@ use crate::deliver::{RecipientFailure, metrics};
 
 /// Failure text for a recipient to which a script passes on the mail of others.
 const HOURLY_LIMIT_REACHED: &str = "the hourly limit of a mail filter is reached";
+/// Failure text for a member of a group for which the sender's account pays.
+const POSTER_LIMIT_REACHED: &str = "the daily limit of recipients at other systems is reached; \
+    for a newsletter, name its sender with `sterna group set GROUP --named-sender ADDRESS`";
 
 /// The uncounted recipients of one route, and their limits.
 struct Wanted<'a> {
@@ -73,6 +76,10 @@ impl Worker {
             return Some(due);
         }
         let id = claim.entry.id;
+        let is_posted = uncounted.iter().any(|(route, _)| {
+            matches!(route.counters()[..], [RecipientCounter::Group(_), RecipientCounter::Sender(_)])
+        });
+        let daily_text = if is_posted { POSTER_LIMIT_REACHED } else { LIMIT_REACHED };
         let mut deferred: HashSet<usize> =
             uncounted.iter().flat_map(|(_, positions)| positions).copied().collect();
         let failure = match Box::pin(self.count(claim, envelope, &uncounted)).await {
@@ -92,7 +99,7 @@ impl Worker {
                     tracing::warn!(%id, recipients = deferred.len(), "sending limit reached, recipients deferred");
                     metrics::sending_limit_reached();
                 }
-                let text = if tally.is_deferred_for_hour { HOURLY_LIMIT_REACHED } else { LIMIT_REACHED };
+                let text = if tally.is_deferred_for_hour { HOURLY_LIMIT_REACHED } else { daily_text };
                 RecipientFailure::temporary("4.7.1", text, None)
             }
             Err(Error::NotFound(_)) => return None,

@@ -60,8 +60,9 @@ impl Worker {
 
     /// Returns the routes for the members of the group at this position. The account that writes to the group
     /// pays for them only if it owns the group or is in its domain: otherwise the owner of a large group
-    /// could use up the limit of anybody who answers to it. Even then it pays only for what its scripts send, or
-    /// under a limit of its own: an administrator has chosen the members, or they were counted when they were added.
+    /// could use up the limit of anybody who answers to it. An owner or a named sender pays only for what its
+    /// scripts send, or under a limit of its own: an administrator has chosen the members, or they were counted when
+    /// they were added.
     pub(super) async fn member_routes(
         &self,
         envelope: &Envelope,
@@ -78,8 +79,10 @@ impl Worker {
         let route = before.through(DeliveryPath::Members, group);
         let is_of_script = before.counters().iter().any(|one| matches!(one, RecipientCounter::Scripts(_)));
         let pays = account.is_some_and(|account| {
-            (account.domain == group.domain || group.is_owner(&account.address))
-                && (is_of_script || account.recipients_per_day.is_some())
+            let is_owner = group.is_owner(&account.address);
+            let is_chosen = is_owner || group.is_named_sender(&account.address);
+            (account.domain == group.domain || is_owner)
+                && (!is_chosen || is_of_script || account.recipients_per_day.is_some())
         });
         let mut routes = Routes::new(if pays { route } else { route.without_account_limits() });
         if let Some(own) = envelope.routes.as_ref().filter(|_| before.path.right() == Right::Author) {
