@@ -31,7 +31,7 @@ pub enum LimitedRoleName {
     PasswordLinks,
     /// Reads settings and logs.
     Auditor,
-    /// Sets and releases legal holds.
+    /// Searches, reads and exports all mail, and sets and releases legal holds.
     Legal,
 }
 

@@ -81,13 +81,20 @@ fn find_links(run: &str, each: &mut dyn FnMut(&str, &str)) {
     let bare = (path.starts_with('/') && !authority.contains(':')).then_some(bare);
     let after_slashes = run.match_indices("//").map(|(at, _)| &run[at + 2..]);
     let after_slashes = after_slashes.map(|link| link.strip_prefix('/').unwrap_or(link));
-    for link in after_slashes.chain(run.match_indices("www.").map(|(at, _)| &run[at..])).chain(bare) {
+    // No octet is read as part of many authorities, so the time is linear.
+    let mut end = 0;
+    let with_www = run.match_indices("www.").filter_map(|(at, _)| {
+        let link = (at >= end).then(|| &run[at..])?;
+        end = at + split_authority(link).0.len();
+        Some(link)
+    });
+    for link in after_slashes.chain(with_www).chain(bare) {
         let (authority, path) = split_authority(link);
         for name in authority.split('@') {
+            let whole = host_of(name, char::is_alphanumeric);
             // In Chinese and Japanese, the next word follows a link without a space.
-            let hosts =
-                [host_of(name, char::is_alphanumeric), host_of(name, |one| one.is_ascii_alphanumeric())];
-            hosts.into_iter().flatten().for_each(|host| each(host, path));
+            let ascii = host_of(name, |one| one.is_ascii_alphanumeric()).filter(|host| Some(*host) != whole);
+            whole.into_iter().chain(ascii).for_each(|host| each(host, path));
         }
     }
 }

@@ -13,6 +13,7 @@ use sterna_storage_mail::mailstore::{
     CopyState, FlagSetId, FoundCopy, Gap, KeptMessage, MessageEntry, MessageMetadata, MessageReader,
 };
 use sterna_storage_types::{BodyId, Flags, MailboxKey, ModSeq, QueueId, Uid, UidSet, boxed};
+use tokio::sync::Semaphore;
 
 use super::indexed_texts::IndexedTexts;
 use super::search::{Candidate, matches, reading_octets, texts};
@@ -43,6 +44,8 @@ pub struct Examination<'e> {
     pub selection: &'e Selection,
     /// Reads documents, unless that is switched off.
     pub converter: Option<&'e DocumentConverter>,
+    /// Limits the processes of the converter, whose memory no budget has.
+    pub conversions: &'e Semaphore,
 }
 
 /// A message that the record and the summary have not excluded.
@@ -227,7 +230,7 @@ impl Examination<'_> {
         let summary = &loaded.get()?;
         let message =
             MessageText { reader: &reader, summary, local_header_octets: record.local_header_octets };
-        let held = memory::hold(loader.context.budget, reading_octets(summary, &reader)).await?;
+        let mut held = memory::hold(loader.context.budget, reading_octets(summary, &reader)).await?;
         if !links.is_empty() {
             let mut has_link = false;
             let mut compare =
@@ -240,6 +243,7 @@ impl Examination<'_> {
         let mut words = one.texts.take();
         if words.is_none() && !content.texts.is_empty() {
             let mut found = Box::pin(texts(content, message)).await?;
+            held.shrink_to(0);
             if found.contains(&false) && !Box::pin(self.search_documents(message, &mut found)).await? {
                 one.otherwise.gap.get_or_insert(Gap::Attachment);
             }
@@ -255,7 +259,8 @@ impl Examination<'_> {
     async fn search_documents(&self, message: MessageText<'_>, found: &mut [bool]) -> MailboxResult<bool> {
         let has_documents = documents(&message.summary.structure).next().is_some();
         let Some(converter) = self.converter.filter(|_| has_documents) else { return Ok(!has_documents) };
-        let _held = memory::hold(self.loader.context.budget, 3 * CONVERTED_TEXT_OCTETS).await?;
+        let _turn = self.conversions.acquire().await;
+        let _held = memory::hold(self.loader.context.budget, 4 * CONVERTED_TEXT_OCTETS).await?;
         let mut text = String::new();
         let is_complete = push_documents(message, converter, CONVERTED_TEXT_OCTETS, &mut text).await?;
         let text = simplified(text).await;

@@ -8,8 +8,10 @@ use sterna_storage_types::Result;
 
 use super::message_text::MessageText;
 
-/// Hashes of hosts that are noted for one message. With more, each search for a link reads the message.
+/// Hashes of hosts that are noted for one message, and links that are looked at. With more, each search for a link
+/// reads the message.
 const NOTED_HOSTS: usize = 100;
+const NOTED_LINKS: usize = 5_000;
 /// The least note of a host.
 const FIRST_HOST: u32 = 256;
 
@@ -46,8 +48,10 @@ impl Note {
 pub(super) async fn of_message(message: MessageText<'_>, has_unread_document: bool) -> Result<String> {
     let mut notes = BTreeSet::from([NOTED]);
     notes.extend(has_unread_document.then_some(UNREAD_DOCUMENT));
+    let mut links = 0;
     let mut note = |host: &str, _: &str| {
-        if notes.len() < NOTED_HOSTS {
+        links += 1;
+        if notes.len() < NOTED_HOSTS && links <= NOTED_LINKS {
             notes.extend([Note::of_labels(host, 2), Note::of_host(host)]);
         } else {
             notes.insert(MANY_LINKS);

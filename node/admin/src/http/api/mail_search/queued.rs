@@ -8,8 +8,10 @@ use sterna_node_mailbox::context::MailboxContext;
 use sterna_node_mailbox::error::MailboxError;
 use sterna_node_mailbox::message_loader::MessageLoader;
 use sterna_node_mailbox::query::Examination;
+use sterna_storage_kv::record::Record as _;
 use sterna_storage_mail::mailstore::MessageReader;
 use sterna_storage_types::{AccountId, MailboxId, QueueId, Result};
+use tokio::sync::Semaphore;
 
 use super::{accounts, conditions};
 use crate::http::caller::Caller;
@@ -31,7 +33,9 @@ pub(in crate::http::api) async fn find(
     let context = MailboxContext { store: &state.mail, budget: &state.budget, columns, search_index: false };
     let loader = MessageLoader { context, account: AccountId(0), mailbox: MailboxId(0) };
     let converter = state.config.current().search.document_converter();
-    let examination = Examination { loader, selection: &selection, converter: converter.as_ref() };
+    let conversions = &Semaphore::new(1);
+    let examination =
+        Examination { loader, selection: &selection, converter: converter.as_ref(), conversions };
     let mut found = Vec::new();
     let mut after = None;
     loop {

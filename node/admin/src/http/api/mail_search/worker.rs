@@ -14,6 +14,7 @@ use sterna_storage_kv::Watch;
 use sterna_storage_kv::shards::{Duty, FairSlots, FairTasks, Outcome, Shards, Work, Worker, wait_for_watch};
 use sterna_storage_mail::mailstore::{SearchStep, SearchTask};
 use sterna_storage_types::{QueueId, Result, boxed};
+use tokio::sync::Semaphore;
 use tokio::time::{Instant, sleep};
 
 use super::conditions;
@@ -25,6 +26,8 @@ use crate::http::state::ApiState;
 const RUNNING_SEARCHES: usize = 4;
 /// Accounts that one search examines at once on a node. Most of their time is spent waiting for the bucket.
 const SEARCHED_ACCOUNTS_CONCURRENCY: usize = 32;
+/// Documents that all searches of a node read at once, each in a process of up to 256 MiB.
+const SEARCH_CONVERSIONS: usize = 2;
 /// Accounts of one turn, and the time after which it begins no further step.
 const TURN_ACCOUNTS: usize = 500;
 const TURN_TIME: Duration = Duration::from_secs(5);
@@ -37,17 +40,28 @@ impl ApiState {
     /// Returns the worker that runs the searches across accounts.
     pub fn search_worker(self: Arc<Self>) -> Worker {
         let turns = FairTasks::new(FairSlots::new(RUNNING_SEARCHES, RUNNING_SEARCHES / 2));
-        let work = Searches { state: self, columns: ColumnCache::default(), turns, watch: None };
+        let shared = Shared {
+            state: self,
+            columns: ColumnCache::default(),
+            conversions: Semaphore::new(SEARCH_CONVERSIONS),
+        };
+        let work = Searches { shared: Arc::new(shared), turns, watch: None };
         Worker::new("searches", SEARCH_INTERVAL, Box::new(work))
             .on_duty(Duty::Searches)
             .retrying_after(SEARCH_RETRY)
     }
 }
 
-struct Searches {
+/// What all turns use.
+struct Shared {
     state: Arc<ApiState>,
     /// Stays empty, because an examination reads no columns.
     columns: ColumnCache,
+    conversions: Semaphore,
+}
+
+struct Searches {
+    shared: Arc<Shared>,
     turns: FairTasks<QueueId, ()>,
     watch: Option<Watch>,
 }
@@ -60,7 +74,7 @@ impl Work for Searches {
         if shards.owned().is_empty() {
             return Ok(Outcome::CAUGHT_UP);
         }
-        let mail = &self.state.mail;
+        let mail = &self.shared.state.mail;
         let (ids, watch) = mail.unfinished_searches().await?;
         for id in ids {
             if self.turns.contains(id) {
@@ -74,9 +88,7 @@ impl Work for Searches {
             };
             let tasks = mail.search_tasks(id, shards.owned(), TURN_ACCOUNTS).await?;
             if !tasks.is_empty() {
-                let state = self.state.clone();
-                let turn =
-                    Turn { state, columns: self.columns.clone(), selection, reads_mail: search.reads_mail };
+                let turn = Turn { shared: self.shared.clone(), selection, reads_mail: search.reads_mail };
                 let payer = search.owner.map_or(Payer::Node, |(account, _)| Payer::Account(account));
                 self.turns.start(
                     id,
@@ -99,8 +111,7 @@ impl Work for Searches {
 
 /// One turn of a search.
 struct Turn {
-    state: Arc<ApiState>,
-    columns: ColumnCache,
+    shared: Arc<Shared>,
     selection: Selection,
     reads_mail: bool,
 }
@@ -124,13 +135,13 @@ impl Turn {
 
     /// Gives the search of each account reservations of its own, so that it can wait for those of the others.
     async fn metered(&self, payer: Payer, task: SearchTask, end: Instant) -> MailboxResult<()> {
-        self.state.budget.metered(payer, budget::long_work(self.search_account(task, end))).await
+        self.shared.state.budget.metered(payer, budget::long_work(self.search_account(task, end))).await
     }
 
     async fn search_account(&self, mut task: SearchTask, end: Instant) -> MailboxResult<()> {
         while Instant::now() < end {
             let step = self.step(task).await?;
-            let is_stored = self.state.mail.finish_search_step(task, &step).await?;
+            let is_stored = self.shared.state.mail.finish_search_step(task, &step).await?;
             Duty::Searches.count_done(step.messages);
             let Some(next) = step.next.filter(|_| is_stored) else { break };
             task.position = next;
@@ -139,7 +150,8 @@ impl Turn {
     }
 
     async fn step(&self, task: SearchTask) -> MailboxResult<SearchStep> {
-        let Self { state, columns, selection, reads_mail } = self;
+        let Self { shared, selection, reads_mail } = self;
+        let Shared { state, columns, conversions } = &**shared;
         let settings = state.config.current().search.clone();
         let context = MailboxContext {
             store: &state.mail,
@@ -156,7 +168,7 @@ impl Turn {
                 *reads_mail || one.record.as_ref().is_none_or(|record| record.local_header_octets > 0)
             });
             let loader = MessageLoader { context, account: key.account, mailbox: key.mailbox };
-            let examination = Examination { loader, selection, converter: converter.as_ref() };
+            let examination = Examination { loader, selection, converter: converter.as_ref(), conversions };
             let found = examination.run(&messages).await?;
             step.messages += messages.len() as u64;
             step.found.extend(found.into_iter().map(|(uid, copy)| (key, uid, copy)));
