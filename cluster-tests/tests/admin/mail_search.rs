@@ -297,7 +297,8 @@ fn recall_of_search_reaches_queued_mail() {
     let wave = message("wave", "text/html", "<a href=https://evil.test/a>Here</a>")
         .replace(STRANGER, &address("ann"));
     for text in [&wave[..], "Subject: harmless\r\n\r\nhttps://good.test/\r\n"] {
-        mail::submit_with(&server, "ann", "HOLDFOR=3600", &[&address("bob")], text);
+        mail::submit_with(&server, "ann", "HOLDFOR=5", &[&address("bob")], text);
+        token.ok("POST", "/queue/actions/hold?all=true", &Value::Null);
     }
     let id = find(&server, "--link evil.test --since 1h");
     assert_eq!(json(&server, &["recall", "--search", &id])["waiting"], 1);

@@ -33,7 +33,7 @@ export function limitedRoles() {
     ['helpdesk', t('Helpdesk')],
     ['password-links', t('Is shown password links, and so can read mail')],
     ['auditor', t('Auditor')],
-    ['legal', t('Legal')],
+    ['legal', t('Legal: holds, searches and reads mail')],
   ];
 }
 

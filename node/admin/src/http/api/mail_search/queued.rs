@@ -1,5 +1,6 @@
 //! Applies the conditions of a search to the mail that waits in the queue for its accounts, so that a recall reaches it.
 
+use futures::{FutureExt as _, StreamExt as _, TryStreamExt as _, stream};
 use sterna_gateway_delivery::deliver::Envelope;
 use sterna_gateway_delivery::deliver::envelope::DeliveryTarget;
 use sterna_node_api::MailSearchRequest;
@@ -10,6 +11,7 @@ use sterna_node_mailbox::message_loader::MessageLoader;
 use sterna_node_mailbox::query::Examination;
 use sterna_storage_kv::record::Record as _;
 use sterna_storage_mail::mailstore::MessageReader;
+use sterna_storage_mail::queue::Entry;
 use sterna_storage_types::{AccountId, MailboxId, QueueId, Result};
 use tokio::sync::Semaphore;
 
@@ -20,6 +22,8 @@ use crate::http::state::ApiState;
 
 /// Entries of the queue that are read at once.
 const QUEUE_BATCH: usize = 500;
+/// Their messages that are read at once. The search must end before the request times out.
+const QUEUED_READS_CONCURRENCY: usize = 32;
 
 /// Returns the ids of the messages that match. They arrive later, so `since` excludes none.
 pub(in crate::http::api) async fn find(
@@ -43,24 +47,38 @@ pub(in crate::http::api) async fn find(
         entries.retain(|listed| listed.entry.id.time() <= *selection.dates.end());
         let Some(last) = entries.last() else { return Ok(found) };
         after = Some(last.entry.id);
+        let mut reads = Vec::new();
         for entry in entries.into_iter().map(|listed| listed.entry) {
-            let Ok(envelope) = Envelope::decode(&entry.payload) else { continue };
-            if !waits_for(state, caller, request, &accounts, &envelope).await? {
-                continue;
-            }
-            let sender = envelope.sender.as_ref().map(ToString::to_string).unwrap_or_default();
-            let header = format!("Return-Path: <{sender}>\r\n{}", envelope.added_header);
-            let examine = async {
-                let reader = MessageReader::new(header.into(), state.bodies.open_body(entry.body).await?);
-                examination.matches_queued(entry.body, reader).await
-            };
-            match examine.await {
-                Ok(is_match) => found.extend(is_match.then_some(entry.id)),
-                // A message that cannot be read cannot be delivered either.
-                Err(MailboxError::Storage(error)) if !error.is_temporary() => {}
-                Err(error) => return Err(ApiError::unavailable(error.to_string())),
+            if let Ok(envelope) = Envelope::decode(&entry.payload)
+                && waits_for(state, caller, request, &accounts, &envelope).await?
+            {
+                let read = matching(state, &examination, entry, envelope);
+                reads.push(state.budget.metered(caller.payer(), read).boxed());
             }
         }
+        let ids: Vec<_> = stream::iter(reads).buffered(QUEUED_READS_CONCURRENCY).try_collect().await?;
+        found.extend(ids.into_iter().flatten());
+    }
+}
+
+/// Returns the id of an entry if its message matches.
+async fn matching(
+    state: &ApiState,
+    examination: &Examination<'_>,
+    entry: Entry,
+    envelope: Envelope,
+) -> ApiResult<Option<QueueId>> {
+    let sender = envelope.sender.as_ref().map(ToString::to_string).unwrap_or_default();
+    let header = format!("Return-Path: <{sender}>\r\n{}", envelope.added_header);
+    let examine = async {
+        let reader = MessageReader::new(header.into(), state.bodies.open_body(entry.body).await?);
+        examination.matches_queued(entry.body, reader).await
+    };
+    match examine.await {
+        Ok(is_match) => Ok(is_match.then_some(entry.id)),
+        // A message that cannot be read cannot be delivered either.
+        Err(MailboxError::Storage(error)) if !error.is_temporary() => Ok(None),
+        Err(error) => Err(ApiError::unavailable(error.to_string())),
     }
 }
 
