@@ -937,13 +937,13 @@ fn synced_group_has_contacts_and_primary_members() {
         // The last four octets of a SID are the number of a group.
         let primary = format!("objectSid: homeuser\nprimaryGroupID: {}\n", u32::from_le_bytes(*b"team"));
         let mut ldif = user(1, "ann", "") + &user(2, "bob", &primary);
-        let mut lines = "objectSid: hometeam\n".to_owned();
+        let mut lines = String::new();
         for name in contacts {
             ldif +=
                 &format!("dn: cn={name},{BASE}\nobjectClass: contact\ncn: {name}\nmail: {name}@far.test\n\n");
             lines += &format!("member: cn={name},{BASE}\n");
         }
-        ldif + &mail_group(1, "all", &lines)
+        ldif + &mail_group(1, "all", &(lines + "objectSid: hometeam\n"))
     };
     let mut ldap = OpenLdap::with_entries(&entries(&["law", "tax"]));
     let server = start(&ldap, &[], "");
