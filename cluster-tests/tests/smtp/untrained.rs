@@ -314,8 +314,7 @@ fn untrained_server_meets_its_rates() {
         of_label.iter().for_each(|one| send_described(&server, &names, one));
         missed_percent(&server, label, of_label.len())
     });
-    // The target for junk is 60 %, which is missed (docs/develop/performance.md).
-    assert!(junk >= 55.0 && good <= 1.0, "{junk:.1} % of junk, {good:.1} % of good mail");
+    assert!(junk >= 60.0 && good <= 1.0, "{junk:.1} % of junk, {good:.1} % of good mail");
 }
 
 #[test]
