@@ -81,7 +81,10 @@ fn deletions_in_shared_mailbox_name_their_user() {
 
 #[test]
 fn filters_and_shares_of_mail_programs_are_audited() {
-    let options = Options { settings: "[public]\ndav = true\n".into(), ..Options::default() };
+    let options = Options {
+        settings: "[public]\ndav = true\n[login]\ntrusted_networks = [\"127.0.0.1\"]\n".into(),
+        ..Options::default()
+    };
     let server = TestServer::start_with(&["ann", "bob"], &options);
     let token = ApiCaller::token(&server);
     let [ann, bob] = ["ann", "bob"].map(address);

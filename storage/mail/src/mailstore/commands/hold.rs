@@ -2,7 +2,7 @@
 
 use sterna_storage_directory::Directory;
 use sterna_storage_kv::Transaction;
-use sterna_storage_types::{AccountId, Error, Result, boxed};
+use sterna_storage_types::{AccountId, Error, Result, Timestamp, boxed};
 
 use crate::mailstore::MailStore;
 use crate::mailstore::records::hold::{LEGAL_HOLDS, LegalHold, LegalHolds, NAMED_HOLDS, UNNAMED};
@@ -51,7 +51,7 @@ impl MailStore {
                     let text = format!("an account has at most {ACCOUNT_HOLDS} legal holds");
                     return Err(Error::Invalid(text.into()));
                 }
-                let since = tx.now().await?;
+                let since = Timestamp::now();
                 let begun_by = Some(actor.to_owned());
                 holds.list.push(LegalHold { name: name.to_owned(), since, begun_by, release: None });
             }
@@ -87,7 +87,7 @@ impl MailStore {
         let release = self.inner.db.run_idempotent(async |tx: &mut Transaction| {
             read_account(tx, account).await?;
             let mut holds = LegalHolds::read(tx, account).await?;
-            let now = tx.now().await?;
+            let now = Timestamp::now();
             for hold in holds.list.iter_mut().filter(|hold| hold.name == name) {
                 hold.release.get_or_insert_with(|| (now, actor.to_owned()));
             }

@@ -37,7 +37,7 @@ pub(in crate::mailstore) const UNNAMED: &str = "unnamed";
 /// The holds of an account that are in force, taken as one.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HoldSummary {
-    /// When the oldest began, by the store clock.
+    /// When the oldest began.
     pub since: Timestamp,
     /// Their names, newest first, separated by `; `.
     pub reason: String,
@@ -53,7 +53,7 @@ impl Record for HoldSummary {
 pub struct LegalHold {
     /// Its name, such as that of a case.
     pub name: String,
-    /// When it began, by the store clock.
+    /// When it began, by the wall clock: the store clock stands still while no server runs.
     pub since: Timestamp,
     /// The actor that began it, as the audit log names it. Sterna 1.1 stores none.
     pub begun_by: Option<String>,
