@@ -110,11 +110,17 @@ impl MessageTrace {
         self.is_discarded = true;
     }
 
+    /// Notes whether the sender's own company refuses the message.
+    pub(super) fn note_stop(&mut self, message: &PendingMessage) {
+        let domain = message.judged.as_ref().and_then(|judged| judged.stopped_by.as_ref());
+        self.stopped_by = domain.map(ToString::to_string);
+    }
+
     /// Notes the verdicts of the checks on arrival, if they ran.
     pub(super) fn note_verdicts(&mut self, message: &PendingMessage) {
         let Some(judged) = &message.judged else { return };
         self.verdict = Some(TracedVerdict::overall(judged));
-        self.stopped_by = judged.stopped_by.as_ref().map(ToString::to_string);
+        self.note_stop(message);
         self.separate_verdicts = verdict_steps::separate(judged, &message.transaction, message.received);
     }
 

@@ -461,7 +461,9 @@ impl SubmissionPolicy {
         ))
         .await?;
         encode(&mut message).await?;
-        self.judge(peer, account, &author, &mut message).boxed().await?;
+        let judged = self.judge(peer, account, &author, &mut message).boxed().await;
+        traced.note_stop(&message);
+        judged?;
         match message.transaction.parameters.hold {
             // The queue signs the message when it releases it.
             Some(hold) => message.options.hold = Some((hold, author.address.clone(), Tenure::of(account))),
