@@ -218,30 +218,26 @@ fn held_junk_expires_only_after_its_digest() {
 fn held_junk_without_reader_expires() {
     require!(needs::program("smtp-sink"));
     let mut forwarder = Forwarder::start("[queue]\nheld_junk_seconds = 3600\n");
-    forwarder.send(FORGED, "away", "250");
-    assert_eq!(forwarder.held().len(), 1);
     let is_reported = |server: &TestServer| {
         ApiCaller::token(server).get("/checks?hosts=false").to_string().contains("gets its digest")
     };
-    assert!(is_reported(&forwarder.server));
+    let server = &forwarder.server;
+    server.cli(&["domain", "set", DOMAIN, "--rule", "quarantine sender plain.test"]);
+    forwarder.send(PLAIN, "eve", "250");
+    assert!(forwarder.held().is_empty());
+    for is_enabled in [false, true] {
+        let change = serde_json::json!({ "enabled": is_enabled });
+        ApiCaller::token(server).ok("PATCH", &format!("/domains/{DOMAIN}"), &change);
+        assert_eq!(is_reported(server), !is_enabled);
+    }
+
+    forwarder.send(FORGED, "away", "250");
+    assert_eq!((forwarder.held().len(), is_reported(server)), (1, false));
+    server.cli(&["domain", "delete", DOMAIN, "--with-accounts", "--yes"]);
+    assert!(is_reported(server));
     forwarder.server.restart_with("held_junk_seconds = 3600", "held_junk_seconds = 1");
     wait_for("the junk to expire", || forwarder.held().is_empty().then_some(()));
-    let server = &forwarder.server;
-    assert!(!is_reported(server));
-
-    server.cli(&[
-        "domain",
-        "set",
-        DOMAIN,
-        "--rule",
-        "quarantine sender plain.test",
-        "--quarantine-digest",
-        "off",
-    ]);
-    forwarder.send(PLAIN, "eve", "250");
-    wait_for("the finding", || is_reported(server).then_some(()));
-    server.cli(&["alias", "add", &address("postmaster"), &address("eve")]);
-    assert!(!is_reported(server));
+    assert!(!is_reported(&forwarder.server));
 }
 
 #[test]

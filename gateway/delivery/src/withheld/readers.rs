@@ -6,7 +6,7 @@ use sterna_storage_directory::{Account, Directory, Domain, QuarantineDigest, Res
 use sterna_storage_kv::shards::ShardSet;
 use sterna_storage_mail::mailstore::MailStore;
 use sterna_storage_mail::queue::Queue;
-use sterna_storage_types::{Address, DomainId, QueueId, Result, boxed};
+use sterna_storage_types::{Address, DomainId, Error, QueueId, Result, boxed};
 
 use super::unseen::{self, DIGEST_HOLDS, Held};
 
@@ -83,5 +83,9 @@ async fn has_reader(directory: &Directory, domain: Option<DomainId>) -> Result<b
     let Some(id) = domain else { return Ok(false) };
     let Some(domain) = directory.domain_by_id(id).await? else { return Ok(false) };
     let Ok(postmaster) = Address::new("postmaster", domain.name.clone()) else { return Ok(false) };
-    Ok(!matches!(directory.resolve(&postmaster).await?, Resolution::Unknown))
+    match directory.resolve(&postmaster).await {
+        // No account can stand in for the postmaster.
+        Err(Error::Unavailable(_)) if !directory.is_cut_off() => Ok(false),
+        resolved => Ok(!matches!(resolved?, Resolution::Unknown)),
+    }
 }
