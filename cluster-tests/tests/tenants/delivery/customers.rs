@@ -22,18 +22,13 @@ pub(super) struct Customers {
 impl Customers {
     /// Starts a server with these accounts in the usual domain, and [`EVE`]. `smtp` has lines of `[smtp]`.
     pub(super) fn start(accounts: &[&str], smtp: &str) -> Self {
-        Self::start_with(accounts, Options { smtp: smtp.to_owned(), ..Options::default() })
-    }
-
-    /// Like [`Self::start`], with further options.
-    pub(super) fn start_with(accounts: &[&str], options: Options) -> Self {
         let names = NameServer::start();
         let remote = loopback_address();
         let port = free_port();
         names.add_address("away.test", remote);
         let name_server = Some(names.address());
         let outbound_port = Some(port);
-        let server = TestServer::start_with(accounts, &Options { name_server, outbound_port, ..options });
+        let server = TestServer::start_with(accounts, &Options { name_server, outbound_port, smtp: smtp.to_owned(), ..Options::default() });
         server.cli(&["domain", "add", "other.test"]);
         let mut add = server.command(&["account", "add", EVE, "--password-stdin"]);
         run_with(&mut add, format!("{PASSWORD}\n").as_bytes()).succeeded();

@@ -7,7 +7,6 @@ use sterna_cluster_tests::admin_api::ApiCaller;
 use sterna_cluster_tests::cluster::TestCluster;
 use sterna_cluster_tests::dav_client::{DavClient, event};
 use sterna_cluster_tests::dns::NameServer;
-use sterna_cluster_tests::fake_clock::FakeClock;
 use sterna_cluster_tests::host::{free_port, loopback_address, wait_for};
 use sterna_cluster_tests::jmap_client::JmapClient;
 use sterna_cluster_tests::server::{DOMAIN, Options, Service, TestServer, address};
@@ -272,23 +271,14 @@ fn redirects_count_towards_hourly_limit() {
 }
 
 #[test]
-fn exceeded_filter_gets_no_new_hour() {
-    require!(needs::program("smtp-sink"), needs::faketime());
-    let clock = FakeClock::default();
-    let smtp = "recipients_per_hour = 4\n".to_owned();
-    let options = Options { smtp, environment: clock.environment_with_timers(), ..Options::default() };
-    let customers = Customers::start_with(&["bob"], options);
-    let server = &customers.server;
+fn senders_cannot_use_up_limit_of_forward() {
+    require!(needs::program("smtp-sink"));
+    let customers = Customers::start(&["bob"], "recipients_per_hour = 4\n");
     let bob = address("bob");
-    put_script(server, &bob, REDIRECT);
+    put_script(&customers.server, &bob, REDIRECT);
     outsiders(3).iter().for_each(|target| customers.deliver("x@away.test", &bob, target));
     assert_eq!(customers.reached(), 2);
-    clock.set(3700);
-    wait_for("a retry", || customers.settle().iter().all(|one| one["attempts"] != 1).then_some(()));
-    assert_eq!(customers.reached(), 2);
-
-    // Senders cannot use up what is left for an ordinary forward.
-    put_script(server, &bob, "redirect \"home@away.test\";");
+    put_script(&customers.server, &bob, "redirect \"home@away.test\";");
     customers.deliver("x@away.test", &bob, "forwarded");
     assert_eq!(customers.reached(), 3);
 }

@@ -22,7 +22,7 @@ const HOURLY_COLLEAGUES_FACTOR: u32 = 10;
 ///
 /// Past the limit: each message to a further address counts.
 const HOURLY_SCRIPT_TARGETS: usize = 300;
-/// Time after the last notice about an account's scripts for which their count goes on. Mail that waits causes a notice each day.
+/// Time for which the count of an account's scripts lasts once they have used half of the hourly limit for the mail of others.
 ///
 /// Past the limit: the scripts reach new addresses again.
 const SCRIPT_STOP: Duration = Duration::from_secs(2 * 24 * 60 * 60);
@@ -37,7 +37,7 @@ const NOTICE_RETRY: Duration = Duration::from_secs(30);
 const OUTSIDERS: u8 = 0;
 const COLLEAGUES: u8 = 1;
 const SCRIPTS: u8 = 2;
-/// Has the time of the last notice about the scripts, and the limit that they had exceeded.
+/// Has only the time of the last notice about the scripts.
 const SCRIPT_NOTICE: u8 = 3;
 
 /// What a submitted message counts for. This struct is stored with queued mail, so it must never change.
@@ -93,16 +93,13 @@ impl ScriptCount<'_> {
     ///
     /// Anybody can cause such mail, and must not keep the account from sending. So it begins no hold, each address
     /// counts once, and the scripts may use only half of the limit, unless they name the addresses (`is_named`). Once
-    /// they have exceeded their share, no new hour begins, or a thief would get it again and again.
+    /// they have used that half, their count lasts for days, or a thief would get it again and again.
     pub async fn allow_for_others(&self, tx: &mut Transaction, is_named: bool) -> Result<usize> {
         let Self { account, targets, max } = *self;
         let now = tx.now().await?;
         let stored = HOURLY_PERIODS.at(account, SCRIPTS).get(tx).await?;
-        let notice =
-            HOURLY_PERIODS.at(account, SCRIPT_NOTICE).get(tx).await?.filter(|last| last.recipients >= max);
-        let is_stopped = notice.as_ref().is_some_and(|last| now.since(last.since) < SCRIPT_STOP);
-        let current =
-            stored.filter(|hour| (is_stopped && hour.recipients >= max / 2) || now.since(hour.since) < HOUR);
+        let length = |hour: &SentRecord| if hour.recipients >= max.div_ceil(2) { SCRIPT_STOP } else { HOUR };
+        let current = stored.filter(|hour| now.since(hour.since) < length(hour));
         let mut hour = current.unwrap_or(SentRecord::new(now, 0));
         let limit = RecipientLimit { counter: RecipientCounter::Hourly(account, OUTSIDERS), max };
         let is_held = has_hold(tx, account).await?;
@@ -127,9 +124,12 @@ impl ScriptCount<'_> {
             hour.targets.truncate(HOURLY_SCRIPT_TARGETS);
             HOURLY_PERIODS.at(account, SCRIPTS).set(tx, &hour);
         }
-        if allowed < targets.len() && !is_held && notice.is_none_or(|last| now.since(last.since) >= DAY) {
-            HOURLY_PERIODS.at(account, SCRIPT_NOTICE).set(tx, &SentRecord::new(now, max));
-            LIMIT_NOTICES.at(account).set(tx, &LimitNotice { due: now, is_held: false });
+        if allowed < targets.len() && !is_held {
+            let last = HOURLY_PERIODS.at(account, SCRIPT_NOTICE).get(tx).await?;
+            if last.is_none_or(|last| now.since(last.since) >= DAY) {
+                HOURLY_PERIODS.at(account, SCRIPT_NOTICE).set(tx, &SentRecord::new(now, 0));
+                LIMIT_NOTICES.at(account).set(tx, &LimitNotice { due: now, is_held: false });
+            }
         }
         Ok(allowed)
     }
@@ -220,10 +220,10 @@ impl Queue {
         hold(tx, id, LimitHold { account, submitted: remote, of_scripts: remote }, true).await.map(|()| false)
     }
 
-    /// Lets the hour of an account's scripts end, although they have exceeded their share.
+    /// Ends the count of an account's scripts for the mail of others.
     pub async fn resume_scripts(&self, account: AccountId) -> Result<()> {
         let resume = self.inner.db.run_idempotent(async |tx| {
-            HOURLY_PERIODS.at(account, SCRIPT_NOTICE).clear(tx);
+            HOURLY_PERIODS.at(account, SCRIPTS).clear(tx);
             Ok(())
         });
         resume.await
@@ -272,5 +272,24 @@ impl Queue {
             Ok(())
         });
         finish.await
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::queue::tests::Fixture;
+
+    #[tokio::test]
+    async fn used_share_of_scripts_outlasts_its_hour() {
+        let fixture = Fixture::new().await;
+        let account = AccountId(1);
+        for (age, used, max, allowed) in [(HOUR, 1, 4, 1), (HOUR, 2, 4, 0), (HOUR, 2, 6, 1), (SCRIPT_STOP, 2, 4, 1)] {
+            let mut tx = fixture.db.begin();
+            let since = tx.now().await.expect("reads").minus(age);
+            HOURLY_PERIODS.at(account, SCRIPTS).set(&mut tx, &SentRecord::new(since, used));
+            let count = ScriptCount { account, targets: &[1], max };
+            assert_eq!(count.allow_for_others(&mut tx, false).await.expect("counts"), allowed, "{age:?} {used} {max}");
+        }
     }
 }
