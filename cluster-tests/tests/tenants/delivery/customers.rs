@@ -28,7 +28,10 @@ impl Customers {
         names.add_address("away.test", remote);
         let name_server = Some(names.address());
         let outbound_port = Some(port);
-        let server = TestServer::start_with(accounts, &Options { name_server, outbound_port, smtp: smtp.to_owned(), ..Options::default() });
+        let server = TestServer::start_with(
+            accounts,
+            &Options { name_server, outbound_port, smtp: smtp.to_owned(), ..Options::default() },
+        );
         server.cli(&["domain", "add", "other.test"]);
         let mut add = server.command(&["account", "add", EVE, "--password-stdin"]);
         run_with(&mut add, format!("{PASSWORD}\n").as_bytes()).succeeded();

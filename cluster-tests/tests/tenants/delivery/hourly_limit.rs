@@ -206,6 +206,9 @@ fn stolen_owner_adds_members_within_its_limit() {
     server.cli(&["queue", "cancel", "--yes", "--state", "held", "--sender", &ann]);
     customers.deliver("thief@away.test", &club, "paused");
     assert!(customers.reached() == 1 && customers.subjects("bob").contains(&"paused".to_owned()));
+    let again = json!({ "add": outsiders(301) });
+    let (status, _) = ApiCaller::log_in(server, &bob).call("PATCH", &format!("{group}/members"), &again);
+    assert_eq!(status, 403, "paused members count again");
     let admin = ApiCaller::token(server);
     let path = format!("/accounts/{ann}/paused");
     for (item, confirm) in admin.get(&path)["items"].as_array().expect("a list").iter().zip([true, false]) {

@@ -107,7 +107,7 @@ fn only_named_senders_are_spared_the_members() {
     customers.submit(&cid, &[&news], "any colleague");
     let waiting = customers.settle();
     assert_eq!((customers.reached(), waiting.len()), (3 + 2, 1));
-    assert!(waiting[0].to_string().contains("--named-sender"), "{waiting:?}");
+    assert!(waiting[0].to_string().contains("--add-named-sender"), "{waiting:?}");
 }
 
 #[test]

@@ -207,7 +207,8 @@ fn notices_of_many_pauses_wait_together() {
     let (server, admin) = start(Options::default());
     let names = Vec::from_iter((0..20).map(|number| format!("user{number}")));
     for name in &names {
-        admin.ok("POST", "/accounts", &json!({ "address": address(name), "forward": [address("bob")] }));
+        admin.ok("POST", "/accounts", &json!({ "address": address(name) }));
+        admin.ok("PATCH", &at(name, ""), &json!({ "forward": [address("bob")] }));
     }
     std::thread::scope(|scope| {
         for name in &names {
@@ -223,15 +224,14 @@ fn notices_of_many_pauses_wait_together() {
 
 #[test]
 fn doctor_lists_forward_set_during_suspension() {
-    let names = NameServer::start();
-    let (server, admin) = start(Options { name_server: Some(names.address()), ..Options::default() });
+    let (server, admin) = start(Options::default());
     let [ann, bob] = ["ann", "bob"].map(address);
     server.cli(&["account", "set", &bob, "--forward", "home@far.test"]);
     for account in [&ann, &bob] {
         server.cli(&["account", "set", account, "--disable"]);
     }
     server.cli(&["account", "set", &ann, "--forward", "home@far.test"]);
-    let findings = admin.get("/checks?hosts=false");
+    let findings = admin.get("/domains/example.test/checks?records=false");
     let found = findings.as_array().expect("a list").iter().find(|one| one["check"] == "forwarding");
     let listed = text(&found.expect("a finding")["text"]);
     assert!(listed.ends_with(&format!("(1): {ann}")), "{listed}");

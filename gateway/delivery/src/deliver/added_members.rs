@@ -29,7 +29,7 @@ impl AddedMembers<'_> {
     /// Counts the outsiders to which the new members lead. Returns `false`, and counts none, if they exceed a limit.
     pub async fn count(&self, directory: &Directory, queue: &Queue, limits: SendingLimits) -> Result<bool> {
         // The directory refuses such a batch.
-        if self.members.len() > GROUP_MEMBERS_BATCH {
+        if self.members.len() > GROUP_MEMBERS_BATCH || self.members.contains(&self.group.address) {
             return Ok(true);
         }
         let mut reach = Reach::default();

@@ -22,7 +22,7 @@ use crate::deliver::{RecipientFailure, metrics};
 const HOURLY_LIMIT_REACHED: &str = "the hourly limit of a mail filter is reached";
 /// Failure text for a member of a group for which the sender's account pays.
 const POSTER_LIMIT_REACHED: &str = "the daily limit of recipients at other systems is reached; \
-    for a newsletter, name its sender with `sterna group set GROUP --named-sender ADDRESS`";
+    for a newsletter, name its sender with `sterna group set GROUP --add-named-sender ADDRESS`";
 
 /// The uncounted recipients of one route, and their limits.
 struct Wanted<'a> {

@@ -79,16 +79,7 @@ impl Administration {
         let add = into_addresses(change.add);
         let remove = into_addresses(change.remove);
         let group = self.group(address).await?;
-        // Anybody may be on a mailing list, which sends in its own name and which its members can leave. A longer
-        // batch is refused below.
-        if !group.is_list {
-            for member in add.iter().take(GROUP_MEMBERS_BATCH) {
-                let checked = self.check_receivers(actor, &group.address, std::slice::from_ref(member)).await;
-                if checked.is_err() && !self.directory.is_group_member(&group, member).await? {
-                    checked.in_field("add")?;
-                }
-            }
-        }
+        self.check_members(actor, &group, &add).await?;
         let removed = match remove.is_empty() {
             true => 0,
             false => self.directory.remove_group_members(address, &remove).await?,
@@ -101,6 +92,26 @@ impl Administration {
         };
         tracing::info!(group = %address, added, removed, "members changed");
         Ok(MembersChanged { added, removed })
+    }
+
+    /// Fails unless the actor may add these members to the group.
+    pub async fn check_members(
+        &self,
+        actor: Actor<'_>,
+        group: &AddressGroup,
+        add: &[Address],
+    ) -> AdminResult<()> {
+        // Anybody may be on a mailing list, which sends in its own name and which its members can leave. The directory
+        // refuses a longer batch.
+        if !group.is_list {
+            for member in add.iter().take(GROUP_MEMBERS_BATCH) {
+                let checked = self.check_receivers(actor, &group.address, std::slice::from_ref(member)).await;
+                if checked.is_err() && !self.directory.is_group_member(group, member).await? {
+                    checked.in_field("add")?;
+                }
+            }
+        }
+        Ok(())
     }
 
     /// Deletes a group, with its list of members.

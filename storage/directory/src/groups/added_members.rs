@@ -5,7 +5,7 @@ use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{Pager, RangeOptions};
 use sterna_storage_types::{AccountId, Address, Result, boxed};
 
-use super::group_members::{GROUP_MEMBERS_BATCH, LIST_BOUNCE_DAYS};
+use super::group_members::GROUP_MEMBERS_BATCH;
 use crate::model::AddressGroup;
 use crate::records::GroupMemberRecord;
 use crate::store::{DIRECTORY_PAGE, Directory};
@@ -29,10 +29,10 @@ impl Directory {
             let mut pager = Pager::new(GROUP_MEMBERSHIPS.of(domain).and(group.id).range(), DIRECTORY_PAGE);
             while let Some(pairs) = pager.next(database).await? {
                 for (_, value) in pairs {
-                    let GroupMemberRecord { address, added_by, is_suspended, bounces, .. } =
-                        GroupMemberRecord::decode(&value)?;
-                    if added_by == Some(id) && is_suspended == is_paused && bounces < LIST_BOUNCE_DAYS {
-                        members.push(address);
+                    let record = GroupMemberRecord::decode(&value)?;
+                    let is_wanted = if is_paused { record.is_paused() } else { !record.is_suspended };
+                    if is_wanted && record.added_by == Some(id) {
+                        members.push(record.address);
                     }
                 }
             }

@@ -50,6 +50,11 @@ pub struct GroupMember {
 }
 
 impl GroupMemberRecord {
+    /// Returns whether a pause of the account that has added the member has suspended it.
+    pub(super) fn is_paused(&self) -> bool {
+        self.is_suspended && self.added_by.is_some() && self.bounces < LIST_BOUNCE_DAYS
+    }
+
     /// Returns whether the member was an account that has been deleted.
     async fn has_ended(&self, tx: &mut Transaction) -> Result<bool> {
         let Some(id) = self.account else { return Ok(false) };
@@ -316,12 +321,14 @@ impl Directory {
         Ok(GroupMemberRecord::decode(&value)?.account.is_none_or(|id| id == account.id.0))
     }
 
-    /// Returns whether the address is a member. While the directory database is unavailable, the answer comes
+    /// Returns whether the address is a member that is not paused. While the directory database is unavailable, the answer comes
     /// from the local replica.
     pub async fn is_group_member(&self, group: &AddressGroup, address: &Address) -> Result<bool> {
         let key = GROUP_MEMBERSHIPS.key(group.domain, group.id, &address.lookup_key());
         let Some(value) = self.uncached_source().value(&key).await? else { return Ok(false) };
-        match GroupMemberRecord::decode(&value)?.account {
+        let record = GroupMemberRecord::decode(&value)?;
+        match record.account {
+            _ if record.is_paused() => Ok(false),
             Some(id) => Ok(self.lookup().account(AccountId(id)).await?.is_some()),
             None => Ok(true),
         }

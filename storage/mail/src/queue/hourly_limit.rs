@@ -284,12 +284,18 @@ mod tests {
     async fn used_share_of_scripts_outlasts_its_hour() {
         let fixture = Fixture::new().await;
         let account = AccountId(1);
-        for (age, used, max, allowed) in [(HOUR, 1, 4, 1), (HOUR, 2, 4, 0), (HOUR, 2, 6, 1), (SCRIPT_STOP, 2, 4, 1)] {
+        for (age, used, max, allowed) in
+            [(HOUR, 1, 4, 1), (HOUR, 2, 4, 0), (HOUR, 2, 6, 1), (SCRIPT_STOP, 2, 4, 1)]
+        {
             let mut tx = fixture.db.begin();
             let since = tx.now().await.expect("reads").minus(age);
             HOURLY_PERIODS.at(account, SCRIPTS).set(&mut tx, &SentRecord::new(since, used));
             let count = ScriptCount { account, targets: &[1], max };
-            assert_eq!(count.allow_for_others(&mut tx, false).await.expect("counts"), allowed, "{age:?} {used} {max}");
+            assert_eq!(
+                count.allow_for_others(&mut tx, false).await.expect("counts"),
+                allowed,
+                "{age:?} {used} {max}"
+            );
         }
     }
 }

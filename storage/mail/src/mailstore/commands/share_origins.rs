@@ -1,6 +1,6 @@
 //! Keeps a share from outlasting what has allowed it (invariant I13).
 
-use sterna_storage_directory::Directory;
+use sterna_storage_directory::{Directory, PauseScope};
 use sterna_storage_kv::{RangeOptions, Transaction};
 use sterna_storage_types::{AccountId, MailboxId, MailboxKey, Result, boxed};
 
@@ -76,8 +76,8 @@ impl MailStore {
         directory.check_requester().await
     }
 
-    /// Applies the directory's pause of an account to its shares, and to the addresses by which its identities lead
-    /// mail to others.
+    /// Applies the directory's pause of an account to its shares, to the members that it has added to groups, and to
+    /// the addresses by which its identities lead mail to others.
     pub(super) async fn apply_pause(&self, directory: &Directory, account: AccountId) -> Result<()> {
         let Some(scope) = directory.pending_pause(account).await? else { return Ok(()) };
         // Changes that have passed `check_requester` and are not committed yet must start again.
@@ -87,6 +87,9 @@ impl MailStore {
             Ok(())
         };
         self.inner.db.run_idempotent(fence).await?;
+        if scope >= PauseScope::Unapproved {
+            directory.pause_added_members(account).await?;
+        }
         for mailbox in self.list_ids(account).await? {
             let list = MailboxKey { account, mailbox };
             let pause = async |tx: &mut Transaction| {

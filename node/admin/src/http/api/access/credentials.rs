@@ -62,7 +62,6 @@ async fn reset(
     let is_own = caller.actor().is_account(account);
     let scope = if is_own { PauseScope::Unapproved } else { PauseScope::All };
     directory.secure_account(id, caller.session().map(|session| session.id), scope).await?;
-    directory.pause_added_members(id).await?;
     // Without a new password, the second factor may be all that keeps the intruder out.
     if has_password {
         found.second_factor = match directory.remove_second_factor(id, None).await {
@@ -74,12 +73,12 @@ async fn reset(
     // From here on, no node accepts mail from the account's sessions.
     let in_force = state.changed(Empty {}).await.0.in_force;
     let secured = load_or_404(state, &account.address).await?;
+    state.mail.settle_account(directory, id).await?;
     if !is_own {
         let renewed = has_password.then(|| Tenure::of(&secured));
         found.held_messages = queue_of_account::hold(state, account, renewed).await?;
         state.queue.resume_scripts(id).await?;
     }
-    state.mail.settle_account(directory, id).await?;
     found.paused = paused::views(state, &secured).await?;
     Ok(Json(WithPropagation { what: found, in_force }))
 }

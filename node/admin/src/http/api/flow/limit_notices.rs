@@ -73,7 +73,8 @@ fn compose(language: Language, address: &Address, is_held: bool) -> (String, Str
             "The mail filter of {address} writes to more addresses than the hourly limit allows, so this mail is delayed. If the owner has not set up that filter, the password is stolen.",
             &values,
         );
-        let cure = language.translate("Otherwise raise the account's daily limit, with which the hourly one grows.");
+        let cure =
+            language.translate("Otherwise raise the account's daily limit, with which the hourly one grows.");
         return (
             language.translate_with("The mail filter of {address} sends too much", &values),
             format!("{text} {cure}\n"),

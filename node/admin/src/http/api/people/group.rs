@@ -121,6 +121,7 @@ pub(crate) async fn change_members(
     if let Some(owner) = caller.actor().acting().filter(|_| !caller.actor().administers(group.domain)) {
         let limits = state.config.current().smtp.sending_limits();
         let members = into_addresses(change.0.add.clone());
+        state.administration.check_members(caller.actor(), &group, &members).await?;
         let added = AddedMembers { owner: owner.account, group: &group, members };
         if !added.count(&state.directory, &state.queue, limits).await? {
             let text = "so many outside members exceed your sending limit: ask an administrator to add them";
