@@ -166,6 +166,7 @@ const WALL_CLOCK: &[(&str, &str)] = &[
     ("storage/mail/src/mailstore/commands/deleted.rs", "SAVEDATE"),
     ("storage/mail/src/mailstore/commands/merged_copies.rs", "SAVEDATE"),
     ("node/admin/src/http/api/mail/mail_archive.rs", "date of the files in an archive, for display"),
+    ("node/admin/src/http/api/mail_search/", "the start of a search and the files of an export, for display"),
     ("node/admin/src/http/api_token.rs", "validity of tokens"),
     ("node/admin/src/http/api/access/tokens.rs", "validity of tokens"),
     ("storage/mail/src/mailstore/commands/copy_resealed.rs", "SAVEDATE"),

@@ -3,7 +3,6 @@
 use super::attached_files::{SEARCHED_FILE_OCTETS, has_ending};
 use super::documents::is_document;
 use super::part_text::{RegionKind, regions};
-use crate::Summary;
 use crate::structure::{Kind, Part, Structure};
 
 /// The last word of the subtypes, and the file name extensions, of archives and of older office documents.
@@ -26,14 +25,14 @@ const CLOSED_FILES: [&str; 15] = [
 ];
 
 /// Returns whether S/MIME or OpenPGP wraps a part. An opaque signature counts too, since its text is not searched.
-pub fn is_encrypted(summary: &Summary<'_>) -> bool {
+pub fn is_encrypted(structure: &Structure<'_>, preview: &str) -> bool {
     let is_wrapped = |part: &Part<'_>| {
         part.is_type("multipart", "encrypted")
             || part.is_type("application", "pkcs7-mime")
             || part.is_type("application", "x-pkcs7-mime")
             || part.kind == Kind::Leaf && has_ending(part, &["p7m", "pgp", "gpg"])
     };
-    summary.preview.contains("BEGIN PGP MESSAGE") || summary.structure.parts().iter().any(is_wrapped)
+    preview.contains("BEGIN PGP MESSAGE") || structure.parts().iter().any(is_wrapped)
 }
 
 /// Returns whether an attachment is an archive or a document that no converter reads, or whether those that may be text

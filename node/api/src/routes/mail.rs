@@ -256,7 +256,7 @@ macro_rules! mail_routes {
                 /// A request stops after 100 accounts, and then returns `next`.
                 /// Errors: 400 while the search runs.
                 hold_search(id: QueueId) body(SearchHoldRequest) -> SearchHoldView = POST "/searches/{id}/hold"
-                    => mail_search::results::hold, Limited, Always, records_parameter("id"), also(&[Legal]);
+                    => mail::search_hold::hold, Limited, Always, records_parameter("id"), also(&[Legal]);
             }
 
             /// An administrator of domains changes and counts only the copies in these domains.

@@ -189,7 +189,7 @@ impl Examination<'_> {
         let is_read_again = has_words && notes.is_none() && documents(&summary.structure).next().is_some();
         let texts = indexed.of(record.uid).filter(|_| !is_read_again);
         let has_unread_document = notes.as_ref().is_some_and(|notes| notes[0]);
-        let gap = match is_encrypted(&summary) {
+        let gap = match is_encrypted(&summary.structure, &summary.preview) {
             true => Some(Gap::Encrypted),
             false => (has_words && (has_unread_document || has_unsearched_files(&summary.structure)))
                 .then_some(Gap::Attachment),

@@ -10,4 +10,5 @@ pub(crate) mod mail_export;
 pub(crate) mod mail_import;
 pub(crate) mod mailbox;
 pub(crate) mod search;
+pub(crate) mod search_hold;
 pub(crate) mod spam;

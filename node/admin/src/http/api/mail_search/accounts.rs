@@ -180,7 +180,7 @@ impl Deleted {
 
 /// What a caller may know of an account with results.
 #[derive(Clone)]
-pub(super) enum Holder {
+pub(in crate::http::api) enum Holder {
     /// It is in the caller's domains, and has or had this address.
     Known(Address),
     /// Its mail is gone.
@@ -190,7 +190,7 @@ pub(super) enum Holder {
 }
 
 /// Returns the holder of each of these accounts.
-pub(super) async fn holders(
+pub(in crate::http::api) async fn holders(
     state: &ApiState,
     caller: &Caller,
     accounts: BTreeSet<AccountId>,

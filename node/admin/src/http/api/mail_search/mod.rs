@@ -1,9 +1,9 @@
 //! Searches across accounts.
 //!
 //! In reading order: `conditions` (what is searched for), `accounts` (where), `searches` (start and progress),
-//! `worker`, `results` (list and hold), `export`, `queued` (for a recall).
+//! `worker`, `results`, `export`, `queued` (for a recall).
 
-mod accounts;
+pub(in crate::http::api) mod accounts;
 mod conditions;
 pub(crate) mod export;
 pub(in crate::http::api) mod queued;

@@ -1,4 +1,4 @@
-//! Handlers that list the results of a search and hold their accounts. What is shown of a message is read from its
+//! Handler that lists the results of a search. What is shown of a message is read from its
 //! account at that time.
 
 use std::collections::BTreeSet;
@@ -7,32 +7,30 @@ use axum::Json;
 use futures::{FutureExt as _, StreamExt as _, TryStreamExt as _, stream};
 use sterna_gateway_message::Summary;
 use sterna_gateway_message::address::HeaderAddress;
-use sterna_node_api::{FoundMessageView, Page, SearchHoldRequest, SearchHoldView, SearchResultsQuery};
+use sterna_node_api::{FoundMessageView, Page, SearchResultsQuery};
 use sterna_node_jmap::header_forms;
 use sterna_node_operations::audit_log::{RecordedChange, store};
 use sterna_storage_mail::mailstore::{CopyState, FoundCopy, Gap, MessageMetadata, ResultList};
 use sterna_storage_types::{AccountId, Error, MailboxId, MailboxKey, QueueId, Result, Uid};
 
 use super::accounts::{Holder, holders};
-use super::searches::{load, load_finished, reads_mail};
+use super::searches::{load, reads_mail};
 use crate::http::api::account::ADMIN_PAGE_ITEMS;
-use crate::http::api::flow::withheld::MESSAGES_CONCURRENCY;
-use crate::http::api::mail::hold::put_on_hold;
 use crate::http::author::Author;
 use crate::http::caller::Caller;
 use crate::http::error::{ApiError, ApiResult};
-use crate::http::extract::{ApiJson, ApiPath, ApiQuery};
+use crate::http::extract::{ApiPath, ApiQuery};
 use crate::http::state::{ApiState, Context};
 
 /// Maximum results of a search across accounts on one page, and in one folder of an export.
 pub(in crate::http::api) const PAGE_RESULTS: usize = 1000;
 /// Results whose summaries one transaction reads.
 const DESCRIBED_RESULTS: usize = 16;
+/// Such transactions that run at once.
+const DESCRIBED_CONCURRENCY: usize = 8;
 /// Addresses of To, and characters of a subject or an address, that a result shows.
 const SHOWN_ADDRESSES: usize = 3;
 const SHOWN_CHARACTERS: usize = 200;
-/// Accounts with hits that one request puts on hold.
-const HELD_ACCOUNTS: usize = 100;
 
 /// A result, with its record unless the message is gone.
 pub(super) struct Row {
@@ -73,7 +71,7 @@ impl Results {
         {
             reads.push(describe(state, &holders[&batch[0].0.account], batch, reads_mail(caller)).boxed());
         }
-        stream::iter(reads).buffered(MESSAGES_CONCURRENCY).try_concat().await.map(Some)
+        stream::iter(reads).buffered(DESCRIBED_CONCURRENCY).try_concat().await.map(Some)
     }
 }
 
@@ -151,7 +149,7 @@ fn gap_name(gap: Gap) -> &'static str {
     }
 }
 
-fn invalid_cursor() -> ApiError {
+pub(in crate::http::api) fn invalid_cursor() -> ApiError {
     ApiError::invalid("after: not a cursor of this list")
 }
 
@@ -189,44 +187,4 @@ pub(crate) async fn list(
     let last = results.after.filter(|_| !is_last);
     let next = last.map(|(key, uid)| format!("{}.{}.{uid}", key.account.0, key.mailbox.0));
     Ok(Json(Page { items: rows.into_iter().map(|row| row.view).collect(), next }))
-}
-
-pub(crate) async fn hold(
-    state: Context,
-    author: Author,
-    id: ApiPath<String>,
-    given: ApiJson<SearchHoldRequest>,
-) -> ApiResult<Json<SearchHoldView>> {
-    let SearchHoldRequest { name, after } = given.0;
-    let (id, _) = load_finished(&state, &author.caller, &id).await?;
-    let mut after =
-        after.map(|text| text.parse().map(AccountId).map_err(|_| invalid_cursor())).transpose()?;
-    let mut done = SearchHoldView::default();
-    for _ in 0..HELD_ACCOUNTS {
-        after = state.mail.next_account_with_hit(id, after).await?;
-        let Some(next) = after else { break };
-        let Some(Holder::Known(address)) =
-            holders(&state, &author.caller, [next].into()).await?.remove(&next)
-        else {
-            continue;
-        };
-        let Some(account) = state.directory.account(next).await? else {
-            done.deleted.push(address.to_string());
-            continue;
-        };
-        put_on_hold(&state, &author.name(), &account, &name).await?;
-        // The audit log hides the entries with this action from users and from administrators of domains.
-        let change = RecordedChange {
-            action: "PUT /accounts/{address}/hold".to_owned(),
-            summary: "Puts an account under a legal hold".to_owned(),
-            objects: vec![address.to_string()],
-            values: [("reason".to_owned(), (None, Some(name.clone())))].into(),
-            mail_access: true,
-            ..RecordedChange::default()
-        };
-        author.record(&state, change).await;
-        done.held.push(address.to_string());
-    }
-    done.next = after.map(|account| account.0.to_string());
-    Ok(Json(done))
 }

@@ -6,11 +6,10 @@ use sterna_storage_mail::mailstore::{SEARCH_RETENTION, SearchCounts, StoredSearc
 use sterna_storage_types::{QueueId, Timestamp};
 
 use super::{accounts, conditions};
-use crate::http::api::flow::withheld::domain_objects;
 use crate::http::caller::Caller;
 use crate::http::error::{ApiError, ApiResult, InField as _};
 use crate::http::extract::{ApiJson, ApiPath};
-use crate::http::reply::Naming;
+use crate::http::reply::{AuditObjects, Naming};
 use crate::http::state::{ApiState, Context};
 
 /// Maximum searches across accounts that one account has stored.
@@ -108,10 +107,12 @@ pub(crate) async fn start(
         request,
     };
     // A legal search is as confidential as a hold. Without objects, only those of the whole server see its entry.
-    let objects =
-        domain_objects(&state, search.scope.clone().filter(|_| !reads_mail).unwrap_or_default()).await?;
+    let mut objects = Vec::new();
+    for domain in caller.domains().filter(|_| !reads_mail).into_iter().flatten() {
+        objects.extend(state.directory.domain_by_id(*domain).await?.map(|domain| domain.name.to_string()));
+    }
     let id = state.mail.start_search(&search, &accounts).await?;
-    Ok(Naming(objects, Json(view(&state, id, search).await?)))
+    Ok(Naming(AuditObjects(objects), Json(view(&state, id, search).await?)))
 }
 
 pub(crate) async fn list(state: Context, caller: Caller) -> ApiResult<Json<Page<MailSearchView>>> {
