@@ -149,6 +149,7 @@ const WALL_CLOCK: &[(&str, &str)] = &[
     ("storage/directory/src/listing.rs", "the hour in the state of a large domain"),
     ("gateway/smtp/src/driver.rs", "the latest time of release that a client may name"),
     ("storage/mail/src/queue/clock_lag.rs", "the lag of the store clock, which it confirms"),
+    ("storage/mail/src/mailstore/commands/hold.rs", "the history of legal holds, for display"),
     ("gateway/delivery/src/queue/release.rs", "the time of release, for display; can only delay a release"),
     ("gateway/delivery/src/withheld/release.rs", "queue ids; return paths that expire"),
     ("gateway/delivery/src/scripts/mail_filter.rs", "return paths that expire"),
