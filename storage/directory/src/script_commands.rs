@@ -11,7 +11,7 @@ use sterna_storage_types::Address;
 /// Past the limit: further addresses in the script lead to whichever account has them.
 const FOLLOWED_SCRIPT_TARGETS: usize = 64;
 /// The commands that name targets. A variable may hold one.
-const NAMING: [&str; 3] = ["redirect", "notify", "set "];
+const NAMING: [&str; 3] = ["redirect", "notify", "set"];
 /// What ends an address in a string or a `mailto:` URI.
 const DELIMITERS: [char; 12] = ['"', '<', '>', ':', ',', '?', '&', '=', ' ', '\t', '\r', '\n'];
 
