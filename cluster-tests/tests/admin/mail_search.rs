@@ -294,9 +294,9 @@ fn administrator_recalls_by_link_in_own_domains() {
 #[test]
 fn recall_of_search_reaches_queued_mail() {
     let (server, token) = start(&["ann", "bob"]);
-    let wave = message("wave", "text/html", "<a href=https://evil.test/a>Here</a>")
-        .replace(STRANGER, &address("ann"));
-    for text in [&wave[..], "Subject: harmless\r\n\r\nhttps://good.test/\r\n"] {
+    for (subject, host) in [("wave", "evil.test"), ("harmless", "good.test")] {
+        let text = message(subject, "text/html", &format!("<a href=https://{host}/a>Here</a>"));
+        let text = &text.replace(STRANGER, &address("ann"));
         mail::submit_with(&server, "ann", "HOLDFOR=5", &[&address("bob")], text);
         token.ok("POST", "/queue/actions/hold?all=true", &Value::Null);
     }
