@@ -295,8 +295,9 @@ fn administrator_recalls_by_link_in_own_domains() {
 fn recall_of_search_reaches_queued_mail() {
     let (server, token) = start(&["ann", "bob"]);
     for (subject, host) in [("wave", "evil.test"), ("harmless", "good.test")] {
-        let text = message(subject, "text/html", &format!("<a href=https://{host}/a>Here</a>"));
-        let text = &text.replace(STRANGER, &address("ann"));
+        let text = &format!(
+            "Subject: {subject}\r\nContent-Type: text/html\r\n\r\n<a href=https://{host}/a>Here</a>\r\n"
+        );
         mail::submit_with(&server, "ann", "HOLDFOR=5", &[&address("bob")], text);
         token.ok("POST", "/queue/actions/hold?all=true", &Value::Null);
     }
