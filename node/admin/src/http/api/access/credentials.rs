@@ -73,12 +73,12 @@ async fn reset(
     // From here on, no node accepts mail from the account's sessions.
     let in_force = state.changed(Empty {}).await.0.in_force;
     let secured = load_or_404(state, &account.address).await?;
-    state.mail.settle_account(directory, id).await?;
     if !is_own {
         let renewed = has_password.then(|| Tenure::of(&secured));
         found.held_messages = queue_of_account::hold(state, account, renewed).await?;
         state.queue.resume_scripts(id).await?;
     }
+    state.mail.settle_account(directory, id).await?;
     found.paused = paused::views(state, &secured).await?;
     Ok(Json(WithPropagation { what: found, in_force }))
 }
