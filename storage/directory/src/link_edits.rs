@@ -151,6 +151,7 @@ impl Directory {
                 if rename.old == interim_address(account.id, &rename.old) {
                     self.bypass_interim_address(&account, &rename.old).await?;
                 }
+                self.extend_rules(&account, rename.old_domain, &rename.old).await?;
                 old.push(Spellings::new(self, rename.old_domain, &rename.old));
                 new.push(account.address.clone());
             }

@@ -147,6 +147,54 @@ impl MailRule {
     pub fn tests_content(&self) -> bool {
         self.conditions.iter().any(|one| !matches!(one.test, RuleTest::Sender(_) | RuleTest::Recipient(_)))
     }
+
+    /// Returns the lists of its conditions that name the company's own side of a message.
+    fn own_patterns(&mut self) -> Vec<&mut Vec<AddressPattern>> {
+        let mut lists = Vec::new();
+        for condition in &mut self.conditions {
+            match &mut condition.test {
+                RuleTest::Sender(list) if self.direction != RuleDirection::Incoming => lists.push(list),
+                RuleTest::Recipient(list) if self.direction != RuleDirection::Outgoing => lists.push(list),
+                _ => {}
+            }
+        }
+        lists
+    }
+
+    /// Returns the addresses in its conditions that follow their accounts.
+    pub(crate) fn own_addresses(&mut self) -> Vec<Address> {
+        let mut addresses = Vec::new();
+        for pattern in self.own_patterns().into_iter().flatten() {
+            if let AddressPattern::Address(address) = pattern {
+                addresses.push(address.clone());
+            }
+        }
+        addresses
+    }
+
+    /// Maps each of [`Self::own_addresses`] to a new one. With `keeps_old` the old one stays too, if both fit. Makes no
+    /// change after which the rule could not be read again.
+    pub(crate) fn readdress(&mut self, new: &dyn Fn(&Address) -> Address, keeps_old: bool) {
+        let mut rule = self.clone();
+        for list in rule.own_patterns() {
+            for old in std::mem::take(list) {
+                let now = match &old {
+                    AddressPattern::Address(address) => AddressPattern::Address(new(address)),
+                    AddressPattern::Domain(_) => old.clone(),
+                };
+                for pattern in keeps_old.then_some(old).into_iter().chain([now]) {
+                    if !list.contains(&pattern) {
+                        list.push(pattern);
+                    }
+                }
+            }
+        }
+        if rule.to_string().parse::<Self>().is_ok() {
+            *self = rule;
+        } else if keeps_old {
+            self.readdress(new, false);
+        }
+    }
 }
 
 impl FromStr for MailRule {

@@ -11,6 +11,7 @@ use sterna_storage_kv::shards::Conversion;
 use sterna_storage_kv::{Database, KeyRange, Pager, RangeOptions, Read, Transaction};
 use sterna_storage_types::{Address, DomainId, DomainName, Result};
 
+use crate::mail_rule::MailRule;
 use crate::model::{Account, Domain};
 use crate::records::{
     AccountRecord, AddressRecord, DomainRecord, GroupMemberRecord, GroupRecord, ScriptRecord,
@@ -66,7 +67,10 @@ pub(crate) fn addresses_in(key: &[u8], value: &[u8]) -> Result<Vec<Address>> {
     } else if SCRIPTS_OF_ACCOUNTS.has(key) || SCRIPTS_OF_DOMAINS.has(key) {
         targets_in(&ScriptRecord::decode(value)?.text)
     } else if DOMAINS.has(key) {
-        Domain::from(DomainRecord::decode(value)?).targets_mut().map(|target| target.clone()).collect()
+        let mut domain = Domain::from(DomainRecord::decode(value)?);
+        let mut named: Vec<Address> = domain.targets_mut().map(|target| target.clone()).collect();
+        named.extend(domain.rules.iter_mut().flat_map(MailRule::own_addresses));
+        named
     } else if GROUPS.has(key) {
         let GroupRecord { owners, named_senders, .. } = GroupRecord::decode(value)?;
         [owners, named_senders].concat()

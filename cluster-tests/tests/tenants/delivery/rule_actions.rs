@@ -310,3 +310,38 @@ fn rules_beside_copy_need_mail_access() {
     set_rules(&server, DOMAIN, &[exception, copy]);
     assert_eq!([status(&[exception, copy]), status(&[copy]), status(&[exception])], [200, 403, 403]);
 }
+
+#[test]
+fn conditions_follow_their_account() {
+    require!(needs::program("smtp-sink"));
+    let customers = Customers::start(&["ann", "bob"], "");
+    let server = &customers.server;
+    let [ann, anna, desk] = ["ann", "anna", "desk"].map(address);
+    let rules = [format!("outgoing refuse sender {ann}"), format!("refuse recipient {ann}")];
+    set_rules(server, DOMAIN, &rules.each_ref().map(String::as_str));
+    let foreign = [format!("refuse sender {ann}"), format!("outgoing refuse sender {ann}")];
+    set_rules(server, "other.test", &foreign.each_ref().map(String::as_str));
+    let codes = |account: &str| {
+        [(account, FRIEND), (EVE, account)]
+            .map(|(from, to)| submit(&customers, from, &[to], "hello")[..3].to_owned())
+    };
+    server.cli(&["account", "rename", &ann, &anna]);
+    assert_eq!(codes(&anna), ["550"; 2]);
+    server.cli(&["alias", "add", &desk, &anna]);
+    let mut wire = mail::log_in_to_submit(server, "anna");
+    wire.ask(&format!("MAIL FROM:<{desk}>"), "250");
+    wire.ask(&format!("RCPT TO:<{FRIEND}>"), "250");
+    wire.ask("DATA", "354");
+    wire.ask(&format!("From: {desk}\r\n\r\nHello.\r\n."), "550");
+
+    server.cli(&["alias", "delete", &ann]);
+    server.add_account("ann");
+    assert_eq!([codes(&ann), codes(&anna)], [["250"; 2], ["550"; 2]]);
+
+    server.cli(&["account", "delete", &anna, "--yes"]);
+    let rules_of = |domain: &str| ApiCaller::token(server).get(&format!("/domains/{domain}"))["rules"].take();
+    assert!(!rules_of(DOMAIN).to_string().contains(&anna));
+    server.cli(&["account", "undelete", &anna]);
+    assert_eq!(codes(&anna), ["550"; 2]);
+    assert_eq!(rules_of("other.test"), json!(foreign));
+}

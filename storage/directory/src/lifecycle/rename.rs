@@ -64,6 +64,7 @@ impl Directory {
         if progress.ok_or_else(missing)? == UNFINISHED {
             let domain = self.domain(old.domain()).await?.ok_or_else(missing)?;
             self.replace_in_groups(domain.id, &old, Some(new)).await?;
+            self.extend_rules(&account, domain.id, &old).await?;
             if self.separates(domain.id, account.domain) {
                 let mut places = self.places_in_groups(&Spellings::new(self, account.domain, new)).await?;
                 places.retain(|place| place.domain != account.domain);

@@ -13,6 +13,7 @@ use crate::change_log;
 use crate::filters::scripts::touched;
 use crate::groups::group_references::Spellings;
 use crate::linked::Linked;
+use crate::mail_rule::MailRule;
 use crate::model::{Account, Addressee, Domain, ScriptOwner};
 use crate::records::{AccountRecord, AddressRecord, DomainRecord, ScriptRecord};
 use crate::referrers::{self, Candidates};
@@ -124,6 +125,33 @@ impl Directory {
         Retargeting { directory: self, account: *id, domain: *domain, from, to }.run().await
     }
 
+    /// Adds the address of a renamed account to the conditions of rules that name its old address `from` of `domain`.
+    pub(crate) async fn extend_rules(
+        &self,
+        account: &Account,
+        domain: DomainId,
+        from: &Address,
+    ) -> Result<()> {
+        if self.separates(domain, account.domain) && !self.are_colleagues(domain, account.domain).await? {
+            return Ok(());
+        }
+        let retargeting =
+            Retargeting { directory: self, account: account.id, domain, from, to: &account.address };
+        let address = [(domain, from.local_part())];
+        let tables = [DOMAINS.all()];
+        let found = self.referrers(&address, &tables, usize::MAX).await?;
+        let directory = self.only_if(Precondition::default());
+        for mut domains in found {
+            while let Some(values) = domains.next(&self.shared.database).await? {
+                for value in values {
+                    Box::pin(retargeting.in_rules(&directory, DomainRecord::decode(&value)?.into(), true))
+                        .await?;
+                }
+            }
+        }
+        Ok(())
+    }
+
     /// Returns the placeholder of an account in the domain of `beside`. All accounts that restores make of one
     /// original share it.
     async fn placeholder(&self, account: &Account, beside: &Address) -> Result<Address> {
@@ -163,6 +191,7 @@ impl Retargeting<'_> {
         while let Some(values) = domains.next(database).await? {
             for value in values {
                 Box::pin(self.in_domain(&directory, DomainRecord::decode(&value)?.into())).await?;
+                Box::pin(self.in_rules(&directory, DomainRecord::decode(&value)?.into(), false)).await?;
             }
         }
         while let Some(pairs) = closed.next_pairs(database).await? {
@@ -276,6 +305,22 @@ impl Retargeting<'_> {
         } else {
             unless_deleted(directory.update_domain(&domain.name, update).await)
         }
+    }
+
+    /// Changes the conditions of a domain's rules. Another company must not learn the new address.
+    async fn in_rules(&self, directory: &Directory, mut domain: Domain, keeps_old: bool) -> Result<()> {
+        let named: Vec<Address> = domain.rules.iter_mut().flat_map(MailRule::own_addresses).collect();
+        let new = self.replacement(&named).await?;
+        if new.is_empty() || !directory.are_colleagues(domain.id, self.domain).await? {
+            return Ok(());
+        }
+        let update = |domain: &mut Domain| {
+            for rule in &mut domain.rules {
+                rule.readdress(&|old: &Address| new.of(old), keeps_old);
+            }
+            Ok(())
+        };
+        unless_deleted(directory.update_domain(&domain.name, update).await)
     }
 }
 
