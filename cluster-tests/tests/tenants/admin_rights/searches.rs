@@ -4,6 +4,7 @@ use serde_json::{Value, json};
 use sterna_cluster_tests::admin_api::ApiCaller;
 use sterna_cluster_tests::dns::NameServer;
 use sterna_cluster_tests::server::{DOMAIN, Options, PASSWORD, Service, address};
+use sterna_cluster_tests::worst_cases::delivery::put_script;
 
 use super::customers::{self, ANN, BOSS, EVE, NONE, items, traced};
 use crate::support::mail;
@@ -191,4 +192,25 @@ fn queue_counts_only_visible_matches() {
     );
     let of_ann = format!("{} 2", address("ann"));
     assert_eq!(counts(&["sender", "--destination", "far.test"]), ["SENDER MESSAGES", &of_ann]);
+}
+
+#[test]
+fn redirect_is_traced_and_hides_senders_client() {
+    let (server, token) = customers::start();
+    put_script(&server, BOSS, &format!("redirect \"{EVE}\";"));
+    put_script(
+        &server,
+        EVE,
+        "require \"environment\"; if environment :contains \"remote-ip\" \".\" { discard; }",
+    );
+    mail::submit(&server, "ann", &[BOSS], "Subject: on\r\n\r\nHello.\r\n");
+    let [id, ..] =
+        ["\"helo\"", "\"forwarded\"", "\"filed\""].map(|text| traced(&token, &format!("sender={ANN}"), text));
+    let path = format!("/trace/{id}");
+    assert_eq!(token.get(&path)["outcome"], "delivered");
+    for (reader, is_shown) in [(ANN, true), (BOSS, true), (EVE, false)] {
+        let shown = ApiCaller::log_in(&server, reader).get(&path).to_string();
+        assert!(shown.contains("\"accepted\"") && !shown.contains("discarded"), "{shown}");
+        assert_eq!(["\"client\"", "\"helo\""].map(|name| shown.contains(name)), [is_shown; 2], "{shown}");
+    }
 }

@@ -33,6 +33,7 @@ use super::failure::RecipientFailure;
 use super::invitations::{HasCalendars, Invitation, calendar_parts};
 use super::marking::is_marked_redirect;
 use super::marks::{EXTERNAL_FIELD, EXTERNAL_KEYWORD, remove_forged};
+use super::paths::DeliveryPath;
 use super::{metrics, muting, quarantine, served_targets};
 use crate::tally::{Party, Tally};
 use crate::trace::{Trace, arrival, steps};
@@ -42,6 +43,15 @@ const LOCAL_DELIVERIES_PARALLEL: usize = 16;
 
 /// The reason that the message trace gives for a script's decision.
 const MAIL_FILTER: &str = "mail filter";
+
+/// Returns whether the account's scripts have added a recipient.
+fn has_redirected(envelope: &Envelope, account: AccountId) -> bool {
+    let Some(routes) = &envelope.routes else { return false };
+    routes
+        .others()
+        .values()
+        .any(|route| route.path == DeliveryPath::Redirect && route.account == Some(account))
+}
 
 /// A message in memory, ready for delivery.
 pub struct LocalMessage {
@@ -284,7 +294,8 @@ impl LocalDelivery {
         };
         if filing.copies.is_empty() {
             let recipient = envelope.recipients[copy.recipient].address.to_string();
-            let step = steps::step("discarded").with("recipient", recipient).with("reason", MAIL_FILTER);
+            let name = if has_redirected(envelope, copy.account) { "forwarded" } else { "discarded" };
+            let step = steps::step(name).with("recipient", recipient).with("reason", MAIL_FILTER);
             self.trace.record(step.of(copy.id));
         }
         let is_sent_copy = |mailbox| envelope.sent_copy == Some((copy.account, mailbox));

@@ -294,6 +294,8 @@ impl MailFilter {
         let address = recipient.address.to_string();
         let verdict = envelope.verdict_of(account.id, account.domain);
         let added_header = envelope.added_header_for(account.id, envelope.header_domain(at, account.domain));
+        // Where a user sends from is private, as in the Received field.
+        let peer = envelope.origin.peer.filter(|_| envelope.origin.account.is_none());
         let facts = Facts {
             added_header: added_header.as_bytes(),
             message: &message.octets,
@@ -304,7 +306,7 @@ impl MailFilter {
             spam_percent: verdict.map(|verdict| verdict.score_tenths.min(100) as u8),
             virus_score: verdict.and_then(|verdict| virus_score(verdict.virus_scan)),
             host: self.host.as_str(),
-            remote_ip: &envelope.origin.peer.map(|peer| peer.to_string()).unwrap_or_default(),
+            remote_ip: &peer.map(|peer| peer.to_string()).unwrap_or_default(),
         };
         let lookups = Lookups {
             directory: &self.directory,

@@ -103,7 +103,8 @@ impl StepBuilder {
 pub(super) fn party_terms(step: &Step) -> impl Iterator<Item = Term> {
     // Only these steps are certain to name a local recipient. In other steps, `recipient` may be an address at
     // another server, and so gives no term.
-    let is_local = matches!(step.name.as_str(), "filed" | "quarantined" | "discarded" | "journaled");
+    let is_local =
+        matches!(step.name.as_str(), "filed" | "quarantined" | "discarded" | "forwarded" | "journaled");
     let is_party = move |name: &str| matches!(name, "login" | "account") || (is_local && name == "recipient");
     let addresses =
         step.details.iter().filter(move |(name, _)| is_party(name)).map(|(_, address)| address.as_str());

@@ -172,7 +172,9 @@ fn hide_queue_of_others(shown: &mut Vec<Step>) {
     if shown.iter().any(|step| is(step, &["queued", "deferred"])) {
         return;
     }
-    let Some(last) = shown.iter().rposition(|step| is(step, &["filed", "quarantined", "discarded"])) else {
+    let Some(last) =
+        shown.iter().rposition(|step| is(step, &["filed", "quarantined", "discarded", "forwarded"]))
+    else {
         return;
     };
     let is_on_entry = |step: &Step| {
@@ -226,6 +228,10 @@ impl Viewer<'_, '_> {
         }
         // The sender must not learn that an address of its own choice is an archive.
         let is_archive = step.name == "journaled";
+        // Where a user sends from is private, as in the Received field.
+        if detail(step, "login").is_some() {
+            step.details.retain(|(name, _)| !matches!(name.as_str(), "client" | "helo"));
+        }
         let mut kept = Vec::new();
         for (name, value) in std::mem::take(&mut step.details) {
             let is_subject = matches!(name.as_str(), "recipient" | "recipients" | "account" | "group");

@@ -26,6 +26,7 @@ function look({ step, details }) {
     ['deleted', [t('Deleted from quarantine'), 'bad']],
     ['restored', [t('Restored'), 'good']],
     ['discarded', [t('Discarded by a filter'), 'warn']],
+    ['forwarded', [t('Redirected'), '']],
     ['not_forwarded', [t('Not forwarded'), 'warn']],
     ['rule_matched', [t('A rule has matched'), '']],
     ['copy_kept', [t('Copy kept'), '']],

@@ -27,7 +27,7 @@ use crate::http::state::{ApiState, Context};
 const WEBHOOK_DESCRIPTION_CHARACTERS: usize = 200;
 /// The steps of the trace, as `docs/admin/trace.md` lists them.
 const STEPS: &str = "accepted refused judged suspected filtered filter_failed filed quarantined recalled restored \
-    released discarded not_forwarded copy_kept queued journaled expanded delivered deferred failed expired \
+    released discarded forwarded not_forwarded copy_kept queued journaled expanded delivered deferred failed expired \
     reported redirected held retried cancelled calendar_changed calendar_unchanged rule_matched";
 
 pub(crate) async fn list(
