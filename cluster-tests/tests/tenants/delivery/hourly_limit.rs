@@ -78,6 +78,7 @@ fn stolen_account_reaches_300_on_all_nodes() {
     for admin in ["boss", "root"] {
         let notice = mail::wait_for_messages(server, admin, 1).remove(0);
         assert!(notice.contains(&format!("Subject: The mail of {ann} is on hold")), "{notice}");
+        assert!(notice.contains(&format!("password '{ann}' --generate --revoke-all")), "{notice}");
     }
     submit(server, "ann", "", &[address("bob")]);
     wait_for_held(server, 7);
@@ -264,6 +265,7 @@ fn redirects_count_towards_hourly_limit() {
     from_outside("x@away.test");
     let notices = mail::wait_for_messages(server, "boss", 2).concat();
     assert!(notices.contains(&format!("Subject: The mail filter of {bob} sends too much")), "{notices}");
+    assert!(notices.contains(&format!("password '{bob}' --generate --revoke-all")), "{notices}");
     submit(server, "bob", "", &outsiders(150));
     mail::wait_for_queue(server, 2);
     assert_eq!((customers.reached(), is_held(server, "bob")), (750, false));

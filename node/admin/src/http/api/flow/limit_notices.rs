@@ -68,6 +68,9 @@ async fn send(state: &ApiState, account: &Account, is_held: bool) -> Result<()> 
 fn compose(language: Language, address: &Address, is_held: bool) -> (String, String) {
     let address = address.to_string();
     let values = [("address", address.as_str())];
+    // An address may have characters that a shell would act on.
+    let quoted = ["'", &address.replace('\'', r"'\''"), "'"].concat();
+    let secure = ["sterna", "account", "password", quoted.as_str(), "--generate", "--revoke-all"].join(" ");
     if !is_held {
         let text = language.translate_with(
             "The mail filter of {address} writes to more addresses than the hourly limit allows, so this mail is delayed. If the owner has not set up that filter, the password is stolen.",
@@ -75,9 +78,10 @@ fn compose(language: Language, address: &Address, is_held: bool) -> (String, Str
         );
         let cure =
             language.translate("Otherwise raise the account's daily limit, with which the hourly one grows.");
+        let raise = ["sterna", "account", "set", quoted.as_str(), "--recipients-per-day", "N"].join(" ");
         return (
             language.translate_with("The mail filter of {address} sends too much", &values),
-            format!("{text} {cure}\n"),
+            format!("{text}\n\n{secure}\n\n{cure}\n\n{raise}\n"),
         );
     }
     let subject = language.translate_with("The mail of {address} is on hold", &values);
@@ -86,10 +90,8 @@ fn compose(language: Language, address: &Address, is_held: bool) -> (String, Str
         &values,
     );
     let advice = language.translate("If the owner has not sent this mail, secure the account first.");
-    // An address may have characters that a shell would act on.
-    let quoted = ["'", &address.replace('\'', r"'\''"), "'"].concat();
     let command =
         |action| ["sterna", "queue", action, "--state", "held", "--sender", quoted.as_str()].join(" ");
     let commands = ["list", "release", "cancel"].map(command).join("\n");
-    (subject, format!("{cause}\n\n{advice}\n\n{commands}\n"))
+    (subject, format!("{cause}\n\n{advice}\n\n{secure}\n\n{commands}\n"))
 }
