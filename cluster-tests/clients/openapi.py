@@ -2,6 +2,7 @@
 
 import json
 import sys
+import time
 import urllib.error
 import urllib.request
 
@@ -91,6 +92,13 @@ check("PATCH", "/accounts/{address}/senders", 200, {"allow": [bob], "block": ["f
 check("DELETE", "/accounts/{address}/spam", 200, address=ann)
 check("DELETE", "/domains/{name}/spam", 200, name="example.test")
 check("PUT", "/accounts/{address}/hold", 200, {"reason": "a case"}, address=ann)
+check("POST", "/searches", 200, {"accounts": [ann], "words": ["hello"]})
+search = json.loads(call("GET", "/searches")[2])["items"][0]["id"]
+deadline = time.monotonic() + 30
+while not json.loads(call("GET", f"/searches/{search}")[2])["done"]:
+    assert time.monotonic() < deadline, "the search does not end"
+    time.sleep(0.1)
+check("POST", "/searches/{id}/hold", 200, {"name": "found"}, id=search)
 check("POST", "/accounts/{address}/rename", 200, {"address": "Bob@example.test"}, address=bob)
 check("PATCH", "/settings", 200, {"postmaster": ann})
 check("POST", "/queue/actions/{action}", 200, query="?all=true", action="retry")
@@ -143,8 +151,12 @@ for route, path in document["paths"].items():
         given = {**samples, "id": "1"}
     if route.startswith("/groups/"):
         given = {**samples, "address": "news@example.test"}
+    if route.startswith("/searches/"):
+        given = {**samples, "id": search}
     check("GET", route, missing.get(route, 200), **given)
 
+check("DELETE", "/accounts/{address}/hold", 200, query="?name=found", address=ann)
+check("DELETE", "/searches/{id}", 200, id=search)
 check("DELETE", "/aliases/{address}", 200, address="all@example.test")
 check("DELETE", "/groups/{address}", 200, address="news@example.test")
 check("DELETE", "/accounts/{address}", 200, address=bob)
