@@ -147,8 +147,16 @@ fn access_taken_away_in_gap_stays_away() {
     found(&mut south);
     join(&mut north, &south);
     let leaver = grant_access(&south);
+    south.add_account("robbed");
+    cli(&south, "group add club@ --owner robbed@");
+    let club = format!("/groups/{}/members", address("club"));
+    let add_member = |node: &TestServer, member: &str| {
+        ApiCaller::log_in(node, &address("robbed")).ok("PATCH", &club, &json!({ "add": [member] }));
+    };
+    add_member(&south, "before@far.test");
     begin_gap(&mut north);
     take_access_away(&south, &leaver);
+    cli(&south, "account password robbed@ --generate --revoke-all");
     for line in
         ["alias add info@ ann@", "account set bob@ --quota 5GB", "account app-password bob@ --add new"]
     {
@@ -156,6 +164,7 @@ fn access_taken_away_in_gap_stays_away() {
     }
     cli(&south, "spam block bob@ bore.test");
     take_over(&mut south, &mut north);
+    add_member(&north, "later@far.test");
     set_password(&north, "twice", "the password of the north");
     set_password(&north, "bob", "the password of the north");
     assert!(logs_in(&north, "imported", "correct horse"));
@@ -200,6 +209,8 @@ fn access_taken_away_in_gap_stays_away() {
     }
     let rights = mail::command(&mut mail::log_in(&north, "boss"), "GETACL Sent").concat();
     assert!(!rights.contains("bob@") && cli(&north, "account shares boss@").contains("bob@"), "{rights}");
+    let paused = get(&north, "robbed", "/paused").to_string();
+    assert!(paused.contains("before@far.test") && paused.contains("later@far.test"), "{paused}");
     assert!(get(&north, "bob", "/senders").to_string().contains("bore.test"));
     assert_eq!(get(&north, "boss", "/hold")["reason"], "lawsuit");
     assert_eq!(get(&north, "ann", "/hold")["reason"], "north; south");
