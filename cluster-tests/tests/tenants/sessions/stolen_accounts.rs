@@ -1,12 +1,14 @@
 //! The reset of a stolen account, the pause after a given password, and the notice of a new forward.
 
+use std::net::TcpListener;
+
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use serde_json::{Value, json};
 use sterna_cluster_tests::admin_api::ApiCaller;
 use sterna_cluster_tests::dns::NameServer;
 use sterna_cluster_tests::host::{free_port, loopback_address, wait_for};
 use sterna_cluster_tests::line_client::LineClient;
-use sterna_cluster_tests::server::{Options, PASSWORD, Service, TestServer, address};
+use sterna_cluster_tests::server::{DOMAIN, Options, PASSWORD, Service, TestServer, address};
 use sterna_cluster_tests::smtp_sink::Sink;
 use sterna_cluster_tests::worst_cases::delivery::put_script;
 use sterna_cluster_tests::{needs, require};
@@ -200,6 +202,59 @@ fn new_outside_forward_tells_owner_in_inbox() {
     is_told(3, "third@far.test");
     mail::wait_for_empty_queue(&server);
     assert_eq!(mail::count(&server, "bob"), 0);
+}
+
+#[test]
+fn securing_stops_list_mail_under_way() {
+    require!(needs::program("smtp-sink"));
+    let names = NameServer::start();
+    let port = free_port();
+    let [first, second] = [(10, "first.far.test"), (20, "second.far.test")].map(|(preference, name)| {
+        let host = loopback_address();
+        names.add_mx("far.test", preference, name);
+        names.add_address(name, host);
+        host
+    });
+    // The deliveries wait for a greeting until this listener is dropped, and then turn to the sink.
+    let silent = TcpListener::bind((first, port)).expect("a free port");
+    let sink = Sink::accepting(second, port);
+    let (server, admin) = start(Options {
+        name_server: Some(names.address()),
+        outbound_port: Some(port),
+        ..Options::default()
+    });
+    let [ann, bob, news] = ["ann", "bob", "news"].map(address);
+    server.cli(&["account", "role", &bob, "--domains", DOMAIN]);
+    server.cli(&["group", "add", &news, "--list", "--owner", &ann]);
+    let members = Vec::from_iter((0..60).map(|number| format!("m{number}@far.test")));
+    ApiCaller::log_in(&server, &ann).ok(
+        "PATCH",
+        &format!("/groups/{news}/members"),
+        &json!({ "add": members }),
+    );
+    mail::submit(&server, "ann", &[&news], &format!("From: {ann}\r\nSubject: spam\r\n\r\nBuy.\r\n"));
+    let listed = |caller: &ApiCaller, query: &str| {
+        caller.get(&format!("/queue?{query}"))["items"].as_array().expect("a list").clone()
+    };
+    let has_batches = |state: &str| {
+        let count = |query: &str| listed(&admin, query).len();
+        let batches = count(&format!("state={state}&destination=far.test"));
+        (batches == 2 && count("recipient=example.test") == 0).then_some(())
+    };
+    wait_for("the attempts", || has_batches("active"));
+    std::thread::scope(|scope| {
+        scope.spawn(|| server.cli(&["account", "password", &ann, "--generate", "--revoke-all"]));
+        wait_for("the hold", || has_batches("held"));
+        drop(silent);
+    });
+    assert_eq!(sink.messages().len(), 0);
+
+    // The copies name the list's owners as their sender, and the members are paused by now.
+    let held = listed(&ApiCaller::log_in(&server, &bob), &format!("state=held&sender={ann}"));
+    assert_eq!(held.len(), 2);
+    server.cli(&["queue", "release", "--state", "held", "--sender", &ann]);
+    mail::wait_for_empty_queue(&server);
+    assert_eq!(sink.messages().len(), 60);
 }
 
 #[test]

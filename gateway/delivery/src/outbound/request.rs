@@ -21,7 +21,8 @@ pub struct DeliveryRequest {
     pub transaction: OutgoingTransaction,
     /// The message, including the added header.
     pub content: Content,
-    /// Called before the final dot is sent. Returns whether this node still has the claim on the queue entry.
+    /// Called before the final dot is sent. Returns whether this node still has the claim on the queue entry,
+    /// and the entry is not on hold.
     pub claim_check: Arc<ClaimCheck>,
     /// When an administrator asked for this attempt. Hosts that failed before that time are tried even if
     /// they are in backoff.
@@ -52,7 +53,8 @@ pub enum DeliveryResult {
         /// The reason for the delay, if the provider has asked for less mail.
         reason: Option<String>,
     },
-    /// The claim on the queue entry was lost, or could not be verified, before the message was sent.
+    /// The claim on the queue entry was lost or could not be verified, or the entry was put on hold, before the message
+    /// was sent.
     ClaimUnconfirmed,
 }
 

@@ -103,8 +103,17 @@ impl Worker {
 
     /// Makes one delivery attempt at the cost of the message's payer.
     pub(super) async fn metered_attempt(&self, claim: Claim, envelope: Envelope, slot: Slot) {
+        // The wait for the slot may have been long.
+        if self.is_held(&claim).await {
+            return self.retry_at(&claim, claim.entry.due).await;
+        }
         let metered = self.inner.parts.budget.metered(envelope.payer(), self.attempt(claim, envelope, slot));
         metered.instrument(span("queue", "attempt")).await;
+    }
+
+    /// Returns whether the entry is known to have been put on hold since it was claimed.
+    pub(super) async fn is_held(&self, claim: &Claim) -> bool {
+        self.inner.parts.queue.is_held(claim).await.unwrap_or(false)
     }
 
     /// Makes one delivery attempt. Never fails: writes are retried until they succeed or the claim is lost.

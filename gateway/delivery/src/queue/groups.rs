@@ -125,6 +125,8 @@ impl Worker {
                 {
                     return false;
                 }
+                // The distribution continues after the release.
+                Err(Error::Invalid(_)) if self.is_held(claim).await => {}
                 Err(error) => {
                     // Meaning: the delivery will be retried.
                     // Remedy: see `error`.
@@ -405,7 +407,8 @@ impl Worker {
 
     /// Queues the member entries and saves the progress of the original entry, in one transaction. An
     /// unchanged body need not be committed, because the original entry holds a reference to it. Returns
-    /// `false`, and queues nothing, if another entry has meanwhile served one of the recipients.
+    /// `false`, and queues nothing, if another entry has meanwhile served one of the recipients. Fails with
+    /// `Invalid` if the entry is on hold, because the new entries would escape that hold.
     async fn commit_entries(
         &self,
         claim: &Claim,
@@ -416,6 +419,9 @@ impl Worker {
         let payload = page.original.payload();
         let archived = self.archive_entries(claim, page.archived)?;
         let commit = parts.database.run_once(OperationId::random(), async |tx| {
+            if parts.queue.is_held_in(tx, claim).await? {
+                return Err(Error::Invalid("the message is on hold".into()));
+            }
             if !served::record(tx, page.served, self.schedule().give_up_after).await? {
                 return Ok(false);
             }

@@ -159,13 +159,18 @@ impl Worker {
         let total = requests.len();
         let mut running = stream::iter(requests)
             .map(|(positions, edited, via, request)| async move {
+                // This only saves the connection: the check before the final dot keeps held mail from leaving.
+                if total > 1 && self.is_held(claim).await {
+                    return None;
+                }
                 let delivery = self.deliver_group(outbound, request, edited, via).await;
-                GroupResult { positions, delivery }
+                Some(GroupResult { positions, delivery })
             })
             .buffer_unordered(QUEUE_GROUPS_PARALLEL);
         let mut finished = 0;
         while let Some(tried) = running.next().await {
             finished += 1;
+            let Some(tried) = tried else { continue };
             self.record_results(claim.entry.id, envelope, &due.servers, tried);
             // Save results at once, so that the message is not sent again after a crash.
             if finished < total && !self.save_progress(claim, envelope).await {
@@ -322,7 +327,7 @@ impl Worker {
         let claim_check = move || {
             let queue = queue.clone();
             let claim = claim.clone();
-            async move { queue.check_claim(&claim).await.is_ok() }.boxed()
+            async move { queue.is_held(&claim).await.is_ok_and(|is_held| !is_held) }.boxed()
         };
         DeliveryRequest {
             destination: group.destination,

@@ -101,8 +101,8 @@ impl ApiCommands {
         lines.push(format!("Queued and scheduled messages on hold: {}", found.held_messages));
         if found.held_messages > 0 {
             lines.push(
-                "Review them with `sterna queue list --state held`, which also lists the held mail of other accounts. \
-                 Release or cancel each by its id. A held forward may be the only copy of its message."
+                "Review them with `sterna queue list --state held`, and release or cancel them. `--sender ADDRESS` selects \
+                 what the account has sent, also through lists. A held forward may be the only copy of its message."
                     .to_owned(),
             );
         }

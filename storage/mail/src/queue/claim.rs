@@ -209,10 +209,20 @@ impl Queue {
     }
 
     /// Fails with `NotFound` if the claim is no longer valid: the entry was cancelled, or another node has
-    /// taken it over. Call this before the irreversible step of a delivery (sending the final dot of SMTP
-    /// DATA).
+    /// taken it over.
     pub async fn check_claim(&self, claim: &Claim) -> Result<()> {
         claimed_header(&mut self.inner.db.begin(), claim).await.map(|_| ())
+    }
+
+    /// Returns whether the claimed entry has been put on hold, and fails like [`Queue::check_claim`]. Call this before
+    /// the irreversible step of a delivery (sending the final dot of SMTP DATA).
+    pub async fn is_held(&self, claim: &Claim) -> Result<bool> {
+        claimed_header(&mut self.inner.db.begin(), claim).await.map(|head| head.held)
+    }
+
+    /// As [`Queue::is_held`], in the caller's transaction, which then conflicts with a later hold.
+    pub async fn is_held_in(&self, tx: &mut Transaction, claim: &Claim) -> Result<bool> {
+        claimed_header(tx, claim).await.map(|head| head.held)
     }
 
     /// Writes a new payload and keeps the claim. Fails with `NotFound` if the claim is no longer valid (see

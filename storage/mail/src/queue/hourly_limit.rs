@@ -205,7 +205,7 @@ impl Queue {
     }
 
     /// Counts what an account's scripts send because of a message that it has submitted. Returns `false` if it puts the
-    /// claimed entry on hold instead. The claim stays, so that the worker can try the entry's other recipients.
+    /// claimed entry on hold instead. The claim stays, so that the worker can end its attempt.
     pub async fn count_or_hold(
         &self,
         tx: &mut Transaction,

@@ -220,8 +220,8 @@ impl Queue {
         }
     }
 
-    /// Puts the entry on hold, which stops further delivery attempts. A worker that has claimed it finishes
-    /// its attempt first. Held junk no longer expires. Fails with `NotFound` if there is no such entry.
+    /// Puts the entry on hold, which stops further delivery attempts. A worker that has claimed it keeps the claim,
+    /// and asks [`Self::is_held`]. Held junk no longer expires. Fails with `NotFound` if there is no such entry.
     pub async fn hold(&self, id: QueueId) -> Result<()> {
         self.set_held(id, true).await
     }

@@ -21,7 +21,7 @@ use sterna_storage_types::{DomainId, Error, QueueId, Result};
 
 use super::mail_owners::MailOwners;
 use super::queue::{self, Action, DisplayClock};
-use super::{queue_scope, withheld};
+use super::{queue_of_account, queue_scope, withheld};
 use crate::http::api::account::ADMIN_PAGE_ITEMS;
 use crate::http::author::Author;
 use crate::http::caller::Caller;
@@ -338,9 +338,10 @@ async fn selects(state: &ApiState, query: &QueueQuery, listed: &ListedEntry) -> 
     let mut pending = envelope.recipients.iter().filter(|recipient| !recipient.is_final());
     let mut is_addressed = pending.any(|recipient| has_recipient(query, recipient));
     // An account's hold ends only with its last message, whatever sender that names and whichever recipients are hidden.
-    if let Some(account) = envelope.sending_account().filter(|_| envelope.is_over_limit) {
+    if let Some(account) = queue_of_account::sender_of(&envelope).filter(|_| query.sender.is_some()) {
         senders.extend(state.directory.account(account).await?.map(|account| account.address.to_string()));
-        is_addressed |= query.recipient.is_none() && query.destination.is_none() && query.error.is_none();
+        is_addressed |=
+            entry.held && query.recipient.is_none() && query.destination.is_none() && query.error.is_none();
     }
     let is_sender = |wanted| senders.iter().any(|sender| is_address(sender, wanted));
     Ok(is_addressed && query.sender.as_deref().is_none_or(is_sender))

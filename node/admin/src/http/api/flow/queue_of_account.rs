@@ -9,9 +9,10 @@ use sterna_gateway_delivery::trace::steps;
 use sterna_storage_directory::{Account, Tenure};
 use sterna_storage_kv::record::Record as _;
 use sterna_storage_mail::queue::ListedEntry;
-use sterna_storage_types::{Address, Error, QueueId, Result};
+use sterna_storage_types::{AccountId, Address, Error, QueueId, Result};
 use tokio::time::{Instant, sleep};
 
+use super::queue_scope::is_archive_copy;
 use crate::http::state::ApiState;
 
 /// Longest wait for the attempts that are under way when their messages are put on hold.
@@ -19,6 +20,18 @@ const ATTEMPTS_TIMEOUT: Duration = Duration::from_secs(10);
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// Longest time that is expected between the making of an entry's id and its commit, including the skew of clocks.
 const ID_AGE: Duration = Duration::from_secs(10 * 60);
+/// Maximum readings of the queue in a row. Entries on hold add no others, so each reading leaves only deeper groups.
+/// What is still new after so many is mail that keeps arriving from others.
+const HOLD_READINGS: usize = 20;
+
+/// Returns the account that has sent a message, whatever sender it names. A list's copies name its owners.
+pub(super) fn sender_of(envelope: &Envelope) -> Option<AccountId> {
+    let path = envelope.routes.as_ref().map(|routes| routes.usual.path);
+    let is_of_server = matches!(path, Some(DeliveryPath::Notice | DeliveryPath::Journal));
+    envelope
+        .sending_account()
+        .filter(|_| envelope.is_over_limit || !(is_of_server || is_archive_copy(envelope)))
+}
 
 /// Returns whether a recipient still waits for a message that the account has sent, or that it sends on.
 fn is_sent_by(envelope: &Envelope, account: &Account) -> bool {
@@ -50,7 +63,16 @@ pub(in crate::http::api) async fn hold(
     // The queue has no index by account, so all of it is read, but only once.
     let mut after = None;
     loop {
-        let found = hold_new(state, account, after, &mut seen).await?;
+        let mut found = Vec::new();
+        // Until it is on hold, an entry can add others, as for the members of a group.
+        for _ in 0..HOLD_READINGS {
+            let new = hold_new(state, account, after, &mut seen).await?;
+            let is_first = after.replace(recent).is_none();
+            if new.is_empty() && !is_first {
+                break;
+            }
+            found.extend(new);
+        }
         for id in &found {
             let settle = async {
                 let mut listed = state.queue.entry(*id).await?;
@@ -73,11 +95,10 @@ pub(in crate::http::api) async fn hold(
             };
             ignore_gone(settle.await)?;
         }
+        // An attempt that has just ended may have run a script that sends mail.
         if found.is_empty() || Instant::now() >= deadline {
             return Ok(held);
         }
-        // An attempt can add entries, as for the members of a group.
-        after = Some(recent);
     }
 }
 

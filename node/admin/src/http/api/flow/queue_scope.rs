@@ -61,8 +61,10 @@ pub(in crate::http::api) async fn visible(
         shown.extend(is_visible.then_some(recipient));
     }
     envelope.recipients = shown;
-    // What the hourly limit holds has not reached the other domain yet.
-    if envelope.is_done() && !(envelope.is_over_limit && listed.entry.held) {
+    // What the hourly limit holds has not reached the other domain yet, and a group's paused members are hidden.
+    let stays_visible = listed.entry.held
+        && (envelope.is_over_limit || (group.is_some() && envelope.origin.account.is_some()));
+    if envelope.is_done() && !stays_visible {
         return Ok(None);
     }
     listed.entry.payload = envelope.encode();
