@@ -24,6 +24,7 @@
 
 mod access;
 mod accounts;
+mod acts;
 mod addresses;
 mod age_limit;
 mod applied;
@@ -67,7 +68,6 @@ pub use access::second_factor::{CodeMatch, CodeResult, SecondFactor};
 pub use access::web_session::WebSession;
 pub use accounts::account::{NewAccount, check_targets, held_error};
 pub use accounts::account_shards::ShardAccounts;
-pub use accounts::acts::{Act, ActDetail, ActKey, ActObject, ActSum, Actor, Acts};
 pub use accounts::create_accounts::ACCOUNTS_BATCH;
 pub use accounts::create_accounts::AccountCreation;
 pub use accounts::given_password::has_helpdesk_password_ended;
@@ -75,6 +75,7 @@ pub use accounts::old_server::Placement;
 pub use accounts::rehash::{Rehash, password_mark};
 pub use accounts::requester::Requester;
 pub use accounts::tenure::{Standing, Tenure};
+pub use acts::{Act, ActDetail, ActKey, ActObject, ActSum, Actor, Acts};
 pub use addresses::occupants::{Holder, Occupant};
 pub use addresses::personal_alias::PersonalAlias;
 pub use addresses::prefix_search::{AddressKind, FoundAddresses};

@@ -1,6 +1,7 @@
 //! The `Directory` handle, with its settings and the helpers for making changes, allocating ids and listing
 //! in pages.
 
+use std::net::IpAddr;
 use std::ops::Range;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
@@ -19,7 +20,7 @@ use super::change_log::{self, LogPosition};
 use super::model::{Page, Settings};
 use super::records::SettingsRecord;
 use super::revision::Precondition;
-use crate::accounts::acts::Acts;
+use crate::acts::{Actor, Acts};
 use crate::caching::account_notifier::AccountNotifier;
 use crate::caching::applied_changes::AppliedChanges;
 use crate::caching::cache::Cache;
@@ -193,6 +194,16 @@ impl Directory {
     /// `Denied` if the session has ended, and records whether the credential ends with the password.
     pub fn in_session(&self, session: Option<[u8; 16]>) -> Self {
         Self { session, ..self.clone() }
+    }
+
+    /// Returns the actor for the commands of a client.
+    pub fn actor(&self, user: AccountId, protocol: &'static str, source: IpAddr) -> Actor {
+        Actor::new(self.shared.acts.clone(), user, protocol, source)
+    }
+
+    /// Returns the acts that wait for the audit log.
+    pub fn acts(&self) -> &Acts {
+        &self.shared.acts
     }
 
     /// Lets unknown addresses and login names count as in a local replica while `check` returns false. The database

@@ -2,7 +2,6 @@
 
 pub(crate) mod account;
 pub(crate) mod account_shards;
-pub(crate) mod acts;
 pub(crate) mod changed_accounts;
 pub(crate) mod create_accounts;
 mod devices;

@@ -8,8 +8,8 @@ use sterna_storage_types::{AccountId, Error, Result, boxed};
 
 use super::scripts::{ACCOUNT_SCRIPTS, check_script_name};
 use crate::accounts::account::check_exists;
-use crate::accounts::acts::Act;
 use crate::accounts::requester::{self, Requester};
+use crate::acts::Act;
 use crate::model::Maker;
 use crate::records::{ActiveScriptRecord, CacheKey, ScriptRecord};
 use crate::revision::Revised;

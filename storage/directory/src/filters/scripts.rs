@@ -8,8 +8,8 @@ use sterna_storage_kv::{RangeOptions, Transaction};
 use sterna_storage_types::{AccountId, Address, DomainId, Error, Result, boxed};
 
 use crate::accounts::account::check_exists;
-use crate::accounts::acts::Act;
 use crate::accounts::requester::{self, Requester};
+use crate::acts::Act;
 use crate::caching::cache::CachedValue;
 use crate::caching::source::ReadSource;
 use crate::model::{

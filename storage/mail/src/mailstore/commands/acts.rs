@@ -1,9 +1,9 @@
 //! Describes the changes of the mail store as acts for the audit log.
 
 use sterna_storage_directory::{Act, ActDetail, ActObject};
-use sterna_storage_types::{AccountId, MailboxKey, ModSeq, SystemFlag, Uid, UidSet};
+use sterna_storage_types::{AccountId, MailboxKey, ModSeq, Uid, UidSet};
 
-use crate::mailstore::{AclChange, FlagChange, Grantee, RightsChange};
+use crate::mailstore::{AclChange, Grantee, RightsChange};
 
 /// Notes that messages have left a mailbox. They are deleted, unless they are now in `to`.
 pub(super) fn note_removal(from: MailboxKey, uids: &[Uid], to: Option<MailboxKey>) {
@@ -16,14 +16,9 @@ pub(super) fn note_removal(from: MailboxKey, uids: &[Uid], to: Option<MailboxKey
     });
 }
 
-/// Notes the messages that a change has marked as deleted. Another user's program may be the one that expunges them.
-pub(super) fn note_marks(mailbox: MailboxKey, change: &FlagChange, changed: &[(Uid, ModSeq)]) {
-    let is_marking = match change {
-        FlagChange::Add(flags) | FlagChange::Replace(flags) => flags.system.contains(SystemFlag::Deleted),
-        FlagChange::ReplaceSome(flags, mask) => mask.restrict(flags).system.contains(SystemFlag::Deleted),
-        FlagChange::Remove(_) => false,
-    };
-    Act::MarkDeleted.note(mailbox.account, if is_marking { changed.len() } else { 0 }, &|| {
+/// Notes messages that were marked as deleted. Another user's program may be the one that expunges them.
+pub(super) fn note_marks(mailbox: MailboxKey, changed: &[(Uid, ModSeq)]) {
+    Act::MarkDeleted.note(mailbox.account, changed.len(), &|| {
         let uids: UidSet = changed.iter().map(|(uid, _)| *uid).collect();
         vec![("messages", Some(ActObject::Mailbox(mailbox)), uids.to_string())]
     });

@@ -33,6 +33,16 @@ pub enum FlagChange {
     ReplaceSome(Flags, FlagMask),
 }
 
+impl FlagChange {
+    fn marks_as_deleted(&self) -> bool {
+        match self {
+            Self::Add(flags) | Self::Replace(flags) => flags.system.contains(SystemFlag::Deleted),
+            Self::ReplaceSome(flags, mask) => mask.restrict(flags).system.contains(SystemFlag::Deleted),
+            Self::Remove(_) => false,
+        }
+    }
+}
+
 /// Result of STORE.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct StoreFlagsResult {
@@ -166,7 +176,9 @@ impl MailStore {
                     Ok(((batch, rest), edit.finish(tx, domain).into_iter().collect()))
                 })
                 .await?;
-            note_marks(mailbox, store.change, &batch.changed);
+            if store.change.marks_as_deleted() {
+                note_marks(mailbox, &batch.changed);
+            }
             stored.changed.extend(batch.changed);
             stored.modified.extend(batch.modified.iter());
             cursor = rest;

@@ -11,8 +11,6 @@ use sterna_storage_types::{AccountId, MailboxKey};
 use tokio::sync::watch;
 use tokio::time::Instant;
 
-use crate::store::Directory;
-
 /// Entries for the audit log that wait in a node's memory.
 ///
 /// Past the limit: further acts of users are only in the server's log.
@@ -156,6 +154,10 @@ pub struct Actor {
 }
 
 impl Actor {
+    pub(crate) fn new(acts: Arc<Acts>, user: AccountId, protocol: &'static str, source: IpAddr) -> Self {
+        Self { acts, user, client: (protocol, source.to_canonical()) }
+    }
+
     /// Runs a command. Work without an actor notes no acts: the admin API has entries of its own.
     pub fn scope<F: Future>(actor: Option<Self>, work: F) -> impl Future<Output = F::Output> {
         ACTOR.scope(actor, work)
@@ -181,17 +183,5 @@ impl Act {
                 acts.add(ActKey { user: *user, owner, act: self }, *client, count, details());
             }
         });
-    }
-}
-
-impl Directory {
-    /// Returns the actor for the commands of a client.
-    pub fn actor(&self, user: AccountId, protocol: &'static str, source: IpAddr) -> Actor {
-        Actor { acts: self.shared.acts.clone(), user, client: (protocol, source.to_canonical()) }
-    }
-
-    /// Returns the acts that wait for the audit log.
-    pub fn acts(&self) -> &Acts {
-        &self.shared.acts
     }
 }
