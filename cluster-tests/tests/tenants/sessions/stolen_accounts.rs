@@ -232,7 +232,7 @@ fn securing_stops_list_mail_under_way() {
         &format!("/groups/{news}/members"),
         &json!({ "add": members }),
     );
-    mail::submit(&server, "ann", &[&news], &format!("From: {ann}\r\nSubject: spam\r\n\r\nBuy.\r\n"));
+    mail::submit(&server, "ann", &[&news], "Subject: spam\r\n\r\nBuy.\r\n");
     let listed = |caller: &ApiCaller, query: &str| {
         caller.get(&format!("/queue?{query}"))["items"].as_array().expect("a list").clone()
     };
