@@ -133,7 +133,8 @@ mod tests {
             ranges.iter().map(bounds).collect::<Vec<_>>().join(" ")
         };
         let stopped = copied_ranges().into_iter().map(|(range, _)| range).collect();
-        // No release before data format 18 has keys in the gaps `bRq` and `bRs`, and none before 2.0 in `7`.
+        // No release before data format 18 has keys in the gaps `bRq` and `bRs`, and none before 2.0 in `7`,
+        // or in the gaps of `x`, which are the searches across accounts.
         assert_eq!(
             text(stopped),
             r"\x00-7 8-N O-W Y-bRq bRr-bRs bRt-bh bi-c d-dl dm-dt du-dv dw-e e-k l-t u-w x-\xff"
@@ -142,7 +143,7 @@ mod tests {
         assert_eq!(text(live_ranges(DatabaseRole::Config)), "c-dl dm-dt du-dv dw-e");
         assert_eq!(
             text(backed_up_ranges(DatabaseRole::Mail)),
-            r"\x00-7 8-N O-W Y-bRq bRr-bRs bRt-bh bi-c e-k l-w x-\xff"
+            r"\x00-7 8-N O-W Y-bRq bRr-bRs bRt-bh bi-c e-k l-w x-xc xd-xj xk-xr xs-xt xu-xw xx-\xff"
         );
         assert_eq!(text(backed_up_ranges(DatabaseRole::Config)), "d-dl dm-dt du-dv dw-e t-u");
     }
