@@ -28,9 +28,10 @@ const HOLD_READINGS: usize = 20;
 pub(super) fn sender_of(envelope: &Envelope) -> Option<AccountId> {
     let path = envelope.routes.as_ref().map(|routes| routes.usual.path);
     let is_of_server = matches!(path, Some(DeliveryPath::Notice | DeliveryPath::Journal));
-    envelope
-        .sending_account()
-        .filter(|_| envelope.is_over_limit || !(is_of_server || is_archive_copy(envelope)))
+    let is_submitted = !is_of_server && !is_archive_copy(envelope);
+    // What its filter has only passed on is the mail of another.
+    let is_own = |account: &AccountId| is_submitted && envelope.origin.account == Some(*account);
+    envelope.sending_account().filter(|account| envelope.is_over_limit || is_own(account))
 }
 
 /// Returns whether a recipient still waits for a message that the account has sent, or that it sends on.
