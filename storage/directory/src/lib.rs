@@ -119,8 +119,8 @@ pub use model::{
     LanguageTag, QuarantineDigest, Tenths,
 };
 pub use records::{
-    ApiToken, DkimTask, LastAccess, LeftAddress, Link, ScimCredential, ScimId, ScimKind, ScimResource,
-    SingleSignOn, StoredRole,
+    ApiToken, DkimTask, LastAccess, LeftAddress, Link, PurgedAccount, ScimCredential, ScimId, ScimKind,
+    ScimResource, SingleSignOn, StoredRole,
 };
 pub use revision::of_octets as revision_of;
 pub use revision::{Precondition, Revised};

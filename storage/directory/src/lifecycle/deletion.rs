@@ -16,14 +16,14 @@ use crate::domains::domain::domain_in;
 use crate::domains::left_addresses;
 use crate::linked::Linked;
 use crate::model::{Account, DeletedAccount, Page};
-use crate::records::{AccountRecord, AddressRecord, CacheKey, DeletedAccountRecord, Fate};
+use crate::records::{AccountRecord, AddressRecord, CacheKey, DeletedAccountRecord, Fate, PurgedAccount};
 use crate::store::{DIRECTORY_PAGE, Directory};
 use crate::tables::{
     ACCOUNTS, ACTIVE_ACCOUNT_SCRIPTS, ADMIN_ROLES, API_TOKEN_HASHES, APP_PASSWORD_HASHES, BROWSER_SESSIONS,
-    DELETED_ACCOUNTS, DOMAIN_ACCOUNTS, FORMER_ADDRESSES, FORMER_PLACES, HELD_ACCOUNTS, LOGIN_LINKS,
-    PASSWORD_LINKS, PERSONAL_ALIASES_BY_OWNER, RECOVERY_ADDRESSES, RESTORABLE_ACCOUNTS,
-    RESTORABLE_ACCOUNTS_BY_TIME, SECOND_FACTORS, UNFINISHED_RESTORES, UNSETTLED_ACCOUNTS, address_of, folded,
-    restorable_account, restorable_at, scripts_of,
+    DELETED_ACCOUNTS, DOMAIN_ACCOUNTS, FORMER_ADDRESSES, FORMER_PLACES, HELD_ACCOUNTS, LAST_ACCESSES,
+    LOGIN_LINKS, PASSWORD_LINKS, PERSONAL_ALIASES_BY_OWNER, PURGED_ACCOUNTS, RECOVERY_ADDRESSES,
+    RESTORABLE_ACCOUNTS, RESTORABLE_ACCOUNTS_BY_TIME, SECOND_FACTORS, UNFINISHED_RESTORES,
+    UNSETTLED_ACCOUNTS, address_of, folded, restorable_account, restorable_at, scripts_of,
 };
 use crate::{change_log, links, referrers};
 
@@ -291,6 +291,16 @@ impl Directory {
         self.records::<DeletedAccountRecord, _>(DELETED_ACCOUNTS.after(after), limit).await
     }
 
+    /// Lists the accounts that were deleted for good, lowest id first, starting after `after`. It lacks those that a
+    /// release before 2.0 has purged.
+    pub async fn purged_accounts(
+        &self,
+        after: Option<AccountId>,
+        limit: usize,
+    ) -> Result<Vec<PurgedAccount>> {
+        self.records::<PurgedAccount, _>(PURGED_ACCOUNTS.after(after), limit).await
+    }
+
     /// Removes a deleted account's record and personal aliases. Call this once all of the account's mail has
     /// been removed.
     pub async fn forget_deleted_account(&self, id: AccountId) -> Result<()> {
@@ -323,13 +333,18 @@ async fn take_restorable(tx: &mut Transaction, key: Bytes) -> Result<Option<Acco
 
 /// Deletes what a closed account still has in the directory, and lists the account for the removal of its mail.
 async fn erase(tx: &mut Transaction, account: Account) -> Result<()> {
+    let (first, created) = LAST_ACCESSES.parse(&last_access::key_of(tx, &account).await?)?;
+    let original = (first, Timestamp::from_millis(created.cast_signed()));
     let Account { id, domain, address, .. } = account;
     crate::scim::erase_user_of(tx, id).await?;
     referrers::clear_range(tx, scripts_of(id.into()).range()).await?;
     ACTIVE_ACCOUNT_SCRIPTS.at(id).clear(tx);
     SECOND_FACTORS.at(id).clear(tx);
     links::unlink(tx, Linked::Account(id)).await?;
-    let deleted = DeletedAccount { id, domain, address, deleted: tx.now().await? };
+    let purged = tx.now().await?;
+    let purge = PurgedAccount { id, domain, address, original, purged, date: Timestamp::now() };
+    PURGED_ACCOUNTS.at(id).set(tx, &purge);
+    let deleted = DeletedAccount { id, domain, address: purge.address, deleted: purged };
     DELETED_ACCOUNTS.at(id).set(tx, &DeletedAccountRecord::from(&deleted));
     Ok(())
 }

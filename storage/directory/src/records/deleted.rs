@@ -2,9 +2,30 @@
 
 use serde::{Deserialize, Serialize};
 use sterna_storage_kv::record::Record;
-use sterna_storage_types::{AccountId, Address, Timestamp};
+use sterna_storage_types::{AccountId, Address, DomainId, Timestamp};
 
 pub(crate) type Digest = [u8; 16];
+
+/// The purge of an account, from which the deadline of its erasure counts.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PurgedAccount {
+    /// The id that the account had.
+    pub id: AccountId,
+    /// The domain of its address.
+    pub domain: DomainId,
+    /// Its last address, which may now belong to another account.
+    pub address: Address,
+    /// What `Directory::original_of` returns for it, and for each account of a backup that it stems from.
+    pub original: (AccountId, Timestamp),
+    /// When it was purged, by the store clock.
+    pub purged: Timestamp,
+    /// The same by the wall clock, for people and for the comparison with backups.
+    pub date: Timestamp,
+}
+
+impl Record for PurgedAccount {
+    const VERSION: u8 = 1;
+}
 
 /// What has become of the account.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]

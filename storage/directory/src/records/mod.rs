@@ -22,8 +22,8 @@ pub(crate) use credential::{
     AppPasswordRecord, ExternalDomainRecord, FACTOR_MARK, LinkCreator, PasswordLinkRecord, RecoveryRecord,
     SecondFactorRecord, WebSessionRecord, factor_context,
 };
-pub use deleted::LastAccess;
 pub(crate) use deleted::{Digest, FactorState, Fate, FormerGroup, FormerPlace, LastPlace};
+pub use deleted::{LastAccess, PurgedAccount};
 pub use domain::DkimTask;
 pub(crate) use domain::DomainRecord;
 pub(crate) use group::{GroupMemberRecord, GroupRecord};

@@ -10,7 +10,7 @@ use sterna_storage_types::{AccountId, Address, DomainId, Result, Timestamp, boxe
 
 use super::facts;
 use super::spelling::{canonical_address, folded};
-use crate::records::{AccountRecord, DeletedAccountRecord, FormerPlace, LastAccess};
+use crate::records::{AccountRecord, DeletedAccountRecord, FormerPlace, LastAccess, PurgedAccount};
 
 tables! {
     /// An account. Its export has no password.
@@ -121,6 +121,14 @@ tables! {
         database: Config, stripe: Subspace, owner: Account,
         restore: By("Directory::recreate_account"), merge: Dropped("a merge creates no account"),
         deletion: Kept("queued mail follows it, and it has only ids"),
+        ..presets::INTERNAL
+    }
+    /// An account that was deleted for good.
+    pub(crate) PURGED_ACCOUNTS: PurgedAccount {
+        key: [b"d8\x03", account: AccountId],
+        database: Config, stripe: Subspace, owner: Account,
+        restore: Dropped("only a deleted account has it"), merge: Dropped("the purges of a merge write their own"),
+        deletion: Kept("it proves the erasure, and has nothing of the mail"),
         ..presets::INTERNAL
     }
 }

@@ -52,6 +52,7 @@ fn keys_are_those_of_released_versions() {
         (FORMER_PLACES.key(ANN, &canonical_address(&info)), b"dQaccount1info@b.example\0"),
         (DELETED_ACCOUNTS.key(ANN), b"dxaccount1"),
         (LAST_ACCESSES.key(ANN, 1), b"d8\0account1\0\0\0\0\0\0\0\x01"),
+        (PURGED_ACCOUNTS.key(ANN), b"d8\x03account1"),
         (RESTORED_AS.key(ANN), b"d8\x02account1"),
         (RESTORED_FROM.key(ANN, 1), b"d8\x01account1\0\0\0\0\0\0\0\x01"),
         (address_of(HOME, &ann).key(), b"dadomain_1ann+x\0"),
