@@ -6,11 +6,13 @@ use std::path::{Path, PathBuf};
 use sterna_cluster_tests::admin_api::ApiCaller;
 use sterna_cluster_tests::cluster::{add, join_command, refused};
 use sterna_cluster_tests::host::{TIMEOUT, wait_for, wait_within};
-use sterna_cluster_tests::server::TestServer;
+use sterna_cluster_tests::programs::run;
+use sterna_cluster_tests::server::{TestServer, address};
 
 use super::pair::{Places, await_copies, await_subjects, is_primary, send};
 use crate::support::calendars::{accept, invite};
 use crate::support::incoming::json;
+use crate::support::mail;
 
 #[test]
 fn three_promoted_standbys_survive_loss_of_one() {
@@ -27,7 +29,7 @@ fn three_promoted_standbys_survive_loss_of_one() {
     assert!(shown.contains("Region north is the primary one now"), "{shown}");
     north[0].kill();
     wait_for("the other two to serve", || north[1..].iter().all(is_primary).then_some(()));
-    wait_for("a leader", || crate::support::mail::messages_now(&north[1], "ann"));
+    wait_for("a leader", || mail::messages_now(&north[1], "ann"));
     wait_for("the other two to accept mail", || send(&north[1], "after").ok());
     await_subjects(&north[1], &["long", "held", "after"]);
     accept(&north[2], "meeting");
@@ -126,6 +128,47 @@ fn promoted_node_retries_refused_message() {
 }
 
 #[test]
+fn administrators_hear_of_mail_stuck_on_backup_node() {
+    let places = Places::new();
+    let (mut south, [mut north]) = places.start();
+    south.add_account("root");
+    south.cli(&["account", "role", &address("root"), "--whole-server"]);
+    await_copies(&north);
+    south.kill();
+    wait_for("the standby to hold mail", || send(&north, "long, held").ok());
+    north.stop();
+    let objects = long_objects(&north.data().join("holding/bodies"));
+    let [object] = &objects[..] else { panic!("{objects:?}") };
+    fs::write(object, vec![0; fs::read(object).expect("a file").len()]).expect("damaged");
+    south.run();
+    north.run();
+    let id = wait_within(2 * TIMEOUT, "the refused message", || {
+        let held = json(&north, &["region", "held"]);
+        held[0]["id"].as_str().filter(|_| held[0]["state"] == "held").map(str::to_owned)
+    });
+
+    let notices_after_run = || {
+        wait_for("a run", || {
+            // The command fails if it finds a problem.
+            let output = run(&mut south.command(&["doctor", "--store", "--json"]));
+            serde_json::from_str::<serde_json::Value>(&output.stdout).ok()?["started"].as_i64()
+        });
+        mail::wait_for_empty_queue(&south);
+        let mut notices = mail::messages(&south, "root");
+        notices.retain(|notice| notice.contains("hand-over by node"));
+        notices
+    };
+    wait_within(2 * TIMEOUT, "the notice", || notices_after_run().pop());
+    north.stop();
+    assert_eq!(notices_after_run().len(), 1, "the problem lasts while its node is silent");
+    north.run();
+    assert_eq!(notices_after_run().len(), 1, "it is sent once");
+    north.cli(&["region", "cancel", "--yes", &id]);
+    let notices = wait_for("its end", || Some(notices_after_run()).filter(|notices| notices.len() == 2));
+    assert!(notices[1].contains("have ended:"), "{notices:?}");
+}
+
+#[test]
 fn rebuilt_region_creates_no_second_cluster() {
     let places = Places::new();
     let (mut south, [north]) = places.start();
@@ -215,7 +258,7 @@ fn two_coordinators_make_one_cluster() {
 
     north[0].launch();
     wait_within(2 * TIMEOUT, "the promotion", || north.iter().all(is_primary).then_some(()));
-    wait_for("a leader", || crate::support::mail::messages_now(&north[1], "ann"));
+    wait_for("a leader", || mail::messages_now(&north[1], "ann"));
     wait_for("mail to be accepted", || send(&north[1], "after").ok());
     await_subjects(&north[0], &["after"]);
 }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use parking_lot::Mutex;
-use sterna_gateway_delivery::backup_mx::BackupMx;
+use sterna_gateway_delivery::backup_mx::{BackupMx, NO_HOLDING_STORE};
 use sterna_storage_raft::NodeId;
 
 /// The backup MX that answers, if this node has one. Clones share it.
@@ -25,7 +25,7 @@ impl HoldingCalls {
         let mx = self.0.lock().clone();
         match mx {
             Some(mx) => mx.answer(from.0, request).await,
-            None => BackupMx::refusal("its holding store is not open"),
+            None => BackupMx::refusal(NO_HOLDING_STORE),
         }
     }
 }

@@ -1,4 +1,6 @@
-//! Answers the calls of the other nodes of a backup region.
+//! Answers the calls of other nodes about held mail.
+
+use std::time::Duration;
 
 use bytes::Bytes;
 use sterna_storage_transfer::standby::Original;
@@ -8,8 +10,18 @@ use super::accept::{BackupMx, Inner};
 use super::holding_store::HOLDING_KEY;
 use super::peers::{self, COPY_PART_OCTETS, PEER_CALL_TIMEOUT, Request, Response};
 
+/// Age from which a held message is a problem of `sterna doctor`, although the primary region has not refused it.
+const STUCK_MAIL_AGE: Duration = Duration::from_secs(4 * 60 * 60);
+
 #[boxed]
 impl BackupMx {
+    /// Returns whether this node keeps mail that the primary region has refused, or has not taken for hours. That
+    /// includes the copies of a lost node's mail.
+    pub async fn has_stuck_mail(&self) -> Result<bool> {
+        let held = self.inner.store.counts().await?;
+        Ok(held.refused > 0 || held.oldest.max(self.orphans().oldest) >= STUCK_MAIL_AGE)
+    }
+
     /// Returns the response to a request that the node `from` has sent through [`super::Peers::call`].
     pub async fn answer(&self, from: u64, request: &Bytes) -> Bytes {
         let answered = Box::pin(self.carry_out(from, request)).await;
@@ -50,6 +62,7 @@ impl BackupMx {
             Request::Missing(originals) => {
                 Ok(peers::encode(Response::Ok(store.missing_copies(originals).await?), &[]))
             }
+            Request::Stuck => Ok(peers::encode(Response::Ok(self.has_stuck_mail().await?), &[])),
             Request::States(originals) => {
                 let mut states = Vec::with_capacity(originals.len());
                 for (id, body) in originals {

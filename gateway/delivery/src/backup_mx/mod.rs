@@ -35,5 +35,5 @@ pub use former_mail::{MergedMail, merge_mail};
 pub use former_progress::hold_overdue;
 pub use former_queue::MergedQueue;
 pub use holding_store::{HeldCounts, HoldingStore};
-pub use peers::{PeerError, Peers};
+pub use peers::{NO_HOLDING_STORE, PeerError, Peers, ask_for_stuck_mail};
 pub use primary::{Primary, PrimaryStores};

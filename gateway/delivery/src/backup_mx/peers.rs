@@ -8,12 +8,14 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use sterna_storage_kv::record::Record;
 use sterna_storage_transfer::standby::Original;
-use sterna_storage_types::{BodyId, Error, QueueId, Result};
+use sterna_storage_types::{BodyId, Error, QueueId, Result, boxed};
 
 /// Longest part of a message in one call, in octets. A copy of any size needs memory for one part only.
 pub(super) const COPY_PART_OCTETS: u64 = 256 << 10;
 /// Timeout of a call that carries at most one part.
 pub(super) const PEER_CALL_TIMEOUT: Duration = Duration::from_secs(10);
+/// The reason with which a node without a holding store refuses each request.
+pub const NO_HOLDING_STORE: &str = "its holding store is not open";
 
 /// Reaches the other nodes of this node's region.
 pub trait Peers: Send + Sync + 'static {
@@ -56,6 +58,8 @@ pub(super) enum Request {
     Missing(Vec<BodyId>),
     /// Asks the accepting node about its messages; `Vec<OriginalState>`, in the same order.
     States(Vec<(QueueId, BodyId)>),
+    /// Asks whether the called node keeps mail that it cannot hand over; `bool`. Sterna 1.1 refuses this request.
+    Stuck,
 }
 
 /// What the accepting node says about a message.
@@ -121,4 +125,14 @@ pub(super) async fn ask<T: Serialize + DeserializeOwned>(
     request: Request,
 ) -> Result<T, PeerError> {
     Ok(call(peers, node, encode(request, &[]), PEER_CALL_TIMEOUT).await?.0)
+}
+
+/// Asks a node of any region whether it keeps mail that it cannot hand over. Returns `None` if it does not say.
+#[boxed]
+pub async fn ask_for_stuck_mail(peers: &dyn Peers, node: u64) -> Option<bool> {
+    let response = peers.call(node, encode(Request::Stuck, &[]), PEER_CALL_TIMEOUT).await.ok()?;
+    match decode::<Response<bool>>(&response).ok()?.0 {
+        Ok(is_stuck) => Some(is_stuck),
+        Err(reason) => (reason == NO_HOLDING_STORE).then_some(false),
+    }
 }

@@ -1,9 +1,10 @@
 //! Checks the state that the server reports: old and held messages in the queue, and nodes that are unavailable.
 
-use sterna_gateway_delivery::backup_mx::BackupMx;
+use futures::future::join_all;
+use sterna_gateway_delivery::backup_mx::{BackupMx, Peers, ask_for_stuck_mail};
 use sterna_gateway_delivery::withheld::{has_unread_quarantine, unread_holds};
 use sterna_node_api::finding::{Finding, SERVER, State};
-use sterna_node_api::{ClusterView, CountsView, Text, text};
+use sterna_node_api::{ClusterView, CountsView, NodeView, Text, text};
 use sterna_storage_directory::Directory;
 use sterna_storage_kv::release;
 use sterna_storage_mail::mailstore::MailStore;
@@ -65,14 +66,38 @@ pub async fn check_digests(
     }))
 }
 
-/// Returns a problem if this node keeps mail that the primary region has refused.
+/// Returns a problem for each node that keeps mail which it cannot hand over to the primary region. `own` is the
+/// backup MX of this node.
 #[boxed]
-pub async fn check_hand_over(mx: &BackupMx) -> Result<Option<Finding>> {
-    Ok((mx.store().counts().await?.refused > 0).then(|| {
-        let text = text!("this node keeps accepted mail that it cannot hand over to the primary region");
-        Finding::new(SERVER, &text!("hand-over"), State::Problem, text)
-            .with_cure(text!("`sterna region held` lists it: see docs/operate/regions.md"))
-    }))
+pub async fn check_hand_over(cluster: &ClusterView, peers: &dyn Peers, own: Option<BackupMx>) -> Vec<Finding> {
+    let mut checks = Vec::new();
+    for node in &cluster.nodes {
+        if node.region.is_some() && !matches!(node.state.as_str(), "removed" | "frontend") {
+            checks.push(hand_over_of(node, cluster.node, peers, own.as_ref()));
+        }
+    }
+    join_all(checks).await.into_iter().flatten().collect()
+}
+
+/// Each node has a check of its own, so that its problem begins and ends by itself, and lasts while it is silent.
+async fn hand_over_of(node: &NodeView, own_id: u64, peers: &dyn Peers, own: Option<&BackupMx>) -> Option<Finding> {
+    let id = node.id;
+    let is_stuck = match own {
+        Some(mx) if id == own_id => mx.has_stuck_mail().await.ok(),
+        None if id == own_id => Some(false),
+        _ if node.answers == Some(false) => None,
+        _ => ask_for_stuck_mail(peers, id).await,
+    };
+    let check = text!("hand-over by node {id}", id);
+    match is_stuck {
+        Some(false) => None,
+        Some(true) => {
+            let text = text!("this node keeps accepted mail that it cannot hand over to the primary region");
+            let cure = text!("`sterna region held` on that node lists it: see docs/operate/regions.md");
+            Some(Finding::new(SERVER, &check, State::Problem, text).with_cure(cure))
+        }
+        None => Some(Finding::new(SERVER, &check, State::Unknown, text!("the node does not report its held mail"))),
+    }
 }
 
 fn check_cluster(cluster: &ClusterView) -> Vec<Finding> {

@@ -77,6 +77,10 @@ async fn server_findings(
     {
         findings.push(check_versions(&nodes));
     }
+    if let (Some(node), Some(view)) = (&state.cluster, &cluster) {
+        let peers = node.region_peers();
+        findings.extend(check_hand_over(view, &*peers, state.region.holder()).await);
+    }
     findings.extend(check_configuration(&state.directory, &state.queue).await);
     if let Some(backups) = &state.maintenance.backups {
         findings.push(check_backups(backups).await);
@@ -103,9 +107,6 @@ async fn server_findings(
     of_node.extend(Ceiling::DirectoryCache.check(SERVER, state.directory.cache_percent()));
     if let Some(jmap) = &state.jmap {
         of_node.extend(Ceiling::PushWatches.check(SERVER, jmap.push_watch_percent()));
-    }
-    if let Some(mx) = state.region.holder() {
-        of_node.extend(check_hand_over(&mx).await?);
     }
     let mut hosts = Vec::new();
     if with_hosts {
