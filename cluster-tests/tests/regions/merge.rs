@@ -83,6 +83,7 @@ fn mail_of_former_primary_region_is_merged_once() {
     let shown = merge();
     assert!(shown.contains("eve@example.test does not exist here: 1 messages"), "{shown}");
     standby.add_account("eve");
+    standby.cli(&["alias", "add", "merge-eve@example.test", "eve@example.test"]);
     let shown = standby.cli(&["region", "merge", &data]).all();
     assert!(
         shown.contains("Messages: 1 added, 2 known here") && shown.contains("Queue:    0 added"),

@@ -528,13 +528,16 @@ fn mail_of_account_created_in_gap_waits_visibly() {
     cli(&north, "alias delete bob@");
     let stranger = json!({ "address": address("eve"), "password": PASSWORD, "name": "Eve Kim" });
     ApiCaller::token(&north).ok("POST", "/accounts", &stranger);
-    let is_refused =
-        |line: &String| line.starts_with("eve@: its name shows that the account here is another");
-    wait_within(2 * TIMEOUT, "the next pass", || report(&north).1.iter().any(is_refused).then_some(()));
-    assert_eq!(mail::count(&north, "eve"), 0);
+    north.add_account("bob");
+    let are_refused = |lines: Vec<String>| {
+        let causes = ["bob", "eve"].map(|name| format!("{name}@: the account here may be another person's"));
+        causes.iter().all(|cause| lines.iter().any(|line| line.starts_with(cause.as_str())))
+    };
+    wait_within(2 * TIMEOUT, "the next pass", || are_refused(report(&north).1).then_some(()));
+    assert_eq!(["bob", "eve"].map(|name| mail::count(&north, name)), [0, 0]);
 
     north.cli(&["account", "set", &address("eve"), "--name", "Lee, Eve"]);
-    north.add_account("bob");
+    cli(&north, "alias add merge-bob@ bob@");
     await_merge(&south);
     mail::wait_for_messages(&north, "bob", 1);
     mail::wait_for_messages(&north, "eve", 1);

@@ -111,6 +111,7 @@ fn finish_merge(returned: &TestServer, primary: &TestServer, new_accounts: &[Str
     }
     for account in new_accounts {
         primary.cli(&["account", "add", account, "--no-password"]);
+        primary.cli(&["alias", "add", &format!("merge-{account}"), account]);
     }
     let begun = std::time::Instant::now();
     wait_within(3 * TIMEOUT, "the merge", || {

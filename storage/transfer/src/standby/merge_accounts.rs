@@ -3,7 +3,7 @@
 
 use std::collections::{HashMap, HashSet};
 
-use sterna_storage_directory::{Directory, Linked};
+use sterna_storage_directory::{Account, Directory, Linked};
 use sterna_storage_kv::merge::Unmerged;
 use sterna_storage_kv::merge::compare::unless_permanent;
 use sterna_storage_mail::mailstore::{MailStore, MailboxName};
@@ -112,8 +112,8 @@ pub(super) enum Counterpart {
     Found(Address, AccountId, DomainId),
     /// Nothing: only the former region has created it.
     Missing(Address),
-    /// Nothing, and another account has its address. The text says so for a report, with the evidence.
-    Taken(Address, &'static str),
+    /// Nothing, and an account that may be another person's has its address. The text says so for a report, with the evidence.
+    Taken(Address, String),
     /// Nothing: it is deleted for good.
     Purged(Option<Address>),
 }
@@ -146,25 +146,40 @@ impl Counterpart {
             return Ok(Self::Missing(address));
         };
         // An older account is someone else's: the former region has renamed or deleted it.
-        Ok(if mail.had_account_at(former.loss, account.id).await? {
-            Self::Taken(address, "an older account has the address here")
-        } else {
-            match are_different_people(former, directory, old, account.id).await? {
-                Some(true) => {
-                    Self::Taken(address, "a sync or SCIM shows that the account here is another person's")
-                }
-                None if former
-                    .directory
-                    .account(old)
-                    .await?
-                    .is_some_and(|old| differ(&old.name, &account.name)) =>
-                {
-                    Self::Taken(address, "its name shows that the account here is another person's")
-                }
-                _ => Self::Found(address, account.id, account.domain),
-            }
+        if mail.had_account_at(former.loss, account.id).await? {
+            return Ok(Self::Taken(address, "an older account has the address here".to_owned()));
+        }
+        let doubt = match are_different_people(former, directory, old, account.id).await? {
+            Some(true) => Some("a sync or SCIM shows that the account here is another person's".to_owned()),
+            Some(false) => None,
+            None => doubt_without_source(former, directory, old, &account).await?,
+        };
+        Ok(match doubt {
+            Some(cause) => Self::Taken(address, cause),
+            None => Self::Found(address, account.id, account.domain),
         })
     }
+}
+
+/// Returns why `account` does not get the mail of the former region's account `old`. The address alone proves
+/// nothing: both must have the same name, or an administrator must have confirmed the account with an alias.
+#[boxed]
+async fn doubt_without_source(
+    former: &FormerPrimary,
+    directory: &Directory,
+    old: AccountId,
+    account: &Account,
+) -> Result<Option<String>> {
+    if former.directory.account(old).await?.is_some_and(|old| is_same_name(&old.name, &account.name)) {
+        return Ok(None);
+    }
+    let alias = format!("merge-{:.40}@{}", account.address.local_part(), account.address.domain());
+    if let Ok(address) = alias.parse::<Address>()
+        && directory.is_address_of(account.id, &address).await?
+    {
+        return Ok(None);
+    }
+    Ok(Some(format!("the account here may be another person's (if it is not, give it the alias {alias})")))
 }
 
 /// Returns whether one source, such as an LDAP directory, has different entries for the former region's account `old` and
@@ -188,14 +203,14 @@ async fn are_different_people(
     })
 }
 
-/// Returns whether each of two names has a word that the other lacks, as "Ann Lee" and "Ann Kim" do.
-fn differ(one: &str, other: &str) -> bool {
+/// Returns whether two names have the same words, as "Ann Lee" and "Lee, Ann" do.
+fn is_same_name(one: &str, other: &str) -> bool {
     let [one, other] = [one, other].map(|name| {
         let words =
             name.split(|character: char| !character.is_alphanumeric()).filter(|word| !word.is_empty());
         words.map(str::to_lowercase).collect::<HashSet<_>>()
     });
-    !one.is_subset(&other) && !other.is_subset(&one)
+    !one.is_empty() && one == other
 }
 
 /// Returns the address that a closed account had.
