@@ -5,6 +5,7 @@ use std::net::Ipv4Addr;
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use serde_json::json;
 use sterna_cluster_tests::admin_api::ApiCaller;
+use sterna_cluster_tests::cluster::TestCluster;
 use sterna_cluster_tests::line_client::LineClient;
 use sterna_cluster_tests::server::{PASSWORD, Service, TestServer, address};
 
@@ -103,4 +104,21 @@ fn equal_passwords_from_many_networks_count_once() {
     };
     assert_eq!(from_all("an old password", 100), 0);
     assert_eq!(from_all(PASSWORD, 150), 40);
+}
+
+#[test]
+fn guesses_on_three_nodes_lock_account_together() {
+    let cluster = TestCluster::start(&["ann"]);
+    let [first, second, _] = &cluster.nodes;
+    assert!(imap(first, HOME, "ann", PASSWORD).starts_with("t OK"));
+    // No node gets 30 of them. On a busy machine, some calls come too late to count.
+    std::thread::scope(|scope| {
+        for (network, node) in (100..160).zip(cluster.nodes.iter().cycle()) {
+            scope.spawn(move || imap(node, network, "ann", &format!("guess {network}")));
+        }
+    });
+    assert!(cluster.nodes.iter().any(|node| imap(node, NEW, "ann", PASSWORD).contains("UNAVAILABLE")));
+    assert!(imap(first, HOME, "ann", PASSWORD).starts_with("t OK"));
+    first.cli(&["account", "unlock", &address("ann")]);
+    assert!(imap(second, NEW + 1, "ann", PASSWORD).starts_with("t OK"));
 }

@@ -38,7 +38,7 @@ use super::recent_logins::{RecentLogins, has_network, has_source};
 use super::sasl::{Accepted, Credentials, Mechanisms, Proof};
 use super::session_validity::SessionKind;
 use super::shared_cache::SharedLoginCache;
-use super::throttle::{AttemptKeys, Decision, Key, Throttle, Verification};
+use super::throttle::{ACCOUNT_LOCK, AttemptKeys, Decision, Key, Throttle, Verification};
 use crate::metrics;
 
 /// Maximum login name length, in octets: the longest address.
@@ -390,7 +390,10 @@ impl Authenticator {
         let external = external.map_or(String::new(), |source| source.id.to_string());
         let credential_hash =
             self.shared.keyed_hash(&[&whom, hash, &external, temporary, &expires, prepared.expose()]);
-        let fingerprint = u64::from_le_bytes(*credential_hash.first_chunk().expect("a hash has 32 octets"));
+        let mut fingerprint: [u8; 8] = *credential_hash.first_chunk().expect("a hash has 32 octets");
+        // The node that counts the login's guesses gets these two octets, so they are equal on all nodes.
+        fingerprint[..2].copy_from_slice(&self.shared.common_hash(&[&whom, prepared.expose()])[..2]);
+        let fingerprint = u64::from_le_bytes(fingerprint);
         // The throttle keeps this hint in memory, whereas `stored_hint` goes into the store. Unlike
         // `credential_hash`, the hint does not depend on the account's password hash, because the first login
         // may replace the password hash.
@@ -439,7 +442,7 @@ impl Shared {
         let hash = account.and_then(|account| account.password_hash.as_ref());
         let hash = hash.map_or("", |hash| hash.expose().as_str());
         let login =
-            short(self.keyed_hash(&[whom, hash, &unlocked.map_or(0, Timestamp::as_millis).to_string()]));
+            short(self.common_hash(&[whom, hash, &unlocked.map_or(0, Timestamp::as_millis).to_string()]));
         AttemptKeys { login_source, login, sources, fingerprint, hint: None, unlocked }
     }
 
@@ -450,19 +453,18 @@ impl Shared {
         account: Option<&Account>,
         source: IpAddr,
     ) -> Result<(), LoginError> {
-        let mut decision = self.throttle.lock().begin(keys, Instant::now());
+        let mut decision = self.decide(keys).await;
         if matches!(decision, Decision::LockedIfUnknown(_)) {
             // A name without an account costs the same read, so that the time does not reveal it.
             let id = account.map_or(AccountId(u64::MAX), |account| account.id);
             let history = Box::pin(self.recent_logins.history(id, LOGIN_HISTORY_TIMEOUT)).await;
             if let Some(history) = history.filter(|history| has_network(history, source)) {
                 // Strangers may share the network, so its other addresses have a count of their own.
-                let login = short(self.keyed_hash(&[&id.to_string(), &network_key(source).to_string()]));
-                let mut throttle = self.throttle.lock();
+                let login = short(self.common_hash(&[&id.to_string(), &network_key(source).to_string()]));
                 if has_source(&history, source) {
-                    throttle.add_known(keys, Instant::now());
+                    self.throttle.lock().add_known(keys, Instant::now());
                 }
-                decision = throttle.begin(AttemptKeys { login, ..keys }, Instant::now());
+                decision = self.decide(AttemptKeys { login, ..keys }).await;
             }
         }
         match decision {
@@ -472,6 +474,22 @@ impl Shared {
                 Err(LoginError::Locked { retry_after })
             }
         }
+    }
+
+    /// Asks this node's throttle, and for an unknown source also the node that counts the login's guesses.
+    async fn decide(&self, keys: AttemptKeys) -> Decision {
+        let (decision, login) = {
+            let mut throttle = self.throttle.lock();
+            let decision = throttle.begin(keys, Instant::now());
+            (decision, throttle.guess_key(keys, Instant::now()))
+        };
+        if let (Decision::Verify, Some(login), Some(cache)) = (decision, login, self.shared_cache.get())
+            && !Box::pin(cache.count_guess(login, keys.fingerprint)).await
+        {
+            self.throttle.lock().finish(keys, Verification::Unchecked, Instant::now());
+            return Decision::LockedIfUnknown(ACCOUNT_LOCK);
+        }
+        decision
     }
 
     /// Verifies the password and counts the result. Concurrent identical attempts share one verification.
@@ -601,17 +619,34 @@ impl Shared {
     }
 
     fn finish(&self, keys: AttemptKeys, outcome: Verification) {
-        self.throttle.lock().finish(keys, outcome, Instant::now());
+        let mut throttle = self.throttle.lock();
+        let login = throttle.guess_key(keys, Instant::now());
+        throttle.finish(keys, outcome, Instant::now());
+        drop(throttle);
+        if matches!(outcome, Verification::Right | Verification::Unchecked)
+            && let (Some(login), Some(cache)) = (login, self.shared_cache.get())
+        {
+            cache.uncount_guess(login, keys.fingerprint);
+        }
     }
 
     fn keyed_hash(&self, parts: &[&str]) -> [u8; 32] {
-        let mut hasher = blake3::Hasher::new_keyed(&self.key);
-        for part in parts {
-            hasher.update(&(part.len() as u64).to_le_bytes());
-            hasher.update(part.as_bytes());
-        }
-        *hasher.finalize().as_bytes()
+        hash_parts(&self.key, parts)
     }
+
+    /// Like [`Self::keyed_hash`], but equal on all nodes of a cluster.
+    fn common_hash(&self, parts: &[&str]) -> [u8; 32] {
+        hash_parts(&self.shared_cache.get().map_or(self.key, |cache| cache.guess_secret()), parts)
+    }
+}
+
+fn hash_parts(key: &[u8; 32], parts: &[&str]) -> [u8; 32] {
+    let mut hasher = blake3::Hasher::new_keyed(key);
+    for part in parts {
+        hasher.update(&(part.len() as u64).to_le_bytes());
+        hasher.update(part.as_bytes());
+    }
+    *hasher.finalize().as_bytes()
 }
 
 fn short(hash: [u8; 32]) -> Key {

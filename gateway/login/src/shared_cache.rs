@@ -2,8 +2,10 @@
 //! digests of its correct passwords. That node never gets a password, and never hashes one for others
 //! (`docs/develop/decisions/0058`).
 //!
-//! A request is [`ASK`] or [`TELL`] and a digest. The response is [`KNOWN`] or [`UNKNOWN`]; any other response
-//! counts as a failure.
+//! Likewise, one node counts the guesses at each login for all.
+//!
+//! A request is its kind and a digest. The response is [`KNOWN`] or [`UNKNOWN`]; any other response counts as a
+//! failure.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -16,6 +18,7 @@ use sterna_storage_types::{Cache, ClusterKey, Live, Secret, boxed, spawn_detache
 use tokio::time::Instant;
 
 use super::external::LOGIN_CACHE_ENTRIES;
+use super::throttle::{Guesses, Key};
 
 /// How long a login waits for the node that remembers its account's password: about twice the time of a hash.
 ///
@@ -29,6 +32,9 @@ const PROBE_INTERVAL: Duration = Duration::from_secs(30);
 
 const ASK: u8 = 1;
 const TELL: u8 = 2;
+/// Counts a guess. The response is [`KNOWN`] if the login is locked instead.
+const COUNT: u8 = 3;
+const UNCOUNT: u8 = 4;
 const UNKNOWN: u8 = 0;
 const KNOWN: u8 = 1;
 
@@ -50,6 +56,7 @@ pub struct SharedLoginCache {
     peers: Box<dyn LoginPeers>,
     cluster_key: ClusterKey,
     digests: Live<Cache<[u8; 32], ()>>,
+    guesses: Mutex<Guesses>,
     /// The circuit of each node, if the last call to it has failed.
     failing: Mutex<HashMap<u64, Circuit>>,
 }
@@ -73,7 +80,8 @@ pub(crate) struct Entry {
 impl SharedLoginCache {
     /// Creates an empty part. Its entries last for `idle` after their last use.
     pub fn new(peers: Box<dyn LoginPeers>, cluster_key: ClusterKey, idle: Duration) -> Arc<Self> {
-        Arc::new(Self { peers, cluster_key, digests: Live::new(digests(idle)), failing: Mutex::default() })
+        let guesses = Mutex::new(Guesses::new());
+        Arc::new(Self { peers, cluster_key, digests: Live::new(digests(idle)), guesses, failing: Mutex::default() })
     }
 
     /// Empties this part, and gives its future entries another lifetime.
@@ -86,7 +94,7 @@ impl SharedLoginCache {
     pub fn answer(&self, from: u64, request: &[u8]) -> Bytes {
         let Some((&kind, digest)) = request.split_first() else { return Bytes::new() };
         let Ok(digest) = <[u8; 32]>::try_from(digest) else { return Bytes::new() };
-        if !matches!(kind, ASK | TELL) || !self.peers.nodes().contains(&from) {
+        if !matches!(kind, ASK | TELL | COUNT | UNCOUNT) || !self.peers.nodes().contains(&from) {
             return Bytes::new();
         }
         Bytes::from_static(if self.apply(kind, digest) { &[KNOWN] } else { &[UNKNOWN] })
@@ -119,6 +127,35 @@ impl SharedLoginCache {
     pub(crate) fn insert(self: &Arc<Self>, entry: Entry) {
         let this = self.clone();
         spawn_detached(async move { this.send(TELL, &entry).await });
+    }
+
+    /// Returns the key with which all nodes hash the logins and passwords of guesses.
+    pub(crate) fn guess_secret(&self) -> [u8; 32] {
+        blake3::derive_key("Sterna: shared counts of guesses", self.cluster_key.newest().expose())
+    }
+
+    /// Counts an attempt on the login's node. Returns `false` if the login is locked there. Without an answer, only
+    /// this node's own count applies.
+    pub(crate) async fn count_guess(&self, login: Key, fingerprint: u64) -> bool {
+        let Some(entry) = self.guess_entry(login, fingerprint) else { return true };
+        self.send(COUNT, &entry).await != Some(true)
+    }
+
+    /// Removes an attempt from that count, without waiting for it.
+    pub(crate) fn uncount_guess(self: &Arc<Self>, login: Key, fingerprint: u64) {
+        if let Some(entry) = self.guess_entry(login, fingerprint) {
+            let this = self.clone();
+            spawn_detached(async move { this.send(UNCOUNT, &entry).await });
+        }
+    }
+
+    /// The digest has the login's key, then 16 bits of the fingerprint: too few to find a password with.
+    fn guess_entry(&self, login: Key, fingerprint: u64) -> Option<Entry> {
+        let mut digest = [0; 32];
+        digest[..16].copy_from_slice(&login);
+        let node = self.node_of(&digest)?;
+        digest[16..18].copy_from_slice(&fingerprint.to_le_bytes()[..2]);
+        Some(Entry { node, digest })
     }
 
     /// Chooses the account's node by rendezvous hashing, among the nodes that answer. Returns `None` if this
@@ -159,11 +196,18 @@ impl SharedLoginCache {
     }
 
     fn apply(&self, kind: u8, digest: [u8; 32]) -> bool {
-        let digests = self.digests.load();
-        if kind == TELL {
-            digests.insert(digest, ());
+        let login: Key = std::array::from_fn(|at| digest[at]);
+        let fingerprint = u64::from(u16::from_le_bytes([digest[16], digest[17]]));
+        let now = Instant::now().into_std();
+        match kind {
+            COUNT => return self.guesses.lock().count(login, fingerprint, now).is_some(),
+            UNCOUNT => self.guesses.lock().uncount(login, fingerprint, now),
+            TELL => {
+                self.digests.load().insert(digest, ());
+            }
+            _ => {}
         }
-        digests.get(&digest).is_some()
+        self.digests.load().get(&digest).is_some()
     }
 }
 

@@ -32,12 +32,12 @@ const SOURCE_FAILURES: usize = 50;
 /// Number of different wrong passwords for one login name from all sources from which it has not logged in before. The
 /// limit stops guessing from many networks.
 ///
-/// Past the limit: on this node, the password of this login works only from its known networks.
+/// Past the limit: the password of this login works only from its known networks.
 const ACCOUNT_FAILURES: usize = 30;
 /// Time in which [`ACCOUNT_FAILURES`] are counted, and the duration of their lock.
 ///
 /// Past the limit: the lock ends.
-const ACCOUNT_LOCK: Duration = Duration::from_secs(60 * 60);
+pub(super) const ACCOUNT_LOCK: Duration = Duration::from_secs(60 * 60);
 /// Duration of the lock after wrong passwords. It is also the time for which a failed login is counted.
 ///
 /// Past the limit: the lock ends.
@@ -141,13 +141,49 @@ struct Source {
     failures: usize,
 }
 
+/// For each login, the passwords from unknown sources that have failed or are being verified: the fingerprint of
+/// each, and the number of its attempts.
+pub(super) struct Guesses(ExpiringMap<Vec<(u64, usize)>>);
+
+impl Guesses {
+    pub(super) fn new() -> Self {
+        Self(ExpiringMap::new(FAILED_LOGINS_TRACKED))
+    }
+
+    /// Counts an attempt, or returns for how long the login is locked.
+    pub(super) fn count(&mut self, login: Key, fingerprint: u64, now: Instant) -> Option<Duration> {
+        let count = self.0.live(&login, now).map_or(0, |passwords| passwords.len());
+        let end = self.0.expiry(&login, now).unwrap_or(now);
+        if count >= ACCOUNT_FAILURES {
+            return Some(end - now);
+        }
+        if let Some(passwords) = self.0.live(&login, now)
+            && let Some((_, attempts)) = passwords.iter_mut().find(|(known, _)| *known == fingerprint)
+        {
+            *attempts += 1;
+            return None;
+        }
+        // The first failure starts the window, and the last one the lock.
+        let end = if count == 0 || count + 1 == ACCOUNT_FAILURES { now + ACCOUNT_LOCK } else { end };
+        self.0.entry(login, end, now).push((fingerprint, 1));
+        None
+    }
+
+    /// Removes an attempt that was right, or was not verified.
+    pub(super) fn uncount(&mut self, login: Key, fingerprint: u64, now: Instant) {
+        let Some(passwords) = self.0.live(&login, now) else { return };
+        passwords.retain_mut(|(known, attempts)| {
+            *attempts -= usize::from(*known == fingerprint);
+            *attempts > 0
+        });
+    }
+}
+
 /// Failed and successful logins of the node.
 pub(super) struct Throttle {
     pairs: ExpiringMap<LoginSourceFailures>,
     sources: ExpiringMap<Source>,
-    /// For each login, the passwords from unknown sources that have failed or are being verified: the fingerprint
-    /// of each, and the number of its attempts.
-    logins: ExpiringMap<Vec<(u64, usize)>>,
+    logins: Guesses,
     /// The (login, source) pairs with a recent success.
     known: ExpiringMap<()>,
     /// For each source, the number of distinct attempts that were wrong or evicted. This number affects only
@@ -162,7 +198,7 @@ impl Throttle {
         Self {
             pairs: ExpiringMap::new(FAILED_LOGINS_TRACKED),
             sources: ExpiringMap::new(FAILED_SOURCES_TRACKED),
-            logins: ExpiringMap::new(FAILED_LOGINS_TRACKED),
+            logins: Guesses::new(),
             known: ExpiringMap::new(KNOWN_SOURCES),
             unsuccessful: ExpiringMap::new(FAILED_SOURCES_TRACKED),
             hints: ExpiringMap::new(PASSWORD_HINTS),
@@ -193,7 +229,7 @@ impl Throttle {
         if let Some(wait) = self.source_lock(attempt, now).filter(|_| !known) {
             return Decision::Locked(wait);
         }
-        if !known && let Some(wait) = self.count_for_login(attempt, now) {
+        if !known && let Some(wait) = self.logins.count(attempt.login, attempt.fingerprint, now) {
             return Decision::LockedIfUnknown(wait);
         }
         let pair = self.pairs.entry(attempt.login_source, now + LOGIN_LOCK, now);
@@ -208,24 +244,9 @@ impl Throttle {
         Decision::Verify
     }
 
-    /// Counts an attempt from an unknown source, or returns for how long the login is locked.
-    fn count_for_login(&mut self, attempt: AttemptKeys, now: Instant) -> Option<Duration> {
-        let AttemptKeys { login, fingerprint, .. } = attempt;
-        let count = self.logins.live(&login, now).map_or(0, |passwords| passwords.len());
-        let end = self.logins.expiry(&login, now).unwrap_or(now);
-        if count >= ACCOUNT_FAILURES {
-            return Some(end - now);
-        }
-        if let Some(passwords) = self.logins.live(&login, now)
-            && let Some((_, attempts)) = passwords.iter_mut().find(|(known, _)| *known == fingerprint)
-        {
-            *attempts += 1;
-            return None;
-        }
-        // The first failure starts the window, and the last one the lock.
-        let end = if count == 0 || count + 1 == ACCOUNT_FAILURES { now + ACCOUNT_LOCK } else { end };
-        self.logins.entry(login, end, now).push((fingerprint, 1));
-        None
+    /// Returns the key under which an attempt that is being verified counts as a guess, unless its source is known.
+    pub(super) fn guess_key(&mut self, attempt: AttemptKeys, now: Instant) -> Option<Key> {
+        self.tried(attempt, now).filter(|tried| !tried.wrong)?.login
     }
 
     /// Notes that the login has succeeded from this source on another node, or before this one started.
@@ -331,14 +352,8 @@ impl Throttle {
 
     /// Removes the provisional failure that [`Throttle::begin`] counted.
     fn uncount(&mut self, attempt: AttemptKeys, now: Instant) {
-        if let Some(login) =
-            self.tried(attempt, now).filter(|tried| !tried.wrong).and_then(|tried| tried.login)
-            && let Some(passwords) = self.logins.live(&login, now)
-        {
-            passwords.retain_mut(|(fingerprint, attempts)| {
-                *attempts -= usize::from(*fingerprint == attempt.fingerprint);
-                *attempts > 0
-            });
+        if let Some(login) = self.guess_key(attempt, now) {
+            self.logins.uncount(login, attempt.fingerprint, now);
         }
         let Some(pair) = self.pairs.live(&attempt.login_source, now) else { return };
         pair.tried.retain(|tried| tried.wrong || tried.fingerprint != attempt.fingerprint);

@@ -116,8 +116,11 @@ impl Cluster {
         self.take_hashes().into_iter().sum()
     }
 
+    /// Returns the calls about verified passwords, without those that count guesses.
     fn take_calls(&self) -> Vec<(u64, Bytes)> {
-        std::mem::take(&mut self.network.lock().calls)
+        let mut calls = std::mem::take(&mut self.network.lock().calls);
+        calls.retain(|(_, request)| request[0] <= 2);
+        calls
     }
 }
 
@@ -191,6 +194,28 @@ async fn guesses_are_hashed_and_locked_where_they_arrive() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn simultaneous_guesses_on_all_nodes_count_together() {
+    let cluster = Cluster::new(3).await;
+    cluster.add("ann").await;
+    assert_eq!(cluster.login(0, "ann", "right").await, Ok(()));
+    for login in ["ann", "nobody"] {
+        let mut guesses = tokio::task::JoinSet::new();
+        for network in 0..60_u8 {
+            let node = cluster.nodes[usize::from(network % 3)].clone();
+            guesses.spawn(async move {
+                let source = IpAddr::V4(Ipv4Addr::new(198, 18, network, 1));
+                node.verify(login, &Secret::new(network.to_string()), source, Protocol::Imap).await.map(drop)
+            });
+        }
+        let mut replies = guesses.join_all().await;
+        replies.retain(|reply| !matches!(reply, Err(LoginError::Locked { .. })));
+        // Two guesses may have the same short fingerprint.
+        assert!((30..=33).contains(&replies.len()), "{login}: {replies:?}");
+    }
+    assert_eq!(cluster.login(0, "ann", "right").await, Ok(()), "a known source stays open");
+}
+
+#[tokio::test(start_paused = true)]
 async fn attempt_asks_only_in_its_turn() {
     let cluster = Cluster::new(3).await;
     cluster.add("ann").await;
@@ -214,8 +239,12 @@ async fn silent_node_delays_only_first_logins() {
     let cluster = Cluster::new(3).await;
     cluster.network.lock().silent = Some(2);
     let log_in_everywhere = async |name: String| {
-        cluster.add(&name).await;
+        let whom = cluster.add(&name).await.to_string();
         for node in [0, 1] {
+            // A login from a known source is not counted as a guess, which would take further calls.
+            let shared = &cluster.nodes[node].shared;
+            let keys = shared.attempt_keys(&whom, None, HOME, 0);
+            shared.throttle.lock().add_known(keys, std::time::Instant::now());
             let start = tokio::time::Instant::now();
             assert_eq!(cluster.login(node, &name, "right").await, Ok(()));
             assert!(start.elapsed() < Duration::from_millis(150));
@@ -242,7 +271,7 @@ async fn only_listed_nodes_ask_and_tell() {
     let cluster = Cluster::new(2).await;
     let cache = cluster.network.lock().caches[0].clone();
     let request = |kind: u8| [&[kind][..], &[7; 32]].concat();
-    for (from, request) in [(2, request(2)), (1, request(3)), (1, request(2)[..32].to_vec()), (1, Vec::new())]
+    for (from, request) in [(2, request(2)), (1, request(9)), (1, request(2)[..32].to_vec()), (1, Vec::new())]
     {
         assert!(cache.answer(from, &request).is_empty(), "{from} {request:?}");
     }
