@@ -81,7 +81,13 @@ impl SharedLoginCache {
     /// Creates an empty part. Its entries last for `idle` after their last use.
     pub fn new(peers: Box<dyn LoginPeers>, cluster_key: ClusterKey, idle: Duration) -> Arc<Self> {
         let guesses = Mutex::new(Guesses::new());
-        Arc::new(Self { peers, cluster_key, digests: Live::new(digests(idle)), guesses, failing: Mutex::default() })
+        Arc::new(Self {
+            peers,
+            cluster_key,
+            digests: Live::new(digests(idle)),
+            guesses,
+            failing: Mutex::default(),
+        })
     }
 
     /// Empties this part, and gives its future entries another lifetime.

@@ -11,6 +11,7 @@ mod snooze;
 mod spared_accounts;
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use sterna_gateway_checks::spam::{Intake, SpamTrainer};
 use sterna_gateway_delivery::scripts::Notices;
@@ -33,7 +34,7 @@ use sterna_storage_auxiliary::sync_status::SyncStore;
 use sterna_storage_auxiliary::trace::TraceStore;
 use sterna_storage_auxiliary::webhooks::WebhookStore;
 use sterna_storage_bodies::ScrubConfig;
-use sterna_storage_kv::shards::{Conversion, Duty, Shards, WorkSharing, Worker};
+use sterna_storage_kv::shards::{Conversion, Duty, Outcome, Shards, WorkSharing, Worker};
 use sterna_storage_mail::mailstore::RepackConfig;
 
 use self::following::following;
@@ -63,6 +64,7 @@ pub(crate) fn workers(
         workers.extend(primary_workers(config, context));
         workers.extend(damage_workers(config, context));
         workers.push(repair::worker(context, sharing));
+        workers.push(referrers_worker(stores));
         workers.extend(context.backups.clone().filter(|_| scrubs(context)).map(backups::restore_worker));
         // A backup region has other addresses than those to which the domains' names lead.
         workers.extend(
@@ -70,6 +72,21 @@ pub(crate) fn workers(
         );
     }
     workers
+}
+
+/// Returns the worker that completes the index of addresses once after each start. The last start of an upgrade
+/// follows all writes of Sterna 1.1.
+fn referrers_worker(stores: &Stores) -> Worker {
+    Worker::calling("referrers", Duration::from_secs(60), Some(stores.directory.clone()), |pending, _| {
+        Box::pin(async move {
+            if let Some(directory) = pending.as_ref() {
+                directory.complete_referrers().await?;
+            }
+            *pending = None;
+            Ok(Outcome::CAUGHT_UP)
+        })
+    })
+    .in_background()
 }
 
 /// Returns the conversions that a node finishes before it serves. Their workers take over if one has failed, or if

@@ -9,7 +9,7 @@ use bytes::Bytes;
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::shards::Conversion;
 use sterna_storage_kv::{Database, KeyRange, Pager, RangeOptions, Read, Transaction};
-use sterna_storage_types::{Address, DomainId, DomainName, Result};
+use sterna_storage_types::{Address, DomainId, DomainName, Result, boxed};
 
 use crate::mail_rule::MailRule;
 use crate::model::{Account, Domain};
@@ -195,6 +195,18 @@ impl Directory {
         Conversion::new(CONVERSION, database, self.clone(), |directory, cursor| {
             Box::pin(directory.index_referrers(cursor))
         })
+    }
+
+    /// Indexes the records that a node of Sterna 1.1 writes without all their entries. It may have done so after the
+    /// conversion, and leaves no sign of that.
+    #[boxed]
+    pub async fn complete_referrers(&self) -> Result<()> {
+        for table in
+            [DOMAINS.all(), RESTORABLE_ACCOUNTS.all(), SCRIPTS_OF_DOMAINS.all(), SCRIPTS_OF_ACCOUNTS.all()]
+        {
+            self.for_all_records(table, index_record).await?;
+        }
+        Ok(())
     }
 
     /// Indexes a batch of records.

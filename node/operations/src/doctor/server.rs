@@ -69,7 +69,11 @@ pub async fn check_digests(
 /// Returns a problem for each node that keeps mail which it cannot hand over to the primary region. `own` is the
 /// backup MX of this node.
 #[boxed]
-pub async fn check_hand_over(cluster: &ClusterView, peers: &dyn Peers, own: Option<BackupMx>) -> Vec<Finding> {
+pub async fn check_hand_over(
+    cluster: &ClusterView,
+    peers: &dyn Peers,
+    own: Option<BackupMx>,
+) -> Vec<Finding> {
     let mut checks = Vec::new();
     for node in &cluster.nodes {
         if node.region.is_some() && !matches!(node.state.as_str(), "removed" | "frontend") {
@@ -80,7 +84,12 @@ pub async fn check_hand_over(cluster: &ClusterView, peers: &dyn Peers, own: Opti
 }
 
 /// Each node has a check of its own, so that its problem begins and ends by itself, and lasts while it is silent.
-async fn hand_over_of(node: &NodeView, own_id: u64, peers: &dyn Peers, own: Option<&BackupMx>) -> Option<Finding> {
+async fn hand_over_of(
+    node: &NodeView,
+    own_id: u64,
+    peers: &dyn Peers,
+    own: Option<&BackupMx>,
+) -> Option<Finding> {
     let id = node.id;
     let is_stuck = match own {
         Some(mx) if id == own_id => mx.has_stuck_mail().await.ok(),
@@ -96,7 +105,12 @@ async fn hand_over_of(node: &NodeView, own_id: u64, peers: &dyn Peers, own: Opti
             let cure = text!("`sterna region held` on that node lists it: see docs/operate/regions.md");
             Some(Finding::new(SERVER, &check, State::Problem, text).with_cure(cure))
         }
-        None => Some(Finding::new(SERVER, &check, State::Unknown, text!("the node does not report its held mail"))),
+        None => Some(Finding::new(
+            SERVER,
+            &check,
+            State::Unknown,
+            text!("the node does not report its held mail"),
+        )),
     }
 }
 

@@ -4,7 +4,7 @@ use sterna_storage_kv::{Database, RangeOptions};
 
 use super::fixture::*;
 use crate::tables::REFERRERS;
-use crate::{Domain, NewGroup, ReferenceKind};
+use crate::{Domain, FilterScript, NewGroup, ReferenceKind};
 
 async fn convert(directory: &Directory) {
     while directory.referrers_conversion().advance().await.expect("converts") {}
@@ -80,6 +80,28 @@ async fn write_of_starting_node_is_not_missed() {
     convert(&directory).await;
     drop_index(&database).await;
     assert_eq!(kinds(&directory, &ann).await, ALL);
+}
+
+#[tokio::test]
+async fn script_of_earlier_release_follows_deleted_account() {
+    let (directory, database) = empty().await;
+    directory.create_domain(NewDomain::named(name("a.example"))).await.expect("created");
+    convert(&directory).await;
+    let ann = account(&directory, "ann@a.example").await;
+    let bob = account(&directory, "bob@a.example").await.id;
+    let script = FilterScript { name: "own".into(), text: r#"redirect "ann@a.example";"#.into() };
+    directory.put_script(bob, &script).await.expect("stored");
+    directory.activate_script(bob, Some("own")).await.expect("activated");
+    // Sterna 1.1 writes no entry for a script, and leaves the marker of the conversion.
+    let mut tx = database.begin();
+    tx.clear_range(REFERRERS.all());
+    tx.commit().await.expect("commits");
+
+    directory.complete_referrers().await.expect("indexes");
+    directory.close_account(ann.id).await.expect("deleted");
+    directory.end_references(&ann).await.expect("ended");
+    let active = directory.active_script(bob).await.expect("reads").expect("active");
+    assert!(!active.text.contains("ann@"), "{}", active.text);
 }
 
 #[tokio::test]
