@@ -113,7 +113,7 @@ fn scripts_and_shares_follow_dovecot_until_switch() {
     let options = ["--sieve-port", &sieve_port.to_string(), "--master-user", "mover", "--password-stdin"];
     let server = start_move(&old, &options, MASTER_PASSWORD);
     let report = pass(&server);
-    for left in ["script large", "far@other.test", "Plans with ghost@", "Plans with anyone"] {
+    for left in ["script large", "far@other.test", "Plans with ghost@"] {
         assert!(report.contains(left), "{left}: {report}");
     }
     let script = |name: &str| server.cli(&["sieve", "get", ANN, name]).stdout;
@@ -122,7 +122,7 @@ fn scripts_and_shares_follow_dovecot_until_switch() {
         [("Team", "bob"), ("Team", "cai"), ("Team/Private", "bob"), ("Plans", "bob"), ("Plans", "anyone")]
             .map(|(folder, user)| rights(&server, folder, user))
     };
-    assert_eq!(shares(), ["lr", "lr", "", "lr", ""]);
+    assert_eq!(shares(), ["lr", "lr", "", "lr", "lr"]);
 
     // Both sides change.
     server.cli(&["account", "share", ANN, "--with", "cai@example.test", "--mailbox", "Team", "--remove"]);
@@ -130,6 +130,7 @@ fn scripts_and_shares_follow_dovecot_until_switch() {
     std::fs::write(own.path(), "stop;").expect("written");
     server.cli(&["sieve", "put", ANN, "spare", own.path().to_str().expect("a path")]);
     command(&mut imap, "DELETEACL Plans bob@example.test");
+    command(&mut imap, "DELETEACL Plans anyone");
     command(&mut imap, "SETACL Team cai@example.test lrs");
     let main = put("main", "require \"fileinto\"; fileinto \"Team.Private\";");
     manage_scripts(&old, sieve_port, &[main, put("spare", "discard;")]);

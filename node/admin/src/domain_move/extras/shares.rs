@@ -192,6 +192,10 @@ fn safe_rights(entry: &Entry<'_>, entries: &[Entry<'_>]) -> Result<Rights, &'sta
             (Holder::Group(_), Holder::User(_)) if !other.rights.contains(entry.rights) => {
                 return Err("a user that may be a member has fewer rights: share the folder by hand");
             }
+            // It also replaces that of everyone, and so does a group's.
+            (Holder::Everyone, _) if !other.rights.contains(entry.rights) => {
+                return Err("a user or group has fewer rights: share the folder by hand");
+            }
             _ => {}
         }
     }
@@ -211,7 +215,7 @@ async fn grantee(
     let owner = run.account;
     let directory = &run.state.directory;
     let name = match holder {
-        Holder::Everyone => return Ok(Err("a share with everyone is not copied: make it by hand")),
+        Holder::Everyone => return Ok(Ok(Grantee::Domain)),
         Holder::OverridingGroup => {
             return Ok(Err("an overriding group is not copied: share the folder by hand"));
         }
@@ -298,5 +302,7 @@ mod tests {
         assert_eq!(first(&[("bob", "lrsw"), ("!$locked", "")]), rights(""));
         assert_eq!(first(&[("$staff", "lrs"), ("-eve", "s"), ("bob", "lrsw")]), rights("lr"));
         assert_eq!(first(&[("$staff", "lrs"), ("bob", "l")]), None);
+        assert_eq!(first(&[("anyone", "lrs"), ("-eve", "s"), ("bob", "lrsw")]), rights("lr"));
+        assert_eq!(first(&[("anyone", "lr"), ("$temps", "l")]), None);
     }
 }
