@@ -132,17 +132,18 @@ async fn write(
     Ok(())
 }
 
-/// For each mailbox that contains the message, returns the Maildir and the folder to write to. Returns
-/// nothing for deleted messages and for parts of the search index.
+/// For each mailbox that contains the message, returns the Maildir and the folder to write to. Deleted mail,
+/// which may be under a hold, has a Maildir of its own. Returns nothing for parts of the search index.
 fn places(owners: &[Owner]) -> Vec<(String, PathBuf)> {
     let without_account = || (WITHOUT_ACCOUNT.to_owned(), PathBuf::new());
     let place = |owner: &Owner| match owner {
-        Owner::Message { mailbox, .. } => {
+        Owner::Message { mailbox, .. } | Owner::Expunged { mailbox, .. } => {
             let AccountId(account) = mailbox.account;
-            Some((format!("account-{account}"), PathBuf::from(format!(".Mailbox {}", mailbox.mailbox.0))))
+            let kind = if matches!(owner, Owner::Expunged { .. }) { "deleted" } else { "account" };
+            Some((format!("{kind}-{account}"), PathBuf::from(format!(".Mailbox {}", mailbox.mailbox.0))))
         }
         Owner::Queue(_) => Some(without_account()),
-        Owner::Expunged { .. } | Owner::SearchIndex { .. } => None,
+        Owner::SearchIndex { .. } => None,
     };
     let mut places: Vec<_> = owners.iter().filter_map(place).collect();
     if owners.is_empty() {
@@ -201,10 +202,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn deleted_messages_are_left_out() {
+    fn deleted_messages_are_kept_apart() {
         let mailbox = MailboxKey { account: AccountId(7), mailbox: MailboxId(3) };
         let uid = Uid::new(1).expect("valid");
-        assert_eq!(places(&[Owner::Expunged { mailbox, uid }]), []);
+        assert_eq!(places(&[Owner::Expunged { mailbox, uid }]), [("deleted-7".into(), ".Mailbox 3".into())]);
         let two = places(&[Owner::Message { mailbox, uid }, Owner::Queue(QueueId([0; 10]))]);
         assert_eq!(
             two,
