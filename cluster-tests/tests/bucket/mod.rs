@@ -6,6 +6,7 @@ mod azure;
 mod backup;
 mod check;
 mod distant;
+mod erasure;
 mod faults;
 mod outage;
 mod real_service;

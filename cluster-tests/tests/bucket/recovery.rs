@@ -56,7 +56,7 @@ fn mail_of_lost_machines_is_recovered_from_bucket() {
 }
 
 /// Returns the names of all messages below a folder, sorted.
-fn maildir_files(folder: &std::path::Path) -> Vec<std::path::PathBuf> {
+pub(super) fn maildir_files(folder: &std::path::Path) -> Vec<std::path::PathBuf> {
     let mut folders = vec![folder.to_owned()];
     let mut files = Vec::new();
     while let Some(folder) = folders.pop() {

@@ -68,7 +68,7 @@ const UNFILLED: &[(Filled, &str, &[&str])] = &[
     (Filled::Sometimes, "it exists only while a standby is stopped", &["OUTSTANDING_OBJECTS"]),
     (Filled::Sometimes, "it exists only while a rotation runs", &["UNFINISHED_ROTATION"]),
     (NEVER, "it takes a damaged file or object", &["DAMAGE_FINDINGS", "DAMAGE_EXTENTS"]),
-    (Filled::Sometimes, "a server has to run for a minute", &["BODY_SCRUB"]),
+    (Filled::Sometimes, "a server has to run for a minute", &["BODY_SCRUB", "BODY_SWEEP"]),
     (
         NEVER,
         "it takes a repack by account",

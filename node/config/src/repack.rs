@@ -11,7 +11,7 @@ pub struct RepackSection {
     pub automatic: Option<bool>,
     /// The age from which those passes repack mail, and the time between two of them.
     pub age_seconds: u64,
-    /// Maximum rate at which this node reads.
+    /// Maximum rate at which this node reads. The same rate limits the rewriting of segments with deleted mail.
     pub octets_per_second: u64,
     /// Maximum size of the mail that all nodes repack within `bodies.grace_seconds`. It is in the bucket twice.
     ///
@@ -24,7 +24,7 @@ impl Default for RepackSection {
         Self {
             automatic: None,
             age_seconds: 7 * 24 * 60 * 60,
-            octets_per_second: 10_000_000,
+            octets_per_second: BodyStoreConfig::default().sweep_octets_per_second,
             extra_octets: BodyStoreConfig::default().max_repacked_octets,
         }
     }

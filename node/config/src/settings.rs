@@ -249,6 +249,7 @@ impl Config {
         BodyStoreConfig {
             folder,
             max_repacked_octets,
+            sweep_octets_per_second: self.repack.octets_per_second,
             ..self.bodies.store_config(self.has_separate_bodies())
         }
     }

@@ -44,6 +44,8 @@ pub struct BodyStoreConfig {
     pub deletion_delay: Duration,
     /// Repacking by account pauses once it has copied this many octets within `deletion_delay`, on all nodes together.
     pub max_repacked_octets: u64,
+    /// Maximum average rate at which this node's sweep repacks segments with garbage.
+    pub sweep_octets_per_second: u64,
     /// This many small segments of an account are merged although they do not fill a segment. At least 2.
     pub merged_segments: usize,
     /// Longest time from an upload's first octet to the commit of its record. An upload that takes longer is
@@ -84,6 +86,7 @@ impl Default for BodyStoreConfig {
             retry_timeout: Duration::from_secs(10),
             deletion_delay: Duration::from_secs(60 * 60),
             max_repacked_octets: 1_000_000_000_000,
+            sweep_octets_per_second: 10_000_000,
             // Half a year of weekly repacks.
             merged_segments: lowered("merged_segments", 26).max(2) as usize,
             upload_timeout: Duration::from_secs(lowered("upload_seconds", 4 * 60 * 60)),

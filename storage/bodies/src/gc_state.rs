@@ -4,7 +4,6 @@ use std::collections::HashMap;
 
 use tokio::time::Instant;
 
-use super::records::body::SegmentId;
 use super::records::object_name::ObjectName;
 
 /// Totals of a garbage collection run.
@@ -12,7 +11,7 @@ use super::records::object_name::ObjectName;
 pub struct GcTotals {
     /// Bodies deleted because they had no reference left.
     pub bodies: u64,
-    /// Segments repacked because much of their data was garbage.
+    /// Segments repacked because they had garbage.
     pub rewritten: u64,
     /// Segments without live bodies, to be deleted after the deletion delay.
     pub pending_deletion: u64,
@@ -27,18 +26,10 @@ pub struct GcTotals {
 pub(crate) struct GcState {
     // When deletion of each abandoned object was last requested, on the monotonic clock.
     pub(super) tidied: HashMap<ObjectName, Instant>,
-    /// The partly empty segments, each with the value that `GARBAGE_OCTETS` had when it was measured.
-    pub(super) partly_empty: HashMap<SegmentId, (Vec<u8>, Waste)>,
+    /// The octets that the sweep has repacked, less what the rate has allowed since.
+    pub(super) swept_octets: u64,
     /// When the size of all segments was estimated, and the estimate.
     pub(super) stored_octets: Option<(Instant, u64)>,
     /// Since when the segments are not checked, because mail is being repacked by account.
     pub(super) postponed_since: Option<Instant>,
-}
-
-/// The garbage in a segment.
-#[derive(Debug, Clone, Copy)]
-pub(crate) struct Waste {
-    pub(super) octets: u64,
-    /// Octets of all bodies that were written to the segment.
-    pub(super) segment_octets: u64,
 }

@@ -64,6 +64,7 @@ pub use authenticate::{ObjectDamage, ObjectHealth};
 pub use config::BODIES_BATCH;
 pub use config::{BodyStoreConfig, DiskCacheConfig};
 pub use damaged_keys::SoundKeys;
+pub use gc::sweep::{DELETION_DEADLINE, PURGE_DEADLINE};
 pub use gc_state::GcTotals;
 pub use key_release::{AccountDomains, KeyRelease};
 pub use lost_keys::{KEY_IS_LOST, count_keyless_bodies, erased_keys};

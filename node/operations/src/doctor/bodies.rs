@@ -1,13 +1,38 @@
-//! Checks the body storage by reading a few bodies.
+//! Checks the body storage by reading a few bodies, and whether deleted mail leaves it in time.
 
 use std::time::Duration;
 
 use sterna_node_api::finding::{Finding, SERVER, State};
 use sterna_node_api::{Text, text};
-use sterna_storage_bodies::{BodyStore, Problem};
+use sterna_storage_bodies::{BodyStore, PURGE_DEADLINE, Problem};
 use sterna_storage_types::boxed;
 
 const SAMPLE_TIMEOUT: Duration = Duration::from_secs(20);
+const DAY_SECONDS: u64 = 24 * 60 * 60;
+/// A sweep that is this late has three days left to keep the deadline.
+const TOLERATED_LAG: Duration = Duration::from_secs(2 * DAY_SECONDS);
+
+/// Reports what endangers the deadline by which purged mail leaves the body storage.
+#[boxed]
+pub async fn check_erasure(bodies: &BodyStore) -> Option<Finding> {
+    let finding = |state, text: Text| Finding::new(SERVER, &text!("erasure"), state, text);
+    let lag = match bodies.sweep_lag().await {
+        Ok(lag) => lag,
+        Err(error) => return Some(finding(State::Unknown, Text::verbatim(error)).with_values(["unread"])),
+    };
+    if lag >= TOLERATED_LAG {
+        let days = lag.as_secs() / DAY_SECONDS;
+        let text = text!("the rewriting of segments is {days} days late: deleted mail may outlast its deadline", days);
+        let cure = text!("raise repack.octets_per_second, or see the other causes in docs/operate/bucket.md");
+        return Some(finding(State::Problem, text).with_values(["late"]).with_cure(cure));
+    }
+    let days = bodies.erasure_time().as_secs().div_ceil(DAY_SECONDS);
+    (bodies.erasure_time() > PURGE_DEADLINE).then(|| {
+        finding(State::Optional, text!("purged mail can be recovered for {days} days instead of 60", days))
+            .with_values(["grace"])
+            .with_cure(text!("lower bodies.grace_seconds to 30 days"))
+    })
+}
 
 /// Reports whether stored bodies can be read.
 #[boxed]

@@ -26,6 +26,7 @@ impl BodyStore {
         let mut collected = GcTotals::default();
         let unreferenced = self.collect_candidates(&mut collected).await;
         let rewritten = self.collect_segments(&mut memory, &mut collected).await;
+        let swept = self.sweep(&mut memory, &mut collected).await;
         // Objects are deleted even if the earlier steps failed, because a full disk or object store accepts
         // no writes until something is deleted. For the same reason, the store clock is read from memory:
         // syncing it with the stored time may need a write. The time in memory may lag behind the stored
@@ -38,7 +39,7 @@ impl BodyStore {
         if collected.objects > 0 {
             forget_moves_before(&self.inner.db, now.minus(self.inner.config.deletion_delay)).await?;
         }
-        settled.and(unreferenced).and(rewritten).map(|()| collected)
+        settled.and(unreferenced).and(rewritten).and(swept).map(|()| collected)
     }
 
     /// Goes through the bodies that are candidates for deletion, and deletes each one that has

@@ -1,8 +1,5 @@
 //! Garbage collection of segments: schedules segments without live bodies for deletion, and repacks segments
-//! in which less than half of the data is live, and as many partly empty ones as `waste` demands.
-
-use std::collections::HashMap;
-use std::time::Duration;
+//! that have much garbage. The others wait for the `sweep`.
 
 use futures::{StreamExt, stream};
 use sterna_storage_kv::shards::ShardKey;
@@ -11,9 +8,8 @@ use sterna_storage_types::{BodyId, CompactSort, Error, Result};
 use tokio::time::Instant;
 
 use super::unreferenced::schedule_deletion;
-use super::waste::is_partly_empty;
 use crate::config::BODIES_BATCH;
-use crate::gc_state::{GcState, GcTotals, Waste};
+use crate::gc_state::{GcState, GcTotals};
 use crate::packing::pack::{
     BODIES_BATCH_TIME, PackableBody, PackedFrom, SegmentDraft, owners, read_owners_ahead,
 };
@@ -26,30 +22,49 @@ use crate::store::BodyStore;
 
 /// Segments whose live data is measured at the same time.
 const LOOKS_CONCURRENCY: usize = 8;
-/// Time after which a run repacks no further partly empty segment, so that it does not hold up deletions.
-const REPACK_TIME: Duration = Duration::from_secs(60);
+/// With a short deletion delay, garbage of one in this many octets of a full segment is freed at once. Repacking thus
+/// copies about five octets at most to free one.
+const EARLY_REPACK_DIVISOR: u64 = 6;
 
-/// What to do with a segment.
-enum SegmentLiveness {
-    /// Leave the segment alone: it has enough live data, no longer exists, or is still being packed.
+/// What a look at a segment has found.
+pub(super) enum SegmentLiveness {
+    /// The segment has no garbage, no longer exists, or is still being packed.
     Nothing,
     /// The segment had no live bodies and is now scheduled for deletion.
     PendingDeletion,
-    /// Repack the segment: only these bodies are live.
-    Sparse(Vec<BodyId>),
-    /// Repack the segment only if the store wastes too much.
-    PartlyEmpty(Waste, Vec<BodyId>),
+    /// The segment has both live bodies and garbage.
+    Garbage(Garbage),
+}
+
+/// The garbage in a segment, and the bodies beside it.
+pub(super) struct Garbage {
+    pub(super) octets: u64,
+    pub(super) live: Vec<BodyId>,
+    pub(super) live_octets: u64,
+}
+
+impl Garbage {
+    /// Returns whether less than half of the segment is live.
+    fn is_most(&self) -> bool {
+        self.octets > self.live_octets
+    }
 }
 
 /// The repacking of one run.
-struct Repacking {
+pub(super) struct Repacking {
     draft: SegmentDraft,
     /// The segments from which bodies were copied.
     replaced: Vec<SegmentId>,
 }
 
+impl Repacking {
+    pub(super) fn new() -> Self {
+        Self { draft: SegmentDraft::new(), replaced: Vec::new() }
+    }
+}
+
 impl BodyStore {
-    /// Checks all segments that have lost bodies since the last run, and repacks segments.
+    /// Checks all segments that have lost bodies since the last run, and repacks those with much garbage.
     pub(crate) async fn collect_segments(
         &self,
         memory: &mut GcState,
@@ -58,99 +73,67 @@ impl BodyStore {
         if self.leaves_segments_to_accounts(&mut memory.postponed_since).await? {
             return Ok(());
         }
-        let mut repacking = Repacking { draft: SegmentDraft::new(), replaced: Vec::new() };
-        self.check_segments(memory, &mut repacking, collected).await?;
-        let repacked = self.repack_excess(memory, &mut repacking).await;
-        self.write_segment(repacking.draft).await?;
-        for segment in repacking.replaced {
-            collected.rewritten += 1;
-            if let SegmentLiveness::PendingDeletion = self.look(segment).await? {
-                collected.pending_deletion += 1;
-            }
-        }
-        repacked
-    }
-
-    /// Repacks the sparse segments, and notes the partly empty ones in `memory`. These stay in `GARBAGE_OCTETS`, so
-    /// they are found again after a restart, and by the next owner of their shard.
-    async fn check_segments(
-        &self,
-        memory: &mut GcState,
-        repacking: &mut Repacking,
-        collected: &mut GcTotals,
-    ) -> Result<()> {
+        let mut repacking = Repacking::new();
         let mut left = GARBAGE_OCTETS.all();
-        let mut partly_empty = HashMap::new();
         while !left.is_empty() {
             let page = self.collected_page(&mut left, |key, _| ShardKey::octet(key, 2)).await?;
-            let mut changed = Vec::new();
-            for (key, counter) in &page {
-                let segment = GARBAGE_OCTETS.parse(key)?;
-                let counter = counter.to_vec();
-                if let Some((_, waste)) = memory.partly_empty.get(&segment).filter(|known| known.0 == counter)
-                {
-                    partly_empty.insert(segment, (counter, *waste));
-                } else {
-                    changed.push((segment, counter));
-                }
-            }
-            let looks: Vec<_> = changed.iter().map(|(segment, _)| self.look(*segment)).collect();
+            let changed = GARBAGE_OCTETS.keys(&page)?;
+            let looks: Vec<_> = changed.iter().map(|segment| self.look(*segment)).collect();
             let looks: Vec<_> = stream::iter(looks).buffered(LOOKS_CONCURRENCY).collect().await;
-            for ((segment, counter), look) in changed.into_iter().zip(looks) {
-                let look = match look {
+            for (segment, look) in changed.into_iter().zip(looks) {
+                match look {
+                    Ok(SegmentLiveness::Nothing) => {}
+                    Ok(SegmentLiveness::PendingDeletion) => collected.pending_deletion += 1,
+                    Ok(SegmentLiveness::Garbage(garbage)) => {
+                        if self.repacks_at_once(&garbage, memory).await? && self.may_repack().await? {
+                            self.repack(segment, &garbage.live, &mut repacking).await?;
+                        }
+                    }
                     Err(error @ Error::Corrupt(_)) => {
                         // Meaning: stored data is damaged.
                         // Remedy: run `sterna bodies verify --read`, check the disk,
                         // [restore](docs/operate/backup.md) what is lost.
                         tracing::error!(segment = %ObjectName::Segment(segment).path(), %error, "corrupt segment skipped by garbage collection");
-                        continue;
                     }
-                    look => look?,
-                };
-                match look {
-                    SegmentLiveness::PendingDeletion => collected.pending_deletion += 1,
-                    SegmentLiveness::PartlyEmpty(waste, _) => {
-                        partly_empty.insert(segment, (counter, waste));
-                    }
-                    SegmentLiveness::Sparse(bodies) if self.may_repack().await? => {
-                        self.repack(segment, &bodies, repacking).await?;
-                    }
-                    SegmentLiveness::Sparse(_) | SegmentLiveness::Nothing => {}
+                    Err(error) => return Err(error),
                 }
             }
         }
-        memory.partly_empty = partly_empty;
-        Ok(())
+        self.finish_repacking(repacking, collected).await.map(drop)
     }
 
-    /// Repacks partly empty segments, as far as the store wastes too much.
-    async fn repack_excess(&self, memory: &mut GcState, repacking: &mut Repacking) -> Result<()> {
-        let begun = Instant::now();
-        let excess = self.excess_segments(memory).await?;
-        for segment in excess {
-            if begun.elapsed() >= REPACK_TIME
-                || !self.may_repack().await?
-                || !self.has_space_to_repack(memory).await?
-            {
-                break;
-            }
-            memory.partly_empty.remove(&segment);
-            let look = self.look(segment).await?;
-            if let SegmentLiveness::Sparse(bodies) | SegmentLiveness::PartlyEmpty(_, bodies) = look {
-                self.repack(segment, &bodies, repacking).await?;
+    async fn repacks_at_once(&self, garbage: &Garbage, memory: &mut GcState) -> Result<bool> {
+        let is_much = garbage.octets * EARLY_REPACK_DIVISOR >= self.inner.config.segment_octets as u64;
+        Ok(garbage.is_most() || is_much && self.has_short_delay() && self.has_space_to_repack(memory).await?)
+    }
+
+    /// Writes the last new segment, and schedules the replaced ones for deletion. Returns those that still have bodies.
+    pub(super) async fn finish_repacking(
+        &self,
+        repacking: Repacking,
+        collected: &mut GcTotals,
+    ) -> Result<Vec<SegmentId>> {
+        self.write_segment(repacking.draft).await?;
+        let mut left = Vec::new();
+        for segment in repacking.replaced {
+            collected.rewritten += 1;
+            match self.look(segment).await? {
+                SegmentLiveness::Nothing => {}
+                SegmentLiveness::PendingDeletion => collected.pending_deletion += 1,
+                SegmentLiveness::Garbage(_) => left.push(segment),
             }
         }
-        Ok(())
+        Ok(left)
     }
 
     /// Returns `false` while the object store is unavailable or a standby lags. Each run would then read the bodies
     /// again, but could not move them.
-    async fn may_repack(&self) -> Result<bool> {
+    pub(super) async fn may_repack(&self) -> Result<bool> {
         Ok(!self.inner.objects.is_away() && !self.has_lagging_standby().await?)
     }
 
     /// The segment of an account is replaced by one of its own, with the same group and order.
-    async fn repack(&self, segment: SegmentId, bodies: &[BodyId], repacking: &mut Repacking) -> Result<()> {
+    pub(super) async fn repack(&self, segment: SegmentId, bodies: &[BodyId], repacking: &mut Repacking) -> Result<()> {
         repacking.replaced.push(segment);
         let group = self.group_of(segment).await?;
         let mut own = SegmentDraft::of_group(group);
@@ -165,7 +148,7 @@ impl BodyStore {
     }
 
     /// Measures the live data in the segment. Schedules the segment for deletion if it has none.
-    async fn look(&self, segment: SegmentId) -> Result<SegmentLiveness> {
+    pub(super) async fn look(&self, segment: SegmentId) -> Result<SegmentLiveness> {
         self.inner.db.run(async |tx| look(tx, segment).await).await
     }
 
@@ -250,7 +233,10 @@ impl BodyStore {
 
 async fn look(tx: &mut Transaction, segment: SegmentId) -> Result<SegmentLiveness> {
     let name = ObjectName::Segment(segment);
-    tx.read_ahead(|| [PENDING_OBJECTS.key(name).into(), Read::range(SEGMENT_BODIES.of(segment).longer())]);
+    tx.read_ahead(|| {
+        let bodies = Read::range(SEGMENT_BODIES.of(segment).longer());
+        [PENDING_OBJECTS.key(name).into(), GARBAGE_OCTETS.key(segment).into(), bodies]
+    });
     let Some(value) = tx.get(&SEGMENTS.key(segment)).await? else {
         GARBAGE_OCTETS.at(segment).clear(tx);
         return Ok(SegmentLiveness::Nothing);
@@ -277,16 +263,11 @@ async fn look(tx: &mut Transaction, segment: SegmentId) -> Result<SegmentLivenes
         schedule_deletion(tx, name).await?;
         return Ok(SegmentLiveness::PendingDeletion);
     }
-    let record = SegmentRecord::decode(&value)?;
-    let waste =
-        Waste { octets: record.body_octets.saturating_sub(live_octets), segment_octets: record.body_octets };
-    Ok(if live_octets * 2 < record.body_octets {
-        SegmentLiveness::Sparse(bodies)
-    } else if is_partly_empty(waste) {
-        SegmentLiveness::PartlyEmpty(waste, bodies)
-    } else {
-        // The next deletion of a body lists the segment again.
+    let octets = SegmentRecord::decode(&value)?.body_octets.saturating_sub(live_octets);
+    let garbage = Garbage { octets, live: bodies, live_octets };
+    // The next deletion of a body lists the segment again. For most segments the sweep thus writes nothing.
+    if !garbage.is_most() && tx.get(&GARBAGE_OCTETS.key(segment)).await?.is_some() {
         GARBAGE_OCTETS.at(segment).clear(tx);
-        SegmentLiveness::Nothing
-    })
+    }
+    Ok(if octets == 0 { SegmentLiveness::Nothing } else { SegmentLiveness::Garbage(garbage) })
 }

@@ -7,5 +7,6 @@ pub(crate) mod restore_state;
 pub(crate) mod scrub_state;
 pub(crate) mod segment_format;
 pub(crate) mod staged_record;
+pub(crate) mod sweep_state;
 pub(crate) mod tables;
 pub(crate) mod wrapped_keys;

@@ -13,6 +13,7 @@ use super::pending_object::PendingObject;
 use super::restore_state::{RestoreState, UncopiedObject};
 use super::scrub_state::ScrubState;
 use super::staged_record::StagedRecord;
+use super::sweep_state::SweepState;
 
 tables! {
     /// Location, wrapped key and frame lengths of a body.
@@ -80,6 +81,12 @@ tables! {
         key: [b"bw", segment: SegmentId],
         database: Mail, stripe: Part("segment"), owner: Installation,
         ..presets::TASK
+    }
+    /// How far the sweep has come in each shard.
+    pub(crate) BODY_SWEEP: SweepState {
+        key: [b"bRw"],
+        database: Mail, stripe: Kind, owner: Installation,
+        ..presets::INTERNAL
     }
     /// The objects that no committed record refers to.
     pub(crate) PENDING_OBJECTS: PendingObject {

@@ -1,10 +1,12 @@
 //! Garbage collection, also during packing.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
+use futures::TryStreamExt;
 use object_store::ObjectStoreExt;
 use sterna_storage_kv::testing::intercepted::{EngineCall, InterceptedEngine};
 use sterna_storage_kv::{Database, KeyRange, MemoryEngine};
@@ -15,7 +17,7 @@ use crate::records::object_name::ObjectName;
 use crate::records::pending_object::PendingObject;
 use crate::records::tables::{BODIES, COPYING_STANDBYS, GARBAGE_OCTETS, PENDING_OBJECTS, STAGED_BODIES};
 use crate::testing::{Fixture, config, noise, owner, read};
-use crate::{BodyStore, BodyStoreConfig};
+use crate::{BodyStore, BodyStoreConfig, BucketRecovery, PURGE_DEADLINE, RecoverableBody};
 
 async fn gather(bodies: &BodyStore) -> SegmentDraft {
     let mut draft = SegmentDraft::new();
@@ -165,39 +167,81 @@ async fn space_returns_after_a_third_is_deleted() {
     let (fixture, switch) = Fixture::with_faults(small_segments()).await;
     let kept = fill_segments(&fixture, &[2; 24]).await;
     switch.ranges.lock().clear();
-    assert_eq!(fixture.bodies.run_gc().await.expect("collects").rewritten, 19, "five may stay as they are");
+    assert_eq!(fixture.bodies.run_gc().await.expect("collects").rewritten, 24);
     let requests = switch.ranges.lock().iter().filter(|range| range.end - range.start > 40_000).count();
-    assert_eq!(requests, 19, "each segment is read with one request");
+    assert_eq!(requests, 24, "each segment is read with one request");
     assert_eq!(fixture.bodies.run_gc().await.expect("collects").rewritten, 0);
-    assert_eq!(fixture.files().len(), 5 + 13);
+    assert_eq!(fixture.files().len(), 16);
     assert_eq!(fixture.verify().await, []);
     for id in kept {
         assert_eq!(read(&fixture.bodies, id).await.expect("reads"), noise(1, 40_000));
     }
 }
 
-#[tokio::test]
-async fn emptiest_segments_are_repacked_first() {
-    let fixture = Fixture::with(small_segments()).await;
-    fill_segments(&fixture, &[0; 12]).await;
-    fill_segments(&fixture, &[2, 3, 2]).await;
-    assert_eq!(fixture.bodies.run_gc().await.expect("collects").rewritten, 0, "the store wastes little");
-    fill_segments(&fixture, &[2, 2]).await;
-    // Eleven bodies are garbage, and eight are tolerated. A restart forgets none of them.
-    let restarted = Fixture::open(&fixture.db, &fixture.objects, small_segments()).await;
-    assert_eq!(restarted.run_gc().await.expect("collects").rewritten, 1);
-    assert_eq!(restarted.run_gc().await.expect("collects").rewritten, 0);
+/// Settings of a bucket, with segments of six bodies.
+fn long_delay() -> BodyStoreConfig {
+    BodyStoreConfig { deletion_delay: 30 * DAY, ..small_segments() }
+}
+
+/// Returns the bodies that any footer lists, and so has the key of.
+async fn recoverable(fixture: &Fixture) -> BTreeSet<BodyId> {
+    let key = Secret::new([42; 32]).into();
+    let recovery = BucketRecovery::open(fixture.objects.clone(), &key).await.expect("opens");
+    let found: Vec<Vec<RecoverableBody>> = recovery.objects().try_collect().await.expect("footers");
+    found.iter().flatten().map(RecoverableBody::id).collect()
 }
 
 #[tokio::test]
-async fn repacking_adds_little_during_deletion_delay() {
-    let deletion_delay = Duration::from_secs(30 * 24 * 60 * 60);
-    let fixture = Fixture::with(BodyStoreConfig { deletion_delay, ..small_segments() }).await;
-    fill_segments(&fixture, &[2; 40]).await;
-    // At any time it is the turn of one segment in 128.
-    assert!(fixture.bodies.run_gc().await.expect("collects").rewritten <= 6);
-    assert!(fixture.count(GARBAGE_OCTETS.all()).await <= 32, "the list of waiting segments has a limit");
+async fn little_garbage_is_erased_by_deadline() {
+    let fixture = Fixture::with(long_delay()).await;
+    let kept = fill_segments(&fixture, &[1, 1, 0, 1, 3, 0]).await;
+    let mut rewritten = fixture.bodies.run_gc().await.expect("collects").rewritten;
+    assert_eq!(fixture.count(GARBAGE_OCTETS.all()).await, 0, "forgotten, as by earlier releases");
+    assert_eq!(fixture.bodies.erasure_time(), PURGE_DEADLINE);
+    for _ in 0..60 {
+        fixture.db.advance_clock(DAY).await.expect("set");
+        rewritten += fixture.bodies.run_gc().await.expect("collects").rewritten;
+        assert!(fixture.bodies.sweep_lag().await.expect("reads") < DAY);
+    }
+    assert_eq!(rewritten, 4, "each segment with garbage once, and no other");
+    assert_eq!(recoverable(&fixture).await, BTreeSet::from_iter(kept));
     assert_eq!(fixture.verify().await, []);
+}
+
+#[tokio::test]
+async fn sweep_keeps_its_rate_and_reports_delay() {
+    // That is half a segment for each run.
+    let slow = || BodyStoreConfig { sweep_octets_per_second: 2_000, ..long_delay() };
+    let fixture = Fixture::with(slow()).await;
+    fill_segments(&fixture, &[1; 3]).await;
+    fixture.bodies.run_gc().await.expect("collects");
+    fixture.db.advance_clock(40 * DAY).await.expect("set");
+    for rewritten in [1, 0, 1] {
+        assert_eq!(fixture.bodies.run_gc().await.expect("collects").rewritten, rewritten);
+        assert!(fixture.bodies.erasure_delay().await.expect("reads") >= 10 * DAY);
+    }
+    let restarted = Fixture::open(&fixture.db, &fixture.objects, slow()).await;
+    assert_eq!(restarted.run_gc().await.expect("collects").rewritten, 1);
+    assert_eq!(restarted.erasure_delay().await.expect("reads"), Duration::ZERO);
+}
+
+#[tokio::test]
+async fn sweep_is_late_until_unreadable_segment_returns() {
+    let fixture = Fixture::with(long_delay()).await;
+    fill_segments(&fixture, &[1]).await;
+    let file = fixture.files().remove(0);
+    fill_segments(&fixture, &[1]).await;
+    fixture.bodies.run_gc().await.expect("collects");
+    let octets = std::fs::read(&file).expect("reads");
+    std::fs::remove_file(&file).expect("removed");
+    fixture.db.advance_clock(40 * DAY).await.expect("set");
+    assert_eq!(fixture.bodies.run_gc().await.expect("collects").pending_deletion, 1, "the other one");
+    assert!(fixture.bodies.erasure_delay().await.expect("reads") >= 10 * DAY);
+
+    std::fs::write(&file, octets).expect("written");
+    fixture.db.advance_clock(DAY).await.expect("set");
+    assert_eq!(fixture.bodies.run_gc().await.expect("collects").pending_deletion, 1);
+    assert_eq!(fixture.bodies.erasure_delay().await.expect("reads"), Duration::ZERO);
 }
 
 #[tokio::test]
@@ -208,6 +252,8 @@ async fn partly_empty_segments_wait_for_free_space() {
     let fixture = Fixture::with(BodyStoreConfig { folder, ..small_segments() }).await;
     fill_segments(&fixture, &[3, 3, 3, 4]).await;
     assert_eq!(fixture.bodies.run_gc().await.expect("collects").rewritten, 1, "only the sparse segment");
+    fixture.db.advance_clock(30 * DAY).await.expect("set");
+    assert_eq!(fixture.bodies.run_gc().await.expect("collects").rewritten, 0, "the sweep waits too");
 }
 
 #[tokio::test]

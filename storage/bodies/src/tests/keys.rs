@@ -69,6 +69,7 @@ fn keys_are_those_of_released_versions() {
             b"bRfthe_timesegment_________\0body____________",
         ),
         (LAST_REPACK.key(), b"bRt"),
+        (BODY_SWEEP.key(), b"bRw"),
     ];
     assert_keys(&crate::TABLES, keys);
 }

@@ -1,0 +1,101 @@
+//! Purged mail leaves the bodies and new backups by its deadline, although it shares a segment with other mail.
+
+use std::fs;
+use std::path::Path;
+use std::time::Duration;
+
+use sterna_cluster_tests::admin_api::ApiCaller;
+use sterna_cluster_tests::host::wait_for;
+use sterna_cluster_tests::programs::run;
+use sterna_cluster_tests::server::{Options, TestServer, address};
+use sterna_cluster_tests::store_clock;
+
+use super::recovery::maildir_files;
+use super::server::wait_until_packed;
+use crate::support::incoming::json;
+use crate::support::mail;
+
+const DAY: Duration = Duration::from_secs(24 * 60 * 60);
+
+/// Returns how many of Ann's and of Ben's messages `bodies recover` finds. `None` if it fails, as it does when an
+/// object is deleted meanwhile.
+fn recoverable(server: &TestServer) -> Option<[usize; 2]> {
+    let folder = tempfile::tempdir().expect("a folder");
+    let recovered = run(&mut server.command(&["bodies", "recover", folder.path().to_str().expect("a path")]));
+    let read = |file| fs::read_to_string(file).expect("a message");
+    let texts: Vec<String> = maildir_files(folder.path()).into_iter().map(read).collect();
+    let count = |subject: &str| texts.iter().filter(|text| text.contains(subject)).count();
+    recovered.status.success().then(|| [count("Subject: for ann"), count("Subject: for ben")])
+}
+
+fn pass_days(server: &mut TestServer, days: u32) {
+    server.stop();
+    store_clock::advance(server, days * DAY);
+    server.run();
+}
+
+/// A folder outside the data folder has the grace period of a bucket.
+fn options(folder: &Path) -> Options {
+    let [bodies, backups] = ["bodies", "backups"].map(|name| folder.join(name));
+    let settings = format!(
+        "[bodies]\nfolder = {bodies:?}\nsegment_age_seconds = 3600\n\
+         [backup]\nstore = \"folder\"\nfolder = {backups:?}\ninterval_seconds = 0\n"
+    );
+    Options { settings, ..Options::default() }
+}
+
+#[test]
+fn purged_mail_is_unrecoverable_after_sixty_days() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let mut server = TestServer::start_with(&["ann", "ben"], &options(folder.path()));
+    for (account, messages) in [("ann", 4), ("ben", 6)] {
+        (0..messages).for_each(|number| mail::deliver(&server, account, &format!("for {account} {number}")));
+    }
+    mail::wait_for_empty_queue(&server);
+    server.shorten_intervals("garbage_collection=1,mailbox_tasks=1,purges=1,cleanup=1");
+    server.restart_with("segment_age_seconds = 3600", "segment_age_seconds = 1");
+    wait_until_packed(&server);
+    let segments = || maildir_files(&folder.path().join("bodies/segments"));
+    let mixed = segments();
+    for command in ["delete", "purge"] {
+        server.cli(&["account", command, &address("ann"), "--yes"]);
+    }
+    wait_for("the purge", || (json(&server, &["bodies", "verify"])["bodies"] == 6).then_some(()));
+    assert_eq!(segments(), mixed, "less than half is garbage");
+    assert_eq!(recoverable(&server), Some([4, 6]));
+
+    pass_days(&mut server, 29);
+    wait_for("a new segment", || (segments() != mixed).then_some(()));
+    pass_days(&mut server, 31);
+    wait_for("the erasure", || (recoverable(&server) == Some([0, 6])).then_some(()));
+    assert_eq!(mail::messages(&server, "ben").len(), 6);
+
+    server.cli(&["backup", "run"]);
+    let names = |place: &str| -> Vec<_> {
+        let files = maildir_files(&folder.path().join(place));
+        files.iter().filter_map(|file| Some(file.file_name()?.to_owned())).collect()
+    };
+    assert_eq!(names("backups/segments"), names("bodies/segments"));
+}
+
+#[test]
+fn doctor_reports_what_endangers_erasure() {
+    let settings = "[bodies]\ngrace_seconds = 3456000\n".to_owned();
+    let mut server = TestServer::start_with(&[], &Options { settings, ..Options::default() });
+    let findings = |server: &TestServer| ApiCaller::token(server).get("/checks?hosts=false").to_string();
+    assert!(findings(&server).contains("recovered for 70 days instead of 60"));
+
+    server.shorten_intervals("garbage_collection=1,mailbox_tasks=1,purges=1,cleanup=1");
+    server.restart_with("grace_seconds = 3456000", "grace_seconds = 2592000");
+    // A run of garbage collection deletes this body, and begins the schedule.
+    server.add_account("ann");
+    mail::deliver(&server, "ann", "deleted");
+    for command in ["delete", "purge"] {
+        server.cli(&["account", command, &address("ann"), "--yes"]);
+    }
+    wait_for("the purge", || (json(&server, &["bodies", "verify"])["bodies"] == 0).then_some(()));
+    // From now on, the first run comes a minute after the start.
+    server.shorten_intervals("garbage_collection=60");
+    pass_days(&mut server, 10);
+    assert!(findings(&server).contains("deleted mail may outlast its deadline"));
+}
