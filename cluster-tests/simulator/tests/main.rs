@@ -111,7 +111,11 @@ fn restored_domain_outlasts_all_deadlines() {
     require!(simulation());
     assert_sound(
         "--administration --from 2",
-        &["phase: account created by a restore", "phase: key of a domain destroyed"],
+        &[
+            "phase: account created by a restore",
+            "phase: key of a domain destroyed",
+            "audit: erased messages searched",
+        ],
     );
 }
 

@@ -5,6 +5,7 @@ use std::time::Duration;
 use anyhow::{Context, Result};
 use rand::Rng;
 use serde_json::Value;
+use sterna_storage_bodies::DELETION_DEADLINE;
 use sterna_storage_types::Timestamp;
 use sterna_storage_types::calendar::{DateTime, Day};
 
@@ -13,11 +14,11 @@ use super::model::{Account, Model, Server, owner_of, password_of};
 use super::operator::Operator;
 use super::storage::RESTORE_ALL;
 use crate::audit::read_mailbox;
-use crate::installation::Node;
+use crate::installation::{Node, Place};
 
-/// Exceeds each period for which something is kept. It passes twice: what the first round deletes leaves garbage, which
-/// has a grace period of its own.
-const LONGEST_DAYS: u64 = 40;
+/// The days until the deadline pass in this many steps. Each exceeds every period for which something is kept, and what
+/// it deletes may start the next: the wait of a deleted domain, an undelete, the sweep, the grace period.
+const DEADLINE_STEPS: u64 = 4;
 /// An automatic repair begins within 15 seconds of the read that finds the damage.
 const REPAIR_TIME: Duration = Duration::from_secs(20);
 
@@ -33,8 +34,10 @@ impl Operator {
         self.it.tell("auditor", "ends the move, and lets all deadlines pass");
         self.await_calm().await?;
         self.end_move().await?;
-        self.pass_days(LONGEST_DAYS).await?;
-        self.pass_days(LONGEST_DAYS).await?;
+        for _ in 0..DEADLINE_STEPS {
+            self.pass_days(DELETION_DEADLINE.as_secs() / (24 * 60 * 60) / DEADLINE_STEPS).await?;
+        }
+        let replaced = &self.body_objects(Place::BACKUP) - &self.body_objects(self.it.places()[0]);
         // Either the earlier backups expire, or some of them are restored below.
         let kept = self.it.shape.administration.map_or(1, |it| it.kept_backups);
         let expires = self.model.has_lost_bodies || self.random.random_bool(0.3);
@@ -47,6 +50,13 @@ impl Operator {
             self.undelete_mail(account).await?;
         }
         self.check_store().await?;
+        // A segment with a damaged body stays until that is repaired.
+        if self.damaged.is_empty() {
+            self.check_erasure().await?;
+            if expires {
+                self.check_expired_objects(&replaced);
+            }
+        }
         // A backup inherits damage that nothing has found, but not damage that a restore has reported.
         let mut verified = listed.clone();
         if !self.damaged.is_empty() {

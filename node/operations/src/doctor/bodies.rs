@@ -22,7 +22,10 @@ pub async fn check_erasure(bodies: &BodyStore) -> Option<Finding> {
     };
     if lag >= TOLERATED_LAG {
         let days = lag.as_secs() / DAY_SECONDS;
-        let text = text!("the rewriting of segments is {days} days late: deleted mail may outlast its deadline", days);
+        let text = text!(
+            "the rewriting of segments is {days} days late: deleted mail may outlast its deadline",
+            days
+        );
         let cure = text!("raise repack.octets_per_second, or see the other causes in docs/operate/bucket.md");
         return Some(finding(State::Problem, text).with_values(["late"]).with_cure(cure));
     }

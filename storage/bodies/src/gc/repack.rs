@@ -133,7 +133,12 @@ impl BodyStore {
     }
 
     /// The segment of an account is replaced by one of its own, with the same group and order.
-    pub(super) async fn repack(&self, segment: SegmentId, bodies: &[BodyId], repacking: &mut Repacking) -> Result<()> {
+    pub(super) async fn repack(
+        &self,
+        segment: SegmentId,
+        bodies: &[BodyId],
+        repacking: &mut Repacking,
+    ) -> Result<()> {
         repacking.replaced.push(segment);
         let group = self.group_of(segment).await?;
         let mut own = SegmentDraft::of_group(group);
