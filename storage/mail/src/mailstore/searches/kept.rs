@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use sterna_storage_kv::test_limits::lowered;
-use sterna_storage_kv::{KeyRange, PageOptions};
+use sterna_storage_kv::{KeyRange, PageOptions, Transaction};
 use sterna_storage_types::{
     AccountId, DomainId, Error, Flags, MailboxId, MailboxKey, Result, Timestamp, Uid, boxed,
 };
@@ -19,9 +19,12 @@ use crate::mailstore::records::message::{
 use crate::mailstore::views::load::read_counters;
 use crate::mailstore::{MailStore, MailboxName, MessageMetadata};
 
-/// Records of each of the two tables that one step of a search reads. All messages of a step must be few enough to be
+/// Records of each table that one step of a search reads in a pass. All messages of a step must be few enough to be
 /// read again if their index is outdated.
 const SEARCH_STEP_RECORDS: u64 = 500;
+
+/// Messages by their place. A damaged one has no record.
+type Copies = BTreeMap<(MailboxKey, Uid), (CopyState, Option<StoredMessage>)>;
 
 /// A message of an account.
 #[derive(Debug, Clone)]
@@ -45,49 +48,30 @@ pub struct KeptPage {
 
 #[boxed]
 impl MailStore {
-    /// Returns the next messages of a task. A message that has moved since the search began is also listed at its old
-    /// place, because the new one may be done. Without `with_held`, leaves out what only a legal hold keeps.
+    /// Returns the next messages of a task. Without `with_held`, leaves out what only a legal hold keeps.
+    ///
+    /// The first pass lists what was expunged before the search began, and the second one the rest. So a message that is
+    /// restored before its turn is in its mailbox in time. One that has moved since the search began is also listed at
+    /// its old place, because the new one may be done.
     pub async fn kept_messages(&self, task: SearchTask, with_held: bool) -> Result<KeptPage> {
-        let SearchTask { id, account, position } = task;
         let mut tx = self.inner.db.begin();
-        match read_account(&mut tx, account).await {
+        match read_account(&mut tx, task.account).await {
             Err(Error::NotFound(_)) => return Ok(KeptPage::default()),
             record => record?,
         };
-        let first = MailboxKey { account, mailbox: MailboxId(position.mailbox) };
-        let options = PageOptions::pairs(lowered("search_records", SEARCH_STEP_RECORDS).max(1) as usize);
-        let live = KeyRange::new(MESSAGES.key(first, position.uid), MESSAGES.prefix().starting(account).end);
-        let live = tx.page(&live, options).await?;
-        let end = EXPUNGED_MESSAGES.prefix().starting(account).end;
-        let expunged =
-            tx.page(&KeyRange::new(EXPUNGED_MESSAGES.key(first, position.uid), end), options).await?;
-        let mut messages = BTreeMap::new();
-        let mut ends = Vec::new();
-        for (key, value) in &live.pairs {
-            let place = (MESSAGES.parse(key)?.0, uid_of(key)?);
-            messages.insert(place, (CopyState::Present, StoredMessage::decode(value).ok()));
+        let oldest = (!with_held).then(|| task.id.time().minus(self.inner.config.restore_window));
+        let mut copies = Copies::new();
+        let mut next = read_pass(&mut tx, task, oldest, &mut copies).await?;
+        if next.is_none() && !task.position.is_second_pass {
+            let position = SearchPosition { is_second_pass: true, ..SearchPosition::default() };
+            next = read_pass(&mut tx, SearchTask { position, ..task }, oldest, &mut copies).await?;
         }
-        ends.extend(messages.keys().next_back().copied().filter(|_| !live.rest.is_empty()));
-        let oldest = (!with_held).then(|| id.time().minus(self.inner.config.restore_window));
-        let mut last = None;
-        for (key, value) in &expunged.pairs {
-            let place = (EXPUNGED_MESSAGES.parse(key)?.0, uid_of(key)?);
-            messages.extend(searched_copy(value, id.time(), oldest).map(|copy| (place, copy)));
-            last = Some(place);
-        }
-        ends.extend(last.filter(|_| !expunged.rest.is_empty()));
-        let end = ends.into_iter().min();
-        let after = |(last, uid): (MailboxKey, Uid)| SearchPosition {
-            mailbox: last.mailbox.0,
-            uid: uid.get().saturating_add(1),
-        };
-        let mut page = KeptPage { mailboxes: BTreeMap::new(), next: end.map(after) };
-        messages.retain(|place, _| end.is_none_or(|end| *place <= end));
-        for ((mailbox, uid), (state, stored)) in messages {
+        drop(tx);
+        let mut page = KeptPage { mailboxes: BTreeMap::new(), next };
+        for ((mailbox, uid), (state, stored)) in copies {
             let record = stored.map(|stored| stored.metadata(mailbox, uid, Flags::default()));
             page.mailboxes.entry(mailbox).or_default().push(KeptMessage { uid, state, record });
         }
-        drop(tx);
         self.settle_states(&mut page).await?;
         Ok(page)
     }
@@ -136,21 +120,64 @@ impl MailStore {
     }
 }
 
-/// Reads an expunged message, unless a search that has begun at `start` leaves it out.
+/// Adds one page of a task's pass to `copies`. Returns where the pass goes on.
+async fn read_pass(
+    tx: &mut Transaction,
+    task: SearchTask,
+    oldest: Option<Timestamp>,
+    copies: &mut Copies,
+) -> Result<Option<SearchPosition>> {
+    let SearchTask { account, position, .. } = task;
+    let first = MailboxKey { account, mailbox: MailboxId(position.mailbox) };
+    let options = PageOptions::pairs(lowered("search_records", SEARCH_STEP_RECORDS).max(1) as usize);
+    let mut found = Copies::new();
+    let mut ends = Vec::new();
+    if position.is_second_pass {
+        let live = KeyRange::new(MESSAGES.key(first, position.uid), MESSAGES.prefix().starting(account).end);
+        let live = tx.page(&live, options).await?;
+        for (key, value) in &live.pairs {
+            let place = (MESSAGES.parse(key)?.0, uid_of(key)?);
+            found.insert(place, (CopyState::Present, StoredMessage::decode(value).ok()));
+        }
+        ends.extend(found.keys().next_back().copied().filter(|_| !live.rest.is_empty()));
+    }
+    let end = EXPUNGED_MESSAGES.prefix().starting(account).end;
+    let expunged = tx.page(&KeyRange::new(EXPUNGED_MESSAGES.key(first, position.uid), end), options).await?;
+    let mut last = None;
+    for (key, value) in &expunged.pairs {
+        let place = (EXPUNGED_MESSAGES.parse(key)?.0, uid_of(key)?);
+        found.extend(searched_copy(value, task, oldest).map(|copy| (place, copy)));
+        last = Some(place);
+    }
+    ends.extend(last.filter(|_| !expunged.rest.is_empty()));
+    let end = ends.into_iter().min();
+    copies.extend(found.into_iter().filter(|(place, _)| end.is_none_or(|end| *place <= end)));
+    Ok(end.map(|(last, uid)| SearchPosition {
+        mailbox: last.mailbox.0,
+        uid: uid.get().saturating_add(1),
+        ..position
+    }))
+}
+
+/// Reads an expunged message, unless the pass of the task leaves it out.
 fn searched_copy(
     value: &[u8],
-    start: Timestamp,
+    task: SearchTask,
     oldest: Option<Timestamp>,
 ) -> Option<(CopyState, Option<StoredMessage>)> {
+    let is_second_pass = task.position.is_second_pass;
     let Ok(ExpungedMessage { at, moved, withheld, message }) = ExpungedMessage::decode(value) else {
-        return Some((CopyState::Deleted, None));
+        return is_second_pass.then_some((CopyState::Deleted, None));
     };
+    if is_second_pass != (at >= task.id.time()) {
+        return None;
+    }
     let state = match withheld {
         Some(WithheldMark::Quarantined) => CopyState::Quarantined,
         Some(WithheldMark::Recalled | WithheldMark::RecalledAfterDeletion) => CopyState::Recalled,
         None if !moved => CopyState::Deleted,
         // Uploads have no MODSEQ.
-        None if at >= start && message.modseq > 0 => CopyState::Present,
+        None if is_second_pass && message.modseq > 0 => CopyState::Present,
         None => return None,
     };
     oldest.is_none_or(|oldest| at >= oldest).then_some((state, Some(message)))

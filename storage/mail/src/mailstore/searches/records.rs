@@ -71,10 +71,12 @@ impl Record for StoredSearch {
 }
 
 /// The first message of an account that a search has not examined.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SearchPosition {
     pub(super) mailbox: u64,
     pub(super) uid: u32,
+    /// Whether the messages that were expunged before the search are done.
+    pub(super) is_second_pass: bool,
 }
 
 impl Record for SearchPosition {

@@ -20,6 +20,7 @@ mod model_run;
 mod own_seen;
 mod packed_headers;
 mod recent;
+mod searches;
 mod sharing;
 mod unknown_commits;
 mod views;
