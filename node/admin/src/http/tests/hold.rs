@@ -1,5 +1,7 @@
 //! The legal hold.
 
+use sterna_storage_mail::queue::HEARTBEATS;
+
 use super::*;
 
 const HOLD: &str = "/accounts/user@a.example/hold";
@@ -34,5 +36,21 @@ async fn only_server_administrators_see_holds_in_audit() {
             assert!(found.contains("POST /accounts"), "{login} {path}: {found}");
             assert!(!found.contains("case 17") && !found.contains("hold"), "{login} {path}: {found}");
         }
+    }
+}
+
+#[tokio::test]
+async fn second_hold_waits_for_upgrade() {
+    let server = Server::with_roles().await;
+    let key = [&HEARTBEATS.all().begin[..], &[1; 16]].concat();
+    // A heartbeat of 1.1 has 9 octets, and one of 2.0 has 10.
+    for (octets, reason, expected) in [(9, "one", 200), (9, "one", 200), (9, "two", 400), (10, "two", 200)] {
+        let beat = server.database.run_idempotent(async |tx| {
+            tx.set(key.clone(), vec![20_u8; octets]);
+            Ok(())
+        });
+        beat.await.expect("written");
+        let (status, answer) = server.call(Method::PUT, HOLD, json!({ "reason": reason })).await;
+        assert_eq!(status, expected, "{octets} {answer}");
     }
 }

@@ -37,6 +37,22 @@ impl MailStore {
     /// Keeps all expunged messages of an account from now on. Changes nothing if a hold of this name is in force.
     /// May fail with `NotFound` or `Invalid`.
     pub async fn begin_hold(&self, account: AccountId, name: &str, actor: &str) -> Result<LegalHolds> {
+        self.add_hold(account, name, actor, false).await
+    }
+
+    /// Like [`Self::begin_hold`], but refuses a second hold. A node of Sterna 1.1 takes all holds for one, and would
+    /// release them together.
+    pub async fn begin_only_hold(&self, account: AccountId, name: &str, actor: &str) -> Result<LegalHolds> {
+        self.add_hold(account, name, actor, true).await
+    }
+
+    async fn add_hold(
+        &self,
+        account: AccountId,
+        name: &str,
+        actor: &str,
+        is_only: bool,
+    ) -> Result<LegalHolds> {
         if name.len() > HOLD_NAME_OCTETS || name.chars().any(char::is_control) {
             let text = format!("the reason exceeds {HOLD_NAME_OCTETS} octets or has control characters");
             return Err(Error::Invalid(text.into()));
@@ -47,6 +63,10 @@ impl MailStore {
             let mut holds = LegalHolds::read(tx, account).await?;
             let names = holds.names();
             if !names.contains(&name) {
+                if is_only && !names.is_empty() {
+                    let text = "the account is under a legal hold: upgrade all nodes before you add another";
+                    return Err(Error::Invalid(text.into()));
+                }
                 if names.len() >= ACCOUNT_HOLDS {
                     let text = format!("an account has at most {ACCOUNT_HOLDS} legal holds");
                     return Err(Error::Invalid(text.into()));

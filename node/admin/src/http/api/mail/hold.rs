@@ -7,6 +7,7 @@ use sterna_storage_mail::mailstore::LegalHolds;
 use sterna_storage_types::{AccountId, Address};
 
 use crate::http::api::account::load_or_404;
+use crate::http::api::mail_search::results::invalid_cursor;
 use crate::http::caller::Caller;
 use crate::http::error::{ApiError, ApiResult};
 use crate::http::extract::{ApiJson, ApiPath, ApiQuery};
@@ -21,7 +22,7 @@ pub(crate) async fn list(
     query: ApiQuery<HoldsQuery>,
 ) -> ApiResult<Json<Page<AccountHoldView>>> {
     let after = query.after.as_deref().map(str::parse).transpose();
-    let after = after.map_err(|_| ApiError::invalid("after: not a cursor of this list"))?.map(AccountId);
+    let after = after.map_err(|_| invalid_cursor())?.map(AccountId);
     let limit = query.limit.unwrap_or(PAGE_ACCOUNTS).clamp(1, PAGE_ACCOUNTS);
     let ids: Vec<AccountId> = match caller.domains() {
         Some(domains) => {
@@ -73,7 +74,10 @@ pub(in crate::http) async fn put_on_hold(
     account: &Account,
     name: &str,
 ) -> ApiResult<LegalHolds> {
-    let holds = state.mail.begin_hold(account.id, name, actor).await?;
+    let holds = match state.queue.runs_earlier_release().await? {
+        true => state.mail.begin_only_hold(account.id, name, actor).await?,
+        false => state.mail.begin_hold(account.id, name, actor).await?,
+    };
     state.mail.update_hold_mark(&state.directory, account.id).await?;
     tracing::info!(account = %account.address, "legal hold set");
     Ok(holds)
