@@ -102,12 +102,9 @@ impl AuditedActs {
             let value = format!("{name} {text}").trim().to_owned();
             fields.entry(format!("{private}{field}")).or_default().push(value);
         }
-        if let Some(owner) = owner.as_deref().filter(|_| key.act == Act::ChangeFilter)
-            && let Ok(targets) = filter_targets(&self.directory, owner).await
-            && !targets.is_empty()
-        {
-            fields.insert("forwards".to_owned(), vec![targets.len().to_string()]);
-            fields.insert(format!("{PRIVATE_FIELD}forward"), targets);
+        if let Some(owner) = owner.as_deref().filter(|_| key.act == Act::ChangeFilter) {
+            let forwards = forward_fields(&self.directory, owner).await;
+            fields.extend(forwards.into_iter().map(|(field, value)| (field, vec![value])));
         }
         let (protocols, sources): (Vec<_>, Vec<_>) =
             sum.clients.iter().map(|(protocol, source)| (*protocol, source.to_string())).unzip();
@@ -146,6 +143,18 @@ impl AuditedActs {
             ActObject::Account(id) => format!("account {}", id.0),
             ActObject::Group(id) => format!("group {id}"),
         })
+    }
+}
+
+/// Returns the fields that say where the active filter of an account forwards to, if it does.
+#[boxed]
+pub async fn forward_fields(directory: &Directory, account: &Account) -> Vec<(String, String)> {
+    match filter_targets(directory, account).await {
+        Ok(targets) if !targets.is_empty() => vec![
+            ("forwards".to_owned(), targets.len().to_string()),
+            (format!("{PRIVATE_FIELD}forward"), targets.join(", ")),
+        ],
+        _ => Vec::new(),
     }
 }
 

@@ -125,7 +125,14 @@ fn filters_and_shares_of_mail_programs_are_audited() {
 
     let forwarding = json!({ "forwarding": { "to": [bob], "keep_copy": true } });
     ApiCaller::log_in(&server, &ann).ok("PATCH", &format!("/accounts/{ann}/filter"), &forwarding);
-    assert_eq!(entry(&token, "PATCH /accounts/{address}/filter", 0)[2]["forwards"], "1");
+    let values = |reader: &ApiCaller| entry(reader, "PATCH /accounts/{address}/filter", 0)[2].take();
+    assert_eq!(values(&token)["forward"], bob);
+    server.cli(&["account", "role", &bob, "--domains", DOMAIN]);
+    let without_mail_access = values(&ApiCaller::log_in(&server, &bob));
+    assert_eq!(
+        [&without_mail_access["forwards"], &without_mail_access["forward"]],
+        [&json!("1"), &Value::Null]
+    );
 }
 
 #[test]

@@ -9,9 +9,9 @@ use axum::http::{Method, Uri};
 use axum::middleware::Next;
 use axum::response::Response;
 use serde_json::{Map, Value};
-use sterna_gateway_delivery::scripts::filter_targets;
 use sterna_gateway_net::http_client::Client;
 use sterna_node_operations::audit_log::{AUDIT_VALUES, RecordedChange, store};
+use sterna_node_operations::audited_acts::forward_fields;
 use sterna_storage_types::{Address, boxed};
 
 use super::access::OwnObject;
@@ -40,8 +40,8 @@ pub(super) struct AuditRules {
     /// Whether only its account and administrators with `mail_access` may read the object. All administrators
     /// read the audit log, so it gets no value that may contain something of the account: see [`hide_private`].
     pub(super) is_private: bool,
-    /// Whether the route can change where the account's filter forwards to. The entry has the number of targets.
-    pub(super) counts_forwards: bool,
+    /// Whether the route can change where the account's filter forwards to. The entry has the targets.
+    pub(super) records_forwards: bool,
     /// Whether the object gets the `address` of the body, and so is no longer at its path afterwards.
     pub(super) renames: bool,
     /// Whether a request with `dry_run` in its body changes and reveals nothing, and is therefore left out.
@@ -74,13 +74,13 @@ impl RecordedRoute {
         Some(named.to_owned())
     }
 
-    /// Returns the number of addresses to which the active filter of an account forwards, if there are any.
+    /// Returns the fields that say where the active filter of an account forwards to.
     #[boxed]
-    async fn forwards(&self, address: Option<&str>) -> Option<usize> {
+    async fn forwards(&self, address: Option<&str>) -> Option<Vec<(String, String)>> {
         let directory = &self.state.directory;
         let address: Address = address?.parse().ok()?;
         let account = directory.account_by_address(&address).await.ok()??;
-        Some(filter_targets(directory, &account).await.ok()?.len()).filter(|count| *count > 0)
+        Some(forward_fields(directory, &account).await)
     }
 }
 
@@ -133,10 +133,10 @@ pub(super) async fn record(
         let sent: &Value = if is_own { &Value::Null } else { &body.0 };
         hide_private(&mut values, &before, sent);
     }
-    if route.rules.counts_forwards
-        && let Some(count) = route.forwards(named.as_deref()).await
+    if route.rules.records_forwards
+        && let Some(fields) = route.forwards(named.as_deref()).await
     {
-        values.insert("forwards".to_owned(), (None, Some(count.to_string())));
+        values.extend(fields.into_iter().map(|(field, value)| (field, (None, Some(value)))));
     }
     // Parameters must not displace changed fields from the entry.
     let free = AUDIT_VALUES.saturating_sub(values.len());

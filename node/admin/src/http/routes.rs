@@ -166,9 +166,9 @@ impl<S> Route<S> {
         self
     }
 
-    /// Sets [`AuditRules::counts_forwards`].
-    fn counts_forwards(mut self) -> Self {
-        self.audit.counts_forwards = true;
+    /// Sets [`AuditRules::records_forwards`].
+    fn records_forwards(mut self) -> Self {
+        self.audit.records_forwards = true;
         self
     }
 

@@ -45,7 +45,7 @@ macro_rules! filter_routes {
                 /// Errors: 400 for an invalid script, with line and reason; 413 above 32 scripts.
                 store_script(address: &Address, name: &str) body(ScriptView) -> Changed<Empty>
                     = PUT "/accounts/{address}/scripts/{name}"
-                    => domains::scripts::store, Account, ForOthers, private, counts_forwards;
+                    => domains::scripts::store, Account, ForOthers, private, records_forwards;
 
                 /// Deletes a mail filter script.
                 /// Errors: 400 if it is active.
@@ -56,7 +56,7 @@ macro_rules! filter_routes {
                 /// Selects the active script.
                 activate_script(address: &Address) body(ActiveScriptChange) -> Changed<Empty>
                     = PUT "/accounts/{address}/active-script"
-                    => domains::scripts::activate, Account, ForOthers, counts_forwards;
+                    => domains::scripts::activate, Account, ForOthers, records_forwards;
 
                 /// Shows out-of-office reply, rules and forwarding.
                 mail_filter -> FilterView = GET "/accounts/{address}/filter"
@@ -69,7 +69,7 @@ macro_rules! filter_routes {
                 /// too long.
                 change_mail_filter body(FilterChange) -> Changed<FilterView>
                     = PATCH "/accounts/{address}/filter"
-                    => people::filter::update, Account, ForOthers, private, counts_forwards;
+                    => people::filter::update, Account, ForOthers, private, records_forwards;
             }
 
             "Spam filter" {
