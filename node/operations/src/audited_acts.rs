@@ -54,7 +54,11 @@ impl Work for Writer {
         let acts = self.log.directory.acts();
         let due = acts.take(&mut |key, sum| {
             let written = self.written.entry(*key).or_default();
-            let is_due = sum.is_complete() && *written < ACT_ENTRIES;
+            if *written >= ACT_ENTRIES {
+                sum.defer();
+                return false;
+            }
+            let is_due = sum.is_complete();
             *written += u32::from(is_due);
             is_due
         });
@@ -119,6 +123,8 @@ impl AuditedActs {
             ..described(key.act)
         };
         store(&self.audit, change).await;
+        // Ends the commands.
+        drop(sum);
     }
 
     #[boxed]

@@ -1,15 +1,16 @@
 //! Collects for the audit log what users do in mail programs. The stores note each act after its commit, so all
-//! protocols record the same. A worker takes the acts from memory.
+//! protocols record the same. A worker takes the acts from memory, and the command ends when it has stored them.
 
 use std::collections::HashMap;
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures::FutureExt as _;
 use parking_lot::Mutex;
 use sterna_storage_types::{AccountId, MailboxKey};
 use tokio::sync::watch;
-use tokio::time::Instant;
+use tokio::time::{Instant, timeout};
 
 /// Entries for the audit log that wait in a node's memory.
 ///
@@ -19,10 +20,10 @@ const WAITING_ACTS: usize = 10_000;
 const ACT_DETAILS: usize = 30;
 /// Longest text of a detail, in octets.
 const ACT_DETAIL_OCTETS: usize = 200;
-/// An entry is complete after this pause, so that the commits of one command share an entry.
-const ACT_PAUSE: Duration = Duration::from_millis(500);
-/// Age at which an entry is complete without a pause.
+/// Age at which an entry is complete although its command has not ended.
 const ACT_AGE: Duration = Duration::from_secs(10);
+/// How long a command waits for its entries. Its change is made, so it succeeds anyway.
+const ACT_TIMEOUT: Duration = Duration::from_secs(15);
 
 tokio::task_local! {
     static ACTOR: Option<Actor>;
@@ -86,15 +87,25 @@ pub struct ActSum {
     /// The first details.
     pub details: Vec<ActDetail>,
     first: Instant,
-    last: Instant,
+    has_ended: bool,
+    /// The commands wait until this is dropped.
+    pending: watch::Sender<()>,
 }
 
 impl ActSum {
-    /// Returns whether the command that has made the last act has probably ended.
+    /// Returns whether the entry is to be written. The commits of one command share an entry.
     pub fn is_complete(&self) -> bool {
-        self.last.elapsed() >= ACT_PAUSE || self.first.elapsed() >= ACT_AGE
+        self.has_ended || self.first.elapsed() >= ACT_AGE
+    }
+
+    /// Lets the commands end before the entry is written. Otherwise they end when this sum is dropped.
+    pub fn defer(&mut self) {
+        self.pending = watch::Sender::new(());
     }
 }
+
+/// The entries to which a command has added.
+type Noted = Arc<Mutex<HashMap<ActKey, watch::Receiver<()>>>>;
 
 /// The acts that wait on this node.
 #[derive(Default)]
@@ -104,13 +115,13 @@ pub struct Acts {
 }
 
 impl Acts {
-    /// Returns a value that changes with each new entry.
+    /// Returns a value that changes with each new or complete entry.
     pub fn subscribe(&self) -> watch::Receiver<u64> {
         self.added.subscribe()
     }
 
     /// Removes the entries that `is_due` selects.
-    pub fn take(&self, is_due: &mut dyn FnMut(&ActKey, &ActSum) -> bool) -> Vec<(ActKey, ActSum)> {
+    pub fn take(&self, is_due: &mut dyn FnMut(&ActKey, &mut ActSum) -> bool) -> Vec<(ActKey, ActSum)> {
         self.waiting.lock().extract_if(|key, sum| is_due(key, sum)).collect()
     }
 
@@ -119,7 +130,22 @@ impl Acts {
         self.waiting.lock().is_empty()
     }
 
-    fn add(&self, key: ActKey, client: (&'static str, IpAddr), count: usize, details: Vec<ActDetail>) {
+    /// Completes the entries of a command, and waits until the worker has stored them, if there is one.
+    async fn finish(&self, noted: HashMap<ActKey, watch::Receiver<()>>) {
+        if noted.is_empty() || self.added.receiver_count() == 0 {
+            return;
+        }
+        for key in noted.keys() {
+            self.waiting.lock().entry(*key).and_modify(|sum| sum.has_ended = true);
+        }
+        self.added.send_modify(|added| *added += 1);
+        for mut pending in noted.into_values() {
+            let _ = timeout(ACT_TIMEOUT, pending.changed()).await;
+        }
+    }
+
+    fn add(&self, key: ActKey, actor: &Actor, count: usize, details: Vec<ActDetail>) {
+        let client = actor.client;
         let mut waiting = self.waiting.lock();
         if !waiting.contains_key(&key) {
             if waiting.len() >= WAITING_ACTS {
@@ -129,11 +155,16 @@ impl Acts {
             }
             self.added.send_modify(|added| *added += 1);
         }
-        let now = Instant::now();
-        let empty = ActSum { count: 0, clients: Vec::new(), details: Vec::new(), first: now, last: now };
-        let sum = waiting.entry(key).or_insert(empty);
+        let sum = waiting.entry(key).or_insert_with(|| ActSum {
+            count: 0,
+            clients: Vec::new(),
+            details: Vec::new(),
+            first: Instant::now(),
+            has_ended: false,
+            pending: watch::Sender::new(()),
+        });
         sum.count += count;
-        sum.last = now;
+        actor.noted.lock().insert(key, sum.pending.subscribe());
         if sum.clients.len() < ACT_DETAILS && !sum.clients.contains(&client) {
             sum.clients.push(client);
         }
@@ -151,16 +182,26 @@ pub struct Actor {
     acts: Arc<Acts>,
     user: AccountId,
     client: (&'static str, IpAddr),
+    noted: Noted,
 }
 
 impl Actor {
     pub(crate) fn new(acts: Arc<Acts>, user: AccountId, protocol: &'static str, source: IpAddr) -> Self {
-        Self { acts, user, client: (protocol, source.to_canonical()) }
+        Self { acts, user, client: (protocol, source.to_canonical()), noted: Noted::default() }
     }
 
-    /// Runs a command. Work without an actor notes no acts: the admin API has entries of its own.
+    /// Runs a command, and waits until its acts are stored. Work without an actor notes no acts: the admin API has
+    /// entries of its own.
     pub fn scope<F: Future>(actor: Option<Self>, work: F) -> impl Future<Output = F::Output> {
-        ACTOR.scope(actor, work)
+        let own = actor.as_ref().map(|actor| (actor.acts.clone(), actor.noted.clone()));
+        // An async function would have room for `work` twice.
+        ACTOR.scope(actor, work).then(move |output| async move {
+            if let Some((acts, noted)) = own {
+                let noted = std::mem::take(&mut *noted.lock());
+                acts.finish(noted).await;
+            }
+            output
+        })
     }
 }
 
@@ -176,11 +217,11 @@ impl Act {
                 | Self::MoveMailbox
         );
         let _ = ACTOR.try_with(|actor| {
-            if let Some(Actor { acts, user, client }) = actor
+            if let Some(actor) = actor
                 && count > 0
-                && !(is_about_mail && *user == owner)
+                && !(is_about_mail && actor.user == owner)
             {
-                acts.add(ActKey { user: *user, owner, act: self }, *client, count, details());
+                actor.acts.add(ActKey { user: actor.user, owner, act: self }, actor, count, details());
             }
         });
     }

@@ -136,6 +136,16 @@ fn filters_and_shares_of_mail_programs_are_audited() {
 }
 
 #[test]
+fn acknowledged_act_survives_kill() {
+    let mut server = TestServer::start(&["ann", "bob"]);
+    let mut wire = mail::log_in(&server, "ann");
+    command(&mut wire, &format!("SETACL INBOX {} lr", address("bob")));
+    server.kill();
+    server.run();
+    assert_eq!(entries(&ApiCaller::token(&server), "change share").len(), 1);
+}
+
+#[test]
 fn flood_of_acts_is_summed_up() {
     let mut server = TestServer::start(&["ann", "bob"]);
     let mut wire = mail::log_in(&server, "ann");
