@@ -1,15 +1,16 @@
 //! `sterna search find` searches across accounts, and its hits are held, exported and recalled.
 
 use std::fmt::Write as _;
-use std::fs;
 use std::process::Command;
 use std::time::Duration;
+use std::{fs, thread};
 
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use serde_json::{Value, json};
 use sterna_cluster_tests::admin_api::ApiCaller;
 use sterna_cluster_tests::cluster::TestCluster;
 use sterna_cluster_tests::host::{wait_for, wait_within};
+use sterna_cluster_tests::process::Process;
 use sterna_cluster_tests::programs::run;
 use sterna_cluster_tests::server::{DOMAIN, Options, PASSWORD, TestServer, address};
 
@@ -309,6 +310,39 @@ fn recall_of_search_reaches_queued_mail() {
     mail::wait_for_empty_queue(&server);
     let found = json(&server, &["search", "show", &find(&server, &format!("--account {}", address("bob")))]);
     assert_eq!(lines(&found, &["subject", "state"]), ["harmless present", "wave recalled"]);
+}
+
+#[test]
+fn parallel_recalls_share_two_converters() {
+    let (server, token) = start(&["ann", "bob"]);
+    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../gateway/message/tests/documents/letter.docx");
+    let letter = BASE64_STANDARD.encode(fs::read(path).expect("a sample"));
+    let lines: Vec<_> = letter.as_bytes().chunks(76).map(String::from_utf8_lossy).collect();
+    let text = format!(
+        "Subject: letter\r\nMIME-Version: 1.0\r\nContent-Type: multipart/mixed; boundary=b\r\n\r\n--b\r\n\r\nHello.\r\n\
+         --b\r\nContent-Type: application/octet-stream\r\nContent-Disposition: attachment; filename=letter.docx\r\n\
+         Content-Transfer-Encoding: base64\r\n\r\n{}\r\n--b--\r\n",
+        lines.join("\r\n")
+    );
+    for _ in 0..4 {
+        mail::submit_with(&server, "ann", "HOLDFOR=3600", &[&address("bob")], &text);
+    }
+    let request = json!({ "search": find(&server, "--word zeppelin"), "dry_run": true });
+    let process = Process(server.pid());
+    let mut most = 0;
+    thread::scope(|scope| {
+        let recalls: Vec<_> =
+            (0..5).map(|_| scope.spawn(|| token.ok("POST", "/recalls", &request))).collect();
+        while !recalls.iter().all(|recall| recall.is_finished()) {
+            // One reading may have both a process that ends and its successor.
+            let [first, second] = [process.children(), process.children()];
+            most = most.max(first.iter().filter(|one| second.iter().any(|other| other.0 == one.0)).count());
+        }
+        for recall in recalls {
+            assert_eq!(recall.join().expect("an answer")["result"]["waiting"], 4);
+        }
+    });
+    assert!((1..=2).contains(&most), "{most} converters");
 }
 
 #[test]

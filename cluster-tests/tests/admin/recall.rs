@@ -158,6 +158,33 @@ fn recall_stays_within_administered_domains() {
 }
 
 #[test]
+fn recall_by_sender_needs_no_trace() {
+    let settings = format!("{QUICK_LOGINS}[trace]\ndays = 0\n");
+    // Each search counts as a long one.
+    let environment = vec![("STERNA_TEST_LIMITS", "recall_wait_ms=0")];
+    let options = Options { settings, environment, ..Options::default() };
+    let server = TestServer::start_with(&["ann", "boss"], &options);
+    let token = ApiCaller::token(&server);
+    let [ann, boss] = ["ann", "boss"].map(address);
+    token.ok("POST", "/domains", &json!({ "name": "other.test" }));
+    token.ok("POST", "/accounts", &json!({ "address": EVE, "password": PASSWORD }));
+    token.ok("PUT", &format!("/accounts/{boss}/role"), &json!({ "domains": [DOMAIN] }));
+    send(&server, PHISHER, &[&ann, EVE], MESSAGE);
+    send(&server, PHISHER, &[EVE], MESSAGE);
+    mail::wait_for_empty_queue(&server);
+    let boss = ApiCaller::log_in(&server, &boss);
+    let done = boss.ok("POST", "/recalls", &json!({ "sender": PHISHER }));
+    assert_eq!(done["result"], json!({ "messages": 1, "copies": 1, "failed": 0, "over_quota": 0 }));
+    assert_eq!([count(&token, &ann), count(&token, EVE)], [0, 2]);
+    assert!(boss.get("/audit").to_string().contains("POST /recalls"));
+    assert_eq!(json(&server, &["recall", "--restore", "--message-id", "<1@phish.test>"])["copies"], 1);
+
+    schedule(&server, &["friend@far.test"], 3600);
+    let refused = run(&mut server.command(&["recall", "--sender", &ann])).failed();
+    assert!(refused.stderr.contains("sterna queue cancel"), "{}", refused.stderr);
+}
+
+#[test]
 fn recall_follows_copy_to_another_domain() {
     let (server, token) = start(&["ann"]);
     token.ok("POST", "/domains", &json!({ "name": "other.test" }));

@@ -14,12 +14,11 @@ use sterna_gateway_message::{Summary, offload};
 use sterna_gateway_net::budget::{Reservation, committing, copying};
 use sterna_gateway_sieve::{self as sieve, HeaderEdit};
 use sterna_storage_auxiliary::statistics::Measure;
-use sterna_storage_auxiliary::trace::{Term, TracedSteps};
 use sterna_storage_bodies::{BodyStore, StagedBody};
 use sterna_storage_kv::Database;
 use sterna_storage_mail::mailstore::{
     Arrival, BodyRef, BodySource, CopySource, Delivered, Delivery, KEYWORDS_PER_MESSAGE, MailStore,
-    MailboxTarget, NewMessage, Quarantine, Quota, SpecialUse, arrives_late,
+    MailboxTarget, NewMessage, Quarantine, Quota, SpecialUse,
 };
 use sterna_storage_mail::queue::Entry;
 use sterna_storage_transfer::standby::{BodyText, record_derived};
@@ -36,7 +35,7 @@ use super::marks::{EXTERNAL_FIELD, EXTERNAL_KEYWORD, remove_forged};
 use super::paths::DeliveryPath;
 use super::{metrics, muting, quarantine, served_targets};
 use crate::tally::{Party, Tally};
-use crate::trace::{Trace, arrival, steps};
+use crate::trace::{Trace, steps};
 
 /// Number of copies of one message that are delivered in parallel.
 const LOCAL_DELIVERIES_PARALLEL: usize = 16;
@@ -439,7 +438,6 @@ impl LocalDelivery {
         };
         let is_filed = quarantine.is_none();
         let id = envelope.routes.as_ref().and_then(|routes| routes.original).unwrap_or(copy.id);
-        let terms = recall_terms(id, envelope, message, copy);
         let new = NewMessage {
             body,
             local_header: local_header(envelope, copy.recipient, message.is_edited, quarantine.as_ref())
@@ -479,9 +477,6 @@ impl LocalDelivery {
             false => step.with(steps::ACCOUNT_ID, copy.account.0.to_string()),
         };
         self.trace.record(step.of(copy.id));
-        if !terms.is_empty() {
-            self.trace.record(TracedSteps { id, steps: Vec::new(), terms });
-        }
         Ok(())
     }
 
@@ -525,20 +520,6 @@ impl LocalDelivery {
             (delivered, _) => delivered,
         }
     }
-}
-
-/// Returns the further terms by which a recall finds the message `id` in the trace.
-fn recall_terms(id: QueueId, envelope: &Envelope, message: &LocalMessage, copy: &LocalCopy) -> Vec<Term> {
-    let mut terms = Vec::new();
-    if arrives_late(id) {
-        let sender = envelope.sender.as_ref().map(ToString::to_string);
-        terms = arrival::late_terms(copy.domain, sender, &message.summary);
-    }
-    // The steps of a member's copy have an id of their own, but a recall looks for the original.
-    if id != copy.id {
-        terms.push(Term::Party(envelope.recipients[copy.recipient].address.domain().to_string()));
-    }
-    terms
 }
 
 /// Adds the keywords with which a domain marks its copies. They displace those of a script if there are too many.

@@ -9,11 +9,10 @@ use sterna_gateway_smtp::session::Transaction;
 use sterna_storage_auxiliary::statistics::Measure;
 use sterna_storage_auxiliary::trace::{Term, TracedSteps};
 use sterna_storage_directory::Account;
-use sterna_storage_mail::mailstore::PROMPT_ARRIVAL;
 use sterna_storage_types::{Address, CompactSort, QueueId, Timestamp};
 
 use super::receive::PendingMessage;
-use super::recipients::{Admission, recipient_domains};
+use super::recipients::Admission;
 use super::verdict_steps::{self, TracedVerdict};
 use crate::tally::Party;
 use crate::trace::steps::{self, StepBuilder};
@@ -56,10 +55,6 @@ impl MessageTrace {
         let mut terms = transaction_terms(transaction);
         terms.extend(authors.iter().flat_map(|author| steps::address_terms(author, Term::Sender)));
         terms.extend(message_id.clone().map(Term::MessageId));
-        if transaction.parameters.hold.is_some_and(|hold| hold.delay(message.received) > PROMPT_ARRIVAL) {
-            terms.push(Term::late_in(None));
-            terms.extend(recipient_domains(transaction).into_iter().map(|id| Term::late_in(Some(id))));
-        }
         terms.compact_sort_by_key(|term| matches!(term, Term::Recipient(_)));
         let author = authors.first().filter(|author| Some(*author) != transaction.sender.as_ref());
         let details = steps::step_at("accepted", message.received)

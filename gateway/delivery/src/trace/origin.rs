@@ -4,8 +4,10 @@ use sterna_gateway_message::{authors, header};
 use sterna_gateway_smtp::codec::SmtpAddress;
 use sterna_storage_auxiliary::trace::Term;
 
-use super::arrival::TRACED_AUTHORS;
 use super::steps;
+
+/// Maximum authors of a message that become terms.
+const TRACED_AUTHORS: usize = 5;
 
 /// Returns the first addresses in From.
 pub(crate) fn authors(section: &[u8]) -> Vec<SmtpAddress> {

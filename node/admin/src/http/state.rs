@@ -30,16 +30,23 @@ use sterna_storage_kv::shards::Worker;
 use sterna_storage_mail::mailstore::{MailStore, max_stored_octets};
 use sterna_storage_mail::queue::Queue;
 use sterna_storage_types::{Result, Secret};
-use tokio::sync::watch;
+use tokio::sync::{Semaphore, watch};
 
 use super::recovery::Recovery;
 use super::subjects::{Logs, Maintenance, PublicEndpoints};
 use crate::mail_imports::{ImportState, MailImports};
 
+/// Documents that all searches across accounts and recalls of a node read at once, each in a process of up to 256 MiB.
+const SEARCH_CONVERSIONS: usize = 2;
+
 /// State shared by all handlers. Dereferences to [`ApiServices`].
 // The trait object shortens the build. Without it, the compiler would prove `Send` and `Sync` for every type
 // inside `ApiServices`, and would repeat that proof several times for each route.
-pub struct ApiState(Box<dyn Borrow<ApiServices> + Send + Sync>);
+pub struct ApiState {
+    services: Box<dyn Borrow<ApiServices> + Send + Sync>,
+    /// Has a permit for each of the [`SEARCH_CONVERSIONS`].
+    pub(in crate::http) conversions: Semaphore,
+}
 
 /// The stores and services that many subjects use, and the state of each subject.
 pub struct ApiServices {
@@ -103,14 +110,14 @@ impl Deref for ApiState {
     type Target = ApiServices;
 
     fn deref(&self) -> &ApiServices {
-        (*self.0).borrow()
+        (*self.services).borrow()
     }
 }
 
 impl ApiState {
     /// Returns the state for these services.
     pub fn new(services: ApiServices) -> Arc<Self> {
-        Arc::new(Self(Box::new(services)))
+        Arc::new(Self { services: Box::new(services), conversions: Semaphore::new(SEARCH_CONVERSIONS) })
     }
 
     /// Returns the worker that runs the moves of domains. It must run only in the primary region.

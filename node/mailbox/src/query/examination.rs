@@ -53,6 +53,8 @@ struct Screened {
     records: MessageRecords,
     /// The result if the content does not match. Without a gap, there is none then.
     otherwise: FoundCopy,
+    /// Whether this server has delivered it, and its local header lacks the id.
+    lacks_id: bool,
     /// For each word, whether the index has it; `None` if the message must be read for that.
     texts: Option<Vec<bool>>,
     /// Whether the content matches; `None` if the message must be read for that.
@@ -155,12 +157,16 @@ impl Examination<'_> {
                     Err(error) => Err(error.into()),
                 },
             };
-            let copy = match is_match {
-                Ok(true) => Some(FoundCopy { gap: None, ..one.otherwise }),
-                Ok(false) => Some(one.otherwise).filter(|copy| copy.gap.is_some()),
-                Err(error) => Some(damaged(error, one.otherwise.state, one.otherwise.id)?),
+            let mut copy = match is_match {
+                Ok(true) => FoundCopy { gap: None, ..one.otherwise },
+                Ok(false) if one.otherwise.gap.is_some() => one.otherwise,
+                Ok(false) => continue,
+                Err(error) => damaged(error, one.otherwise.state, one.otherwise.id)?,
             };
-            found.extend(copy.map(|copy| (one.records.uid, copy)));
+            if let Some(record) = one.records.record.as_ref().filter(|_| one.lacks_id) {
+                copy.id = Box::pin(self.look_up_id(record)).await?;
+            }
+            found.push((one.records.uid, copy));
         }
         Ok(())
     }
@@ -179,7 +185,13 @@ impl Examination<'_> {
             MessageRecords { uid: record.uid, record: Some(record.clone()), summary: Some(summary) };
         let Some(loaded) = self.loader.summary(&records).await? else { return Ok(None) };
         let summary = loaded.get()?;
-        let id = self.queue_id(record, &local_header).await?;
+        let mut id = queue_id(&local_header);
+        let mut lacks_id = id.is_none() && local_header.starts_with(b"Return-Path:");
+        // That may take a request to the bucket, so it is left to the results unless a condition needs it.
+        if lacks_id && self.selection.id.as_ref().is_some_and(|wanted| wanted.parse::<QueueId>().is_ok()) {
+            id = Box::pin(self.look_up_id(record)).await?;
+            lacks_id = false;
+        }
         if !self.selection.matches_envelope(&summary, &local_header, id) {
             return Ok(None);
         }
@@ -199,21 +211,23 @@ impl Examination<'_> {
             is_match if links.is_empty() || is_match == Some(false) => is_match,
             _ => notes.is_some_and(|notes| !notes[1..].contains(&true)).then_some(false),
         };
-        Ok(Some(Screened { records, otherwise: FoundCopy { state, gap, id }, texts, is_match }))
+        Ok(Some(Screened { records, otherwise: FoundCopy { state, gap, id }, lacks_id, texts, is_match }))
     }
 
-    /// Returns the id under which this server has received a message. Only such a message has a local header.
-    async fn queue_id(
-        &self,
-        record: &MessageMetadata,
-        local_header: &[u8],
-    ) -> MailboxResult<Option<QueueId>> {
-        let id = queue_id(local_header);
-        if id.is_some() || !local_header.starts_with(b"Return-Path:") {
-            return Ok(id);
+    /// Returns the queue id of a message that this server has written, or of which a script has edited the header.
+    async fn look_up_id(&self, record: &MessageMetadata) -> MailboxResult<Option<QueueId>> {
+        let store = self.loader.context.store;
+        if let Some(id) = store.arrival_id(record.body, record.internal_date).await? {
+            return Ok(Some(id));
         }
-        let reader = self.loader.context.store.read(record).await?;
-        Ok(queue_id(&reader.read_all(0..EDITED_HEADER_OCTETS.min(reader.len())).await?))
+        let start = match store.read(record).await {
+            Ok(reader) => reader.read_all(0..EDITED_HEADER_OCTETS.min(reader.len())).await,
+            Err(error) => Err(error),
+        };
+        match start {
+            Err(error) if error.is_temporary() => Err(error.into()),
+            start => Ok(start.ok().and_then(|start| queue_id(&start))),
+        }
     }
 
     /// Reads a message, and returns whether its content matches.

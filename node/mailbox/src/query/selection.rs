@@ -72,7 +72,7 @@ impl Selection {
             [&envelope.from, &envelope.sender, &envelope.reply_to, &envelope.to, &envelope.cc, &envelope.bcc];
         let has_id = |wanted: &String| {
             let message_id = String::from_utf8_lossy(envelope.message_id.as_deref().unwrap_or_default());
-            message_id.split(['<', '>']).any(|part| part.trim() == wanted)
+            message_id.split(['<', '>']).any(|part| part.trim().eq_ignore_ascii_case(wanted))
                 || id.is_some() && wanted.parse().ok() == id
         };
         has(&self.senders, &[&envelope.from], &["Return-Path"])

@@ -4,7 +4,7 @@ use std::borrow::Cow;
 
 use serde::{Deserialize, Serialize};
 use sterna_storage_kv::record::Record;
-use sterna_storage_types::{DomainId, OperationId, QueueId, Timestamp};
+use sterna_storage_types::{OperationId, QueueId, Timestamp};
 
 /// A step in the life of a message.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -33,8 +33,6 @@ pub enum Term {
     /// Address or domain that a message concerns, such as the account that has submitted it. The term is not
     /// stored where [`Self::Recipient`] has the same text, so a search needs both.
     Party(String),
-    /// Id of a domain in which the message has arrived long after it was accepted; empty for any domain.
-    Late(String),
 }
 
 /// Steps of one message, and the search terms by which the message can be found.
@@ -62,16 +60,6 @@ impl Record for StoredSteps<'_> {
 pub(super) type TermHash = [u8; 8];
 
 impl Term {
-    /// Returns the term of the messages that have arrived late in a domain, or in any.
-    pub fn late_in(domain: Option<DomainId>) -> Self {
-        Self::Late(domain.map(|domain| domain.0.to_string()).unwrap_or_default())
-    }
-
-    /// Returns the terms that a late arrival in a domain adds to its message.
-    pub fn late_arrival(domain: DomainId) -> [Self; 2] {
-        [Some(domain), None].map(Self::late_in)
-    }
-
     pub(super) fn hash(&self) -> TermHash {
         // The labels are part of stored keys: do not rename them.
         let (label, text): (&[u8], _) = match self {
@@ -81,7 +69,6 @@ impl Term {
             Self::Actor(text) => (b"actor", text),
             Self::Object(text) => (b"object", text),
             Self::Party(text) => (b"party", text),
-            Self::Late(text) => (b"late", text),
         };
         let id = OperationId::derived(&[label, text.to_lowercase().as_bytes()]);
         let mut hash = TermHash::default();
@@ -101,7 +88,6 @@ impl TracedSteps {
             | Term::MessageId(text)
             | Term::Actor(text)
             | Term::Object(text)
-            | Term::Late(text)
             | Term::Party(text) => 32 + text.len(),
         });
         steps.sum::<usize>() + terms.sum::<usize>()

@@ -110,7 +110,7 @@ impl TraceStore {
         let mut known = HashSet::new();
         let terms = message.iter().flat_map(|traced| &traced.terms).filter(|term| known.insert(*term));
         let (mut parties, mut others): (Vec<_>, Vec<_>) =
-            terms.partition(|term| matches!(term, Term::Party(_) | Term::Late(_)));
+            terms.partition(|term| matches!(term, Term::Party(_)));
         others.truncate(TRACE_TERMS);
         let recipients = others.iter().filter_map(|term| match term {
             Term::Recipient(text) => Some(text),

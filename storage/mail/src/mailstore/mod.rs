@@ -147,7 +147,7 @@ pub use sterna_storage_bodies::Extent;
 pub use store::{MailStore, MailStoreConfig};
 pub use views::user_view::UserView;
 pub use views::view::View;
-pub use withheld::arrival::{DeliveredBody, PROMPT_ARRIVAL, RECALL_WINDOW, arrives_late};
+pub use withheld::arrival::{DeliveredBody, RECALL_WINDOW};
 pub use withheld::by_account::{QuarantineRecord, QuarantinedMessage, RequestState};
 pub use withheld::copies::CopyCounts;
 pub use withheld::digests::DueDigest;

@@ -14,7 +14,6 @@ mod mail_access;
 mod openapi;
 mod password;
 mod problems;
-mod recall;
 mod roles;
 
 use std::net::{TcpListener, UdpSocket};

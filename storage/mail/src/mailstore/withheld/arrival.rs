@@ -47,8 +47,10 @@ pub const RECALL_WINDOW: Duration = Duration::from_secs(30 * 24 * 60 * 60);
 const ARRIVAL_RETENTION: Duration = Duration::from_secs(45 * 24 * 60 * 60);
 /// How far the wall clock may be behind the store clock without an effect on the records of arrivals.
 const CLOCK_TOLERANCE: Duration = Duration::from_secs(60 * 60);
-/// Delay after which an arrival is late. The trace then has further terms by which a recall finds it.
-pub const PROMPT_ARRIVAL: Duration = Duration::from_secs(60);
+/// Delay after which an arrival is late.
+const PROMPT_ARRIVAL: Duration = Duration::from_secs(60);
+/// How far the time in a message's queue id is from the date of its copies at most.
+const ID_TOLERANCE: Duration = Duration::from_secs(1);
 /// Delay of an arrival up to which a recall follows copies that users make in other domains. It covers the
 /// longest scheduled wait, days in the queue, and the longest quarantine.
 ///
@@ -72,7 +74,7 @@ pub struct DeliveredBody {
 }
 
 /// Returns whether a copy that arrives now is late: its message was scheduled, held or in quarantine.
-pub fn arrives_late(id: QueueId) -> bool {
+fn arrives_late(id: QueueId) -> bool {
     Timestamp::now().since(id.time()) > PROMPT_ARRIVAL
 }
 
@@ -211,6 +213,18 @@ impl MailStore {
             }
         }
         Ok(bodies)
+    }
+
+    /// Returns the queue id under which a body was delivered with this date, unless that is too long ago.
+    pub async fn arrival_id(&self, body: BodyId, date: Timestamp) -> Result<Option<QueueId>> {
+        let [first, last] = [date.minus(ID_TOLERANCE), date.plus(ID_TOLERANCE)].map(QueueId::new);
+        let mut pager = Pager::new(ARRIVALS.prefix().between(first, last), PageOptions::pairs(BODIES_BATCH));
+        while let Some(pairs) = pager.next(&self.inner.db).await? {
+            if let Some((id, ..)) = ARRIVALS.keys(&pairs)?.into_iter().find(|key| key.2 == body) {
+                return Ok(Some(id));
+            }
+        }
+        Ok(None)
     }
 
     /// Records that a message arrives in a domain only now, because it leaves the quarantine.

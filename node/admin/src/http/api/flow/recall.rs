@@ -4,16 +4,20 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use axum::Json;
+use futures::future::BoxFuture;
 use futures::{FutureExt as _, StreamExt as _, TryStreamExt as _, stream};
 use sterna_gateway_delivery::deliver::journal::is_archive_copy;
 use sterna_gateway_delivery::trace::steps::SUBJECT;
 use sterna_node_api::{
     Page, PageQuery, RecallRequest, RecallView, RecalledQuery, SelectedView, WithheldView,
 };
+use sterna_node_operations::audit_log::RecordedChange;
 use sterna_node_operations::log_views::trace_scope::detail;
 use sterna_storage_groupware::Recall;
+use sterna_storage_kv::test_limits::lowered;
 use sterna_storage_mail::mailstore::{CopyCounts, CopyFilter, RECALL_WINDOW, WithheldKind};
 use sterna_storage_types::{DomainName, QueueId, Result, Timestamp};
+use tokio::time::timeout;
 
 use super::mail_owners::MailOwners;
 use super::recall_queue::Waiting;
@@ -25,11 +29,15 @@ use crate::http::caller::Caller;
 use crate::http::error::{ApiError, ApiResult};
 use crate::http::extract::{ApiJson, ApiPath, ApiQuery};
 use crate::http::progress::{Progress, progress_response};
-use crate::http::reply::{Lines, Naming};
+use crate::http::reply::{AuditObjects, Lines, Naming};
 use crate::http::state::{ApiState, Context};
 
 /// Maximum length of the note of a recall, in octets.
 const RECALL_REASON_OCTETS: usize = 500;
+/// Time for the search of a recall before its response begins, and between its lines of progress.
+///
+/// Past the limit: an error is the last line of the response, and not its status.
+const SELECTION_WAIT: Duration = Duration::from_secs(20);
 /// Number of messages whose work is in memory at once.
 const CHANGED_PAGE_MESSAGES: usize = 100;
 
@@ -40,8 +48,8 @@ const LISTED_RECALL_MESSAGES: usize = 1000;
 
 /// What happens to each selected message.
 enum Change {
-    /// A dry run, which this author has asked for.
-    Count(Box<Author>),
+    /// A dry run.
+    Count,
     /// A recall with this reason.
     Recall(String),
     Restore,
@@ -50,6 +58,7 @@ enum Change {
 /// The work of one request.
 struct Job {
     state: Arc<ApiState>,
+    author: Author,
     reach: Reach,
     wanted: Wanted,
     change: Change,
@@ -96,22 +105,13 @@ pub(crate) async fn recall(
     }
     let reach = Reach::of(&state, author.caller.clone(), request.domain.as_ref()).await?;
     let wanted = Wanted::ArrivedSince(Timestamp::now().minus(RECALL_WINDOW));
-    let selection = select(&state, &reach, &request, wanted).await?;
-    if selection.ids.is_empty() && !selection.leaving.is_empty() {
-        let text =
-            "the message is still in the queue for other servers or groups: `sterna queue cancel` stops it";
-        return Err(ApiError::invalid(text));
-    }
-    if selection.ids.is_empty() {
-        return Err(ApiError::not_found("a message of the last 30 days with copies in your domains"));
-    }
-    let change = if request.dry_run { Change::Count(Box::new(author)) } else { Change::Recall(reason) };
-    Job { state, reach, wanted, change }.start(selection).await
+    let change = if request.dry_run { Change::Count } else { Change::Recall(reason) };
+    Job { state, author, reach, wanted, change }.start(request).await
 }
 
 pub(crate) async fn restore(
     state: Context,
-    caller: Caller,
+    author: Author,
     given: ApiJson<RecallRequest>,
 ) -> ApiResult<Naming<Lines<RecallView>>> {
     let state = state.0;
@@ -119,36 +119,79 @@ pub(crate) async fn restore(
     if request.dry_run {
         return Err(ApiError::invalid("dry_run is for a recall").in_field("dry_run"));
     }
-    let reach = Reach::of(&state, caller, request.domain.as_ref()).await?;
-    let wanted = Wanted::Recalled;
-    let selection = select(&state, &reach, &request, wanted).await?;
-    if selection.ids.is_empty() {
-        return Err(ApiError::not_found("a recalled message in your domains"));
-    }
-    Job { state, reach, wanted, change: Change::Restore }.start(selection).await
+    let reach = Reach::of(&state, author.caller.clone(), request.domain.as_ref()).await?;
+    Job { state, author, reach, wanted: Wanted::Recalled, change: Change::Restore }.start(request).await
 }
 
 impl Job {
-    async fn start(self, selection: Selection) -> ApiResult<Naming<Lines<RecallView>>> {
-        let objects = withheld::domain_objects(&self.state, selection.domains).await?;
-        let ids = Vec::from_iter(selection.ids);
-        let waiting = if matches!(self.change, Change::Restore) { 0 } else { selection.waiting.len() as u64 };
-        let done = RecallView { queued: selection.leaving.len() as u64, waiting, ..RecallView::default() };
-        Ok(Naming(objects, progress_response(move |progress| self.run(ids, done, progress))))
+    /// Selects the messages, and changes them. The response to a long search begins before its end.
+    async fn start(self, request: RecallRequest) -> ApiResult<Naming<Lines<RecallView>>> {
+        let job = Arc::new(self);
+        let mut selecting = job.clone().select(request).boxed();
+        let wait = Duration::from_millis(lowered("recall_wait_ms", SELECTION_WAIT.as_millis() as u64));
+        let Ok(selected) = timeout(wait, &mut selecting).await else {
+            let lines = progress_response(move |progress| job.run_later(selecting, progress));
+            return Ok(Naming(AuditObjects(Vec::new()), lines));
+        };
+        let selection = selected?;
+        let objects = withheld::domain_objects(&job.state, selection.domains.clone()).await?;
+        Ok(Naming(objects, progress_response(move |progress| job.run(selection, progress))))
     }
 
-    async fn run(
-        self,
-        ids: Vec<QueueId>,
-        mut done: RecallView,
+    /// Fails if the request selects nothing.
+    async fn select(self: Arc<Self>, request: RecallRequest) -> ApiResult<Selection> {
+        let selection = select(&self.state, &self.reach, &request, self.wanted).await?;
+        if !selection.ids.is_empty() {
+            Ok(selection)
+        } else if matches!(self.change, Change::Restore) {
+            Err(ApiError::not_found("a recalled message in your domains"))
+        } else if selection.leaving.is_empty() {
+            Err(ApiError::not_found("a message of the last 30 days with copies in your domains"))
+        } else {
+            let text = "the message is still in the queue for other servers or groups: `sterna queue cancel` stops it";
+            Err(ApiError::invalid(text))
+        }
+    }
+
+    /// Waits for the selection. The request's entry in the audit log names no domains, so a further one does.
+    async fn run_later(
+        self: Arc<Self>,
+        mut selecting: BoxFuture<'static, ApiResult<Selection>>,
         progress: Arc<Progress>,
     ) -> ApiResult<RecallView> {
+        let selection = loop {
+            match timeout(SELECTION_WAIT, &mut selecting).await {
+                Ok(selected) => break selected?,
+                Err(_) => progress.done(0).await,
+            }
+        };
+        let (action, summary) = match self.change {
+            Change::Restore => ("POST /recalls/restore", "Restores recalled messages"),
+            _ => ("POST /recalls", "Removes messages from all mailboxes"),
+        };
+        let change = RecordedChange {
+            action: action.to_owned(),
+            summary: summary.to_owned(),
+            objects: withheld::domain_objects(&self.state, selection.domains.clone()).await?.0,
+            ..RecordedChange::default()
+        };
+        if !matches!(self.change, Change::Count) {
+            self.author.record(&self.state, change).await;
+        }
+        Box::pin(self.run(selection, progress)).await
+    }
+
+    async fn run(self: Arc<Self>, selection: Selection, progress: Arc<Progress>) -> ApiResult<RecallView> {
+        let ids = Vec::from_iter(selection.ids);
+        let waiting = if matches!(self.change, Change::Restore) { 0 } else { selection.waiting.len() as u64 };
+        let mut done =
+            RecallView { queued: selection.leaving.len() as u64, waiting, ..RecallView::default() };
         for page in ids.chunks(CHANGED_PAGE_MESSAGES) {
             let works: Vec<_> = page.iter().map(|id| self.change_one(*id).boxed()).collect();
             withheld::follow_page(works, &progress, &mut done).await?;
         }
-        if let Change::Count(author) = &self.change {
-            done.selected = self.describe(author, &ids).boxed().await?;
+        if matches!(self.change, Change::Count) {
+            done.selected = self.describe(&self.author, &ids).boxed().await?;
             done.older_ids = ids.iter().rev().skip(LISTED_RECALL_MESSAGES).map(QueueId::to_string).collect();
         }
         Ok(done)
@@ -179,13 +222,13 @@ impl Job {
     }
 
     async fn change_one(&self, id: QueueId) -> Result<CopyCounts> {
-        let Self { state, reach, wanted, change } = self;
+        let Self { state, reach, wanted, change, .. } = self;
         let waiting = wanted.waiting(state, reach, id).await?;
         let message = wanted.read(state, reach, id).await?;
         let has_account = |_, domain| reach.includes(domain);
         let filter = CopyFilter { has_account: &has_account, is_archived: is_archive_copy };
         match change {
-            Change::Count(_) => {
+            Change::Count => {
                 let mut total = CopyCounts::default();
                 for body in &message.bodies {
                     total += state.mail.count_recallable(*body, filter).await?;

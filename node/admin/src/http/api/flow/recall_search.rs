@@ -2,18 +2,17 @@
 //! counts towards no limit.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use futures::{StreamExt as _, TryStreamExt as _, stream};
-use sterna_node_api::RecallRequest;
-use sterna_node_operations::log_views::scope::CallerScope;
-use sterna_storage_auxiliary::trace::{Scope, Search, Term};
-use sterna_storage_mail::mailstore::{PROMPT_ARRIVAL, ResultList, WithheldKind};
+use sterna_node_api::{MailSearchRequest, RecallRequest};
+use sterna_storage_mail::mailstore::{RECALL_WINDOW, ResultList, WithheldKind};
 use sterna_storage_types::{DomainId, Error, QueueId, Result, Timestamp};
 
+use super::recall_finder::RecallSearch;
 use super::recall_queue::Waiting;
 use super::trace_origin::{SENT_ON_STEPS, earlier_id};
 use super::withheld::{MESSAGES_CONCURRENCY, Reach, Selected};
-use crate::http::api::mail_search::queued;
 use crate::http::api::mail_search::results::PAGE_RESULTS;
 use crate::http::api::mail_search::searches::load_finished;
 use crate::http::error::{ApiError, ApiResult, InField as _};
@@ -23,18 +22,10 @@ use crate::http::state::ApiState;
 ///
 /// Past the limit: a recall that selects more messages in the caller's domains: `413`.
 const RECALLED_MESSAGES: usize = 10_000;
-/// Matches in all domains after which the search of a recall reads only the mail of the caller's domains. The
-/// trace does not list there what a user has copied from another domain.
-///
-/// Past the limit: if a sender has more messages in all domains, a recall by sender in some domains misses
-/// older ones that only a user's copy has brought there. A recall by id finds them.
-const UNSCOPED_MATCHES: usize = 10_000;
-/// Matches before the time `since` among which a recall looks for mail that is still held or deferred.
-///
-/// Past the limit: a recall with `since` misses older messages until they arrive. One without `since` finds them.
-const EARLIER_MATCHES: usize = 10_000;
-/// Number of messages that are read from the trace at once.
+/// Number of messages, and of searched accounts, in one page.
 const RECALL_PAGE_MESSAGES: usize = 500;
+/// How much earlier than its message's arrival a copy may be dated, by the clock of another node.
+const SAVE_DATE_TOLERANCE: Duration = Duration::from_secs(60 * 60);
 
 /// The copies that a request is about.
 #[derive(Clone, Copy)]
@@ -119,17 +110,20 @@ pub(in crate::http::api) async fn select(
     if message_id.iter().chain(&sender).any(String::is_empty) {
         return Err(ApiError::invalid("message_id and sender must not be empty"));
     }
-    let terms: Vec<Term> =
-        message_id.map(Term::MessageId).into_iter().chain(sender.map(Term::Sender)).collect();
+    let has_terms = message_id.is_some() || sender.is_some();
     let has_times = since.is_some() || until.is_some();
     let mut finder = Finder { state, reach, wanted, selection: Selection::default() };
-    match (ids.is_empty(), terms.is_empty(), search) {
+    match (ids.is_empty(), !has_terms, search) {
         (true, true, Some(search)) if !has_times => Box::pin(finder.add_hits(search)).await?,
         (true, false, None) => {
-            let search = Search { terms, since: *since, until: *until, before: None };
-            Box::pin(finder.search(search.clone())).await?;
-            Box::pin(finder.search_before(search.clone())).await?;
-            Box::pin(finder.search_late_arrivals(search)).await?;
+            let conditions = MailSearchRequest {
+                domains: Vec::from_iter(request.domain.clone()),
+                senders: Vec::from_iter(sender),
+                id: message_id,
+                until: *until,
+                ..MailSearchRequest::default()
+            };
+            Box::pin(finder.search(&conditions, *since)).await?;
         }
         (false, true, None) if ids.len() > RECALLED_MESSAGES => return Err(too_many()),
         (false, true, None) if !has_times => {
@@ -168,7 +162,8 @@ impl Finder<'_> {
     async fn add_hits(&mut self, search: &str) -> ApiResult<()> {
         let caller = self.reach.caller();
         let (search, view) = load_finished(self.state, caller, search).await.in_field("search")?;
-        self.add_named(&Box::pin(queued::find(self.state, caller, &view.request)).await?).await?;
+        let in_queue = RecallSearch::new(self.state, caller, &view.request, None).await?;
+        self.add_named(&Box::pin(in_queue.queued(false)).await?).await?;
         let mut after = None;
         loop {
             let hits = self.state.mail.search_results(search, ResultList::Hits, after, PAGE_RESULTS).await?;
@@ -179,79 +174,40 @@ impl Finder<'_> {
         }
     }
 
-    /// Adds the messages that were accepted at the times of the search.
-    async fn search(&mut self, mut search: Search) -> ApiResult<()> {
-        let domains = self.reach.domains();
-        let mut matches = 0;
-        while domains.is_none() || matches < UNSCOPED_MATCHES {
-            let found = self.state.logs.trace.search(&search, RECALL_PAGE_MESSAGES).await?;
-            // A page that ends early has read as many keys as it may.
-            matches += RECALL_PAGE_MESSAGES;
-            self.add(found.messages).await?;
-            search.before = found.next;
-            if search.before.is_none() {
-                return Ok(());
-            }
-        }
-        let domains = domains.unwrap_or_default();
-        let names = CallerScope::of_domains(&self.state.directory, &domains).names().await?;
-        let terms = names.into_iter().flat_map(|name| [Term::Recipient(name.clone()), Term::Party(name)]);
-        let scope = Scope { terms: terms.collect(), earlier_terms: search.terms.clone() };
-        let mut entries = self.state.logs.trace.search_within(scope, search).await?;
-        while let Some(ids) = entries.next_matches(RECALL_PAGE_MESSAGES).await? {
-            self.add(ids).await?;
-        }
-        Ok(())
-    }
-
-    /// Adds the messages that were accepted before the times of the search, but arrive at these times.
-    async fn search_late_arrivals(&mut self, search: Search) -> ApiResult<()> {
-        let Search { terms, since: Some(since), until, .. } = search else { return Ok(()) };
-        let late: Vec<Term> = match self.reach.domains() {
-            Some(domains) => domains.into_iter().map(|domain| Term::late_in(Some(domain))).collect(),
-            None => vec![Term::late_in(None)],
+    /// Searches the queue, and then the mailboxes, so that it misses no message that is delivered meanwhile. The date of
+    /// a copy is when its message was accepted, so `since` is not among the conditions.
+    async fn search(&mut self, conditions: &MailSearchRequest, since: Option<Timestamp>) -> ApiResult<()> {
+        let Self { state, reach, wanted, .. } = *self;
+        let oldest = match wanted {
+            Wanted::ArrivedSince(oldest) => oldest,
+            Wanted::Recalled => Timestamp::now().minus(2 * RECALL_WINDOW),
         };
-        let scope = Scope { terms: late.clone(), earlier_terms: late };
-        let search = Search { terms, since: None, until: Some(since), before: None };
-        let mut entries = self.state.logs.trace.search_within(scope, search).await?;
-        while let Some(ids) = entries.next_matches(RECALL_PAGE_MESSAGES).await? {
-            self.add_arriving(ids, since, until).await?;
+        let saved_since = since.map_or(oldest, |since| since.max(oldest)).minus(SAVE_DATE_TOLERANCE);
+        let search = RecallSearch::new(state, reach.caller(), conditions, Some(saved_since)).await?;
+        self.add_arriving(Box::pin(search.queued(true)).await?, since, conditions.until).await?;
+        for accounts in search.accounts.chunks(RECALL_PAGE_MESSAGES) {
+            let ids = &Box::pin(search.delivered(accounts)).await? - &self.selection.ids;
+            self.add_arriving(Vec::from_iter(ids), since, conditions.until).await?;
         }
         Ok(())
     }
 
-    /// Like [`Self::search_late_arrivals`], for the messages that the trace does not list as late: they have waited
-    /// only briefly, or are still held or deferred.
-    async fn search_before(&mut self, search: Search) -> ApiResult<()> {
-        let Search { terms, since: Some(since), until, .. } = search else { return Ok(()) };
-        let mut search = Search { terms, since: None, until: Some(since), before: None };
-        // Twice the delay, because a copy is stored some time after its terms are chosen.
-        let prompt = since.minus(2 * PROMPT_ARRIVAL);
-        let mut matches = 0;
-        loop {
-            let found = self.state.logs.trace.search(&search, RECALL_PAGE_MESSAGES).await?;
-            matches += RECALL_PAGE_MESSAGES;
-            self.add_arriving(found.messages, since, until).await?;
-            search.before = found.next;
-            if search.before.is_none_or(|next| matches >= EARLIER_MATCHES && next.time() < prompt) {
-                return Ok(());
-            }
-        }
-    }
-
-    /// Adds those of a page of messages that have arrived between two times, or that wait and are due by the second.
+    /// Adds those of these messages that were accepted since a time, or that arrive between it and `until`.
     async fn add_arriving(
         &mut self,
         ids: Vec<QueueId>,
-        since: Timestamp,
+        since: Option<Timestamp>,
         until: Option<Timestamp>,
     ) -> ApiResult<()> {
         let Self { state, reach, .. } = *self;
-        let reads: Vec<_> = ids.iter().map(|id| arrives_between(state, reach, *id, since, until)).collect();
-        let answers: Vec<bool> = stream::iter(reads).buffered(MESSAGES_CONCURRENCY).try_collect().await?;
-        let arriving: Vec<QueueId> =
-            ids.into_iter().zip(answers).filter_map(|(id, arrives)| arrives.then_some(id)).collect();
-        self.add(arriving).await
+        for page in ids.chunks(RECALL_PAGE_MESSAGES) {
+            let reads: Vec<_> = page.iter().map(|id| arriving(state, reach, *id, since, until)).collect();
+            let answers: Vec<Option<QueueId>> =
+                stream::iter(reads).buffered(MESSAGES_CONCURRENCY).try_collect().await?;
+            let chosen: Vec<QueueId> = answers.into_iter().flatten().collect();
+            Box::pin(self.add_named(&chosen)).await?;
+        }
+        Ok(())
     }
 
     /// Adds those of a page of messages that have wanted copies within reach.
@@ -275,14 +231,15 @@ impl Finder<'_> {
     }
 }
 
-/// Reads the queue first, like [`Wanted::both`].
-async fn arrives_between(
+/// Returns `id` if [`Finder::add_arriving`] adds it. Reads the queue first, like [`Wanted::both`].
+async fn arriving(
     state: &ApiState,
     reach: &Reach,
     id: QueueId,
-    since: Timestamp,
+    since: Option<Timestamp>,
     until: Option<Timestamp>,
-) -> Result<bool> {
+) -> Result<Option<QueueId>> {
+    let Some(since) = since.filter(|since| id.time() < *since) else { return Ok(Some(id)) };
     let is_in_time = |at: Timestamp| until.is_none_or(|until| at <= until);
     let waiting = Waiting::read(state, reach, id).await?;
     let mut arrivals = state.mail.arrivals(id).await?;
@@ -290,9 +247,9 @@ async fn arrives_between(
     // A recall takes all copies, so one deferred recipient must not select mail that has arrived earlier.
     if arrivals.is_empty() {
         let waits = waiting.will_leave || !waiting.domains.is_empty();
-        return Ok(waits && is_in_time(Timestamp::now().plus(waiting.delay)));
+        return Ok((waits && is_in_time(Timestamp::now().plus(waiting.delay))).then_some(id));
     }
-    Ok(arrivals.iter().any(|(_, at)| *at >= since && is_in_time(*at)))
+    Ok(arrivals.iter().any(|(_, at)| *at >= since && is_in_time(*at)).then_some(id))
 }
 
 /// Replaces an id that a group has given to a member's copy by the id of the original message.

@@ -11,7 +11,6 @@ use sterna_gateway_delivery::withheld::{MessageRelease, ReleaseStores};
 use sterna_gateway_message::Summary;
 use sterna_node_api::{Page, PageQuery, QuarantinedView, RecallView, WithheldView};
 use sterna_node_jmap::header_forms;
-use sterna_storage_auxiliary::trace::{Term, TracedSteps};
 use sterna_storage_directory::Domain;
 use sterna_storage_mail::mailstore::{CopyCounts, CopyFilter, DeliveredBody, WithheldKind, WithheldMessage};
 use sterna_storage_types::{AccountId, DomainId, DomainName, QueueId, Result};
@@ -221,8 +220,6 @@ pub(in crate::http::api) async fn release(
         // The time for a recall begins only now.
         if kind == WithheldKind::Quarantined {
             state.mail.record_late_arrival(message.id, domain).await?;
-            let terms = Term::late_arrival(domain).into();
-            state.logs.recorder.record(TracedSteps { id: message.id, steps: Vec::new(), terms });
         }
         for body in &bodies {
             counts += state.mail.release(*body, kind, filter, &releaser).await?;

@@ -15,7 +15,7 @@ const DIRECTORY_BATCH: usize = 1000;
 
 /// Returns the accounts that a request names within the caller's domains, sorted. The error is about a name that is
 /// unknown or in another domain: that refuses a new search, but may happen to a stored one.
-pub(super) async fn select(
+pub(in crate::http::api) async fn select(
     state: &ApiState,
     caller: &Caller,
     request: &MailSearchRequest,

@@ -28,7 +28,7 @@ pub(super) fn check_for_administrator(request: &MailSearchRequest) -> ApiResult<
     Ok(())
 }
 
-pub(super) fn compile(request: &MailSearchRequest) -> ApiResult<Selection> {
+pub(in crate::http::api) fn compile(request: &MailSearchRequest) -> ApiResult<Selection> {
     let MailSearchRequest { since, until, senders, people, words, any_word, links, attachment, id, .. } =
         request;
     let dates =
