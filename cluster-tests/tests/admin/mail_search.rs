@@ -13,6 +13,7 @@ use sterna_cluster_tests::host::{wait_for, wait_within};
 use sterna_cluster_tests::process::Process;
 use sterna_cluster_tests::programs::run;
 use sterna_cluster_tests::server::{DOMAIN, Options, PASSWORD, TestServer, address};
+use sterna_cluster_tests::store_clock;
 
 use super::recall::{create_group, start};
 use crate::access::search_index::{message_with_documents, server_with_damaged_body, wait_for_index};
@@ -229,6 +230,40 @@ fn kept_mail_is_found_held_and_exported() {
     assert!(!own.contains("searches") && !own.contains("case 7"), "{own}");
     server.cli(&["search", "delete", &id]);
     assert_eq!(json(&server, &["search", "list"]), json!([]));
+}
+
+#[test]
+fn held_mail_outlasts_search_and_needs_right() {
+    let (mut server, token) = start(&["ann", "bob", "boss"]);
+    let [ann, bob, boss] = ["ann", "bob", "boss"].map(address);
+    token.ok("PUT", &format!("/accounts/{boss}/role"), &json!({ "domains": [DOMAIN], "mail_access": true }));
+    server.cli(&["account", "hold", &ann, "--reason", "case 7"]);
+    send(&server, STRANGER, &[&ann, &bob], &message("old", "text/plain", "Zeppelin"));
+    mail::wait_for_empty_queue(&server);
+    for account in ["ann", "bob"] {
+        run_imap(&server, account, &["SELECT INBOX", "STORE 1 +FLAGS (\\Deleted)", "EXPUNGE"]);
+    }
+    let request = json!({ "senders": [STRANGER] });
+    let found = |caller: &ApiCaller| {
+        lines(&caller.get(&format!("{}/messages", search(caller, &request)))["items"], &["account", "state"])
+    };
+    assert_eq!(found(&ApiCaller::log_in(&server, &boss)), ["ann deleted", "bob deleted"]);
+    let path = search(&token, &request);
+    let mut after_days = |days: u64| {
+        server.stop();
+        store_clock::advance(&server, Duration::from_secs(days * 86_400));
+        server.run();
+        ApiCaller::token(&server)
+    };
+    assert_eq!(after_days(6).get(&path)["hits"], 2);
+    let token = after_days(2);
+    assert_eq!(token.call("GET", &path, &Value::Null).0, 404);
+    assert_eq!(token.get("/searches")["items"], json!([]));
+
+    let token = after_days(12);
+    wait_for("the purge", || (found(&token) == ["ann deleted"]).then_some(()));
+    assert_eq!(subjects(&server, "--word zeppelin"), "old");
+    assert_eq!(found(&ApiCaller::log_in(&server, &boss)), [""; 0]);
 }
 
 #[test]

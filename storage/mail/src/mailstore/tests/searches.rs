@@ -5,6 +5,7 @@ use std::collections::HashSet;
 use sterna_storage_types::QueueId;
 
 use super::*;
+use crate::mailstore::searches::records::SEARCHES;
 
 #[tokio::test]
 async fn search_misses_no_restored_or_moved_message() {
@@ -42,5 +43,37 @@ async fn search_misses_no_restored_or_moved_message() {
             }
         }
         assert_eq!(bodies.len(), MANY + 2);
+    }
+}
+
+#[tokio::test]
+async fn expired_search_leaves_no_keys() {
+    let fixture = Fixture::new().await;
+    let store = &fixture.store;
+    let search = StoredSearch {
+        owner: None,
+        author: String::new(),
+        scope: None,
+        reads_mail: true,
+        started: Timestamp::now(),
+        accounts: 2,
+        request: String::new(),
+    };
+    let id = store.start_search(&search, &[ACCOUNT, AccountId(8)]).await.expect("stored");
+    let hit = FoundCopy { state: CopyState::Present, gap: None, id: None };
+    let step =
+        SearchStep { messages: 1, found: vec![(mailbox_key(fixture.inbox), Uid::MIN, hit)], next: None };
+    let task = SearchTask { id, account: ACCOUNT, position: SearchPosition::default() };
+    assert!(store.finish_search_step(task, &step).await.expect("stored"));
+    for (age, expected) in [(SEARCH_RETENTION / 2, 1), (SEARCH_RETENTION, 0)] {
+        fixture.db.advance_clock(age).await.expect("committed");
+        store.delete_expired_searches().await.expect("deleted");
+        let left = [
+            usize::from(SEARCHES.at(id).get_snapshot(&mut fixture.db.begin()).await.expect("read").is_some()),
+            store.unfinished_searches().await.expect("read").0.len(),
+            store.search_results(id, ResultList::Hits, None, 10).await.expect("read").len(),
+            store.search_counts(id).await.expect("read").hits as usize,
+        ];
+        assert_eq!(left, [expected; 4]);
     }
 }
