@@ -4,7 +4,7 @@
 
 #![allow(clippy::print_stdout, reason = "a benchmark prints its results")]
 
-use sterna_cluster_tests::distant_bucket::{Measurement, ROWS, Site, Sizes};
+use sterna_cluster_tests::distant_bucket::{Company, Measurement, ROWS, Site, Sizes};
 use sterna_cluster_tests::s3::Distance;
 
 const SIZES: Sizes = Sizes {
@@ -19,6 +19,10 @@ const SIZES: Sizes = Sizes {
 fn main() {
     let names: Vec<String> =
         std::env::args().skip(1).filter(|argument| !argument.starts_with("--")).collect();
+    if names == ["across"] {
+        search_across_accounts();
+        return;
+    }
     let mut site = Site::filled(&SIZES);
     println!("{:<14}{:>9}{:>10}{:>10}{:>9}", "", "seconds", "requests", "in a row", "floor");
     for row in ROWS.iter().filter(|row| names.is_empty() || names.iter().any(|name| name == row.name)) {
@@ -30,6 +34,30 @@ fn main() {
             counts.requests,
             counts.in_a_row,
             floor.as_secs_f64()
+        );
+    }
+}
+
+fn search_across_accounts() {
+    let size = |name: &str, default: usize| {
+        std::env::var(name).map_or(default, |text| text.parse().expect("a number"))
+    };
+    let accounts = size("STERNA_BENCH_ACCOUNTS", 10_000);
+    let mut company = Company::filled(accounts, size("STERNA_BENCH_MESSAGES", 1_000_000) / accounts);
+    println!(
+        "{:>9}{:>9}{:>10}{:>10}{:>9}{:>10}",
+        "hits", "seconds", "requests", "in a row", "floor", "peak MiB"
+    );
+    for rarity in [100, 10] {
+        let (Measurement { time, counts, floor }, hits, peak_octets) =
+            company.search(rarity, Distance::Cloud);
+        println!(
+            "{hits:>9}{:>9.2}{:>10}{:>10}{:>9.2}{:>10}",
+            time.as_secs_f64(),
+            counts.requests,
+            counts.in_a_row,
+            floor.as_secs_f64(),
+            peak_octets >> 20
         );
     }
 }

@@ -58,9 +58,9 @@ pub struct Measurement {
     pub floor: Duration,
 }
 
-struct Stopwatch {
-    distance: Distance,
-    measured: Measurement,
+pub(super) struct Stopwatch {
+    pub(super) distance: Distance,
+    pub(super) measured: Measurement,
 }
 
 impl Row {
@@ -78,7 +78,7 @@ impl Row {
 
 impl Stopwatch {
     /// Measures `work`, which needs at least this many reads and octets.
-    fn run<T>(&mut self, site: &Site, reads: usize, octets: usize, work: impl FnOnce() -> T) -> T {
+    pub(super) fn run<T>(&mut self, site: &Site, reads: usize, octets: usize, work: impl FnOnce() -> T) -> T {
         let plan = site.s3.plan();
         if self.distance == Distance::Cloud {
             plan.chance(1, 0.01, &[Fault::Slow(Duration::from_secs(1)), Fault::SlowDown]);

@@ -1,7 +1,7 @@
 //! Counts the requests with which a server reads from a distant bucket (invariant I10).
 
 use serde_json::{Value, json};
-use sterna_cluster_tests::distant_bucket::{ImapClient, Measurement, ROWS, Site, Sizes, message};
+use sterna_cluster_tests::distant_bucket::{Company, ImapClient, Measurement, ROWS, Site, Sizes, message};
 use sterna_cluster_tests::host::wait_for;
 use sterna_cluster_tests::jmap_client::JmapClient;
 use sterna_cluster_tests::s3::Distance;
@@ -37,6 +37,14 @@ fn bulk_reads_need_few_requests_in_a_row() {
         }
     }
     assert_eq!(exceeded, [""; 0]);
+}
+
+#[test]
+fn search_across_accounts_reads_indexes_at_once() {
+    let (Measurement { counts, .. }, hits, _) = Company::filled(40, 16).search(10, Distance::InRounds);
+    print_uncaptured(&format!("{counts:?}"));
+    assert_eq!(hits, 80);
+    assert!(counts.requests <= 100 && counts.in_a_row <= 7, "{counts:?}");
 }
 
 #[test]

@@ -225,7 +225,8 @@ impl MailStore {
             let decoded = spawn_blocking(move || WordTable::decode(&octets)).await;
             decoded.map_err(std::io::Error::other)?
         };
-        self.inner.word_tables.get_or_load(id, load).await
+        let octets = part.record.octets.saturating_sub(part.record.text_octets);
+        self.inner.word_tables.get_or_load(id, octets, load).await
     }
 }
 

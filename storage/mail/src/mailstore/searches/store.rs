@@ -153,8 +153,7 @@ impl MailStore {
     /// Returns at most `limit` tasks of a search in these shards.
     pub async fn search_tasks(&self, id: QueueId, shards: ShardSet, limit: usize) -> Result<Vec<SearchTask>> {
         let locate = |_: &[u8], _: &[u8]| ShardKey::Account(2 + size_of::<QueueId>());
-        let mut pager =
-            ShardPager::new(SEARCH_TASKS.of(id).range(), PageOptions::pairs(SEARCH_BATCH), locate);
+        let mut pager = ShardPager::new(SEARCH_TASKS.of(id).range(), PageOptions::pairs(limit), locate);
         let pairs = pager.next(&self.inner.db, shards).await?.unwrap_or_default();
         let tasks = SEARCH_TASKS.entries(&pairs)?.into_iter().take(limit);
         Ok(tasks.map(|((id, account), position)| SearchTask { id, account, position }).collect())

@@ -8,8 +8,14 @@ use tokio::sync::Semaphore;
 
 use super::word_table::WordTable;
 
-/// Maximum parts of the search index that are opened concurrently. Further parts wait.
+/// Maximum parts of the search index that one search opens concurrently, and large parts that a node does. Further parts
+/// wait.
 pub(in crate::mailstore) const INDEX_LOADS_CONCURRENCY: usize = 4;
+/// A word table takes a permit for each such length, in octets. So a node opens many small ones at once, which mostly
+/// wait for the bucket.
+const PERMIT_OCTETS: u64 = 512 * 1024;
+/// Permits of a large table.
+const TABLE_PERMITS: u64 = 16;
 
 /// Word tables, keyed by the id of the body that contains them.
 pub(in crate::mailstore) struct WordTableCache {
@@ -25,7 +31,7 @@ impl WordTableCache {
         let weigh =
             |_: &BodyId, table: &Arc<WordTable>| u32::try_from(table.memory_octets()).unwrap_or(u32::MAX);
         let tables = Cache::builder().max_capacity(octets).weigher(weigh).build();
-        let loads = Semaphore::new(INDEX_LOADS_CONCURRENCY);
+        let loads = Semaphore::new(INDEX_LOADS_CONCURRENCY * TABLE_PERMITS as usize);
         Self { tables, requests: CacheRequests::new("search"), loads }
     }
 
@@ -34,16 +40,18 @@ impl WordTableCache {
         self.tables.contains_key(&id)
     }
 
-    /// Returns the table of a body; runs `load` if it is not in the cache.
+    /// Returns the table of a body; runs `load`, which reads `octets`, if it is not in the cache.
     pub(in crate::mailstore) async fn get_or_load(
         &self,
         id: BodyId,
+        octets: u64,
         load: impl Future<Output = Result<WordTable>>,
     ) -> Result<Arc<WordTable>> {
         if let Some(table) = self.requests.count(self.tables.get(&id)) {
             return Ok(table);
         }
-        let _permit = self.loads.acquire().await.map_err(std::io::Error::other)?;
+        let permits = octets.div_ceil(PERMIT_OCTETS).clamp(1, TABLE_PERMITS) as u32;
+        let _permits = self.loads.acquire_many(permits).await.map_err(std::io::Error::other)?;
         // Another search may have opened the table meanwhile.
         if let Some(table) = self.tables.get(&id) {
             return Ok(table);

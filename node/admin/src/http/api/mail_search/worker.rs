@@ -20,8 +20,8 @@ use crate::http::state::ApiState;
 ///
 /// Past the limit: they take turns.
 const RUNNING_SEARCHES: usize = 4;
-/// Accounts of one turn, and the time after which it begins no further step.
-const TURN_ACCOUNTS: usize = 500;
+/// Accounts of one turn, and the time after which it begins no further step. Each turn waits for its slowest account.
+const TURN_ACCOUNTS: usize = 2000;
 const TURN_TIME: Duration = Duration::from_secs(5);
 /// Pause of a search after an error.
 const SEARCH_RETRY: Duration = Duration::from_secs(5);
