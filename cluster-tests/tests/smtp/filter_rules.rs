@@ -248,7 +248,10 @@ fn audit_log_lacks_texts_of_users_filter() {
     // With another active script, the next change disables the rules that forward.
     ann.ok("PUT", "/accounts/ann@example.test/active-script", &json!({ "name": "own" }));
     token.ok("PATCH", FILTER, &json!({ "include": "new" }));
-    let log = token.get("/audit?object=ann@example.test").to_string();
+    token.ok("POST", "/accounts", &json!({ "address": address("boss"), "password": PASSWORD }));
+    server.cli(&["account", "role", &address("boss"), "--domains", DOMAIN]);
+    let without_mail_access = ApiCaller::log_in(&server, &address("boss"));
+    let log = without_mail_access.get("/audit?object=ann@example.test").to_string();
     for text in ["first@far.test", "second@far.test", "Has left", "partner.test"] {
         assert!(log.contains(text), "the log lacks {text}: {log}");
     }
