@@ -187,7 +187,7 @@ def tutorial() -> None:
     """The first message, refused upgrades, larger volumes, files, more pods, and a second installation."""
     with new_site("tutorial") as site:
         _, _, install, _, message, _, _ = printed(START, TUTORIAL)
-        expect("No backups are made" in site.run(install), True)
+        expect("The backups are beside the bodies" in site.run(install), True)
         site.add_account()
         expect("3 vote" in site.run(*printed(OPERATE, "Status")), True)
         expect("It works." in site.run(message), True)

@@ -25,6 +25,9 @@ pub const PASSWORD: &str = "correct horse battery";
 /// Environment variable that limits the pauses of the named workers, in seconds: `purges=1,packing=5`.
 pub const INTERVALS: &str = "STERNA_TEST_INTERVALS";
 
+/// Begins each configuration without a section `[backup]`. The default would add writes, requests and findings.
+const NO_BACKUPS: &str = "[backup]\nstore = \"none\"\n";
+
 /// A service with its own port.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Service {
@@ -355,7 +358,10 @@ impl TestServer {
     /// Replaces a text in the configuration, for the next start.
     #[track_caller]
     pub fn reconfigure(&self, from: &str, to: &str) {
-        let text = fs::read_to_string(self.configuration()).expect("a configuration");
+        let mut text = fs::read_to_string(self.configuration()).expect("a configuration");
+        if to.contains("[backup]") && !from.contains("[backup]") {
+            text = text.replace(NO_BACKUPS, "");
+        }
         assert!(text.contains(from), "{from} is not in {text}");
         fs::write(self.configuration(), text.replacen(from, to, 1)).expect("a writable folder");
     }
@@ -449,6 +455,9 @@ impl TestServer {
         text += &format!("[dns]\nservers = [\"{name_server}\"]\n");
         text += &format!("[outbound]\nport = {}\nloopback = true\n", options.outbound_port.unwrap_or(25));
         text += &self.with_engine(options);
+        if !text.contains("[backup]") {
+            text.insert_str(0, NO_BACKUPS);
+        }
         // Benchmarks are optimized builds, and measure the default.
         let is_brief = cfg!(debug_assertions) && !test_env::is_thorough();
         if is_brief && !options.has_costly_hashes && options.binary.is_none() {

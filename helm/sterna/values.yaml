@@ -112,6 +112,7 @@ standbyBodies:
   credentials: {existingSecret: "", file: "", shared: false}
 
 # A bucket for backups (docs/operate/backup.md), with the same values as `bodies`. `config.backup` says how many are kept.
+# Without one, backups of the metadata are kept beside the bodies.
 backup:
   store: s3
   bucket: ""

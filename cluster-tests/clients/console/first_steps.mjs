@@ -6,7 +6,7 @@ import { inspect, logIn, visit, withBrowser } from './browser.mjs';
 import { DOMAIN, ann, dan } from './company.mjs';
 import { api, password, send, waitFor } from './server.mjs';
 
-const LAST_STEPS = ['Make a first backup', 'Filter junk', 'Scan for viruses'];
+const LAST_STEPS = ['Filter junk', 'Scan for viruses'];
 const open = (page) => page.locator('.first-steps li', { hasText: 'To do' }).locator('a').allInnerTexts();
 
 /** Sends a message, and waits until the trace has a step of this kind. */
@@ -22,6 +22,7 @@ for (const [address, role] of [[ann, { server: true }], [dan, { domains: [DOMAIN
   await api('POST', '/accounts', { address, password });
   await api('PUT', `/accounts/${address}/role`, { ...role, mail_access: true });
 }
+await waitFor('the first backup', async () => (await api('GET', '/backups')).last.at);
 await withBrowser(async (page) => {
   await logIn(page, dan);
   assert.equal(await page.locator('.first-steps').count(), 0);
@@ -36,6 +37,7 @@ await withBrowser(async (page) => {
   await page.getByRole('button', { name: 'Hide' }).click();
   await visit(page, '#/overview');
   assert.equal(await page.locator('.first-steps').count(), 0);
+  await page.getByRole('link', { name: 'Give the backups a second place' }).waitFor();
   await page.evaluate(() => globalThis.localStorage.clear());
 
   await traced({ from: 'eve@far.test', to: dan }, 'filed');

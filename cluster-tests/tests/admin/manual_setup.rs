@@ -43,6 +43,7 @@ fn commands_of_manual_lead_to_green_doctor() {
     let configuration = EXAMPLE
         .replacen("# host_name =", "host_name =", 1)
         .replacen("\ndata = \"/var/lib/sterna\"", &format!("\ndata = {:?}", folder.join("data")), 1)
+        .replacen("\nsecond_place = true", "\nsecond_place = false", 1)
         .replacen("\nservers = []", "\nservers = [\"127.0.0.1:53\"]", 1);
     fs::write(folder.join("sterna.toml"), configuration).expect("a writable folder");
     let [serve, domain, account, dns, doctor] = commands()[..] else { panic!("{:?}", commands()) };
@@ -63,10 +64,15 @@ fn commands_of_manual_lead_to_green_doctor() {
         assert!(typed(doctor).failed().stdout.contains("problem   MX"));
         drop(before);
         let _after = publish(&(host + &published));
-        let findings = typed(doctor).succeeded().stdout;
+        assert!(typed(doctor).failed().stdout.contains("problem   recovery code"));
+        let hint = typed("sterna cluster key").succeeded().stderr;
+        typed(hint.lines().last().expect("a command").trim()).succeeded();
+        let findings = wait_for("a doctor without problems", || {
+            Some(typed(doctor)).filter(|run| run.status.success()).map(|run| run.stdout)
+        });
         assert!(findings.contains("No problems; 0 checks without a result"), "{findings}");
         let texts =
-            ["self-signed", "\nmail.example.org\n", "no backup is set up", "UnknownIssuer", "valid until"];
+            ["self-signed", "\nmail.example.org\n", "beside the bodies", "UnknownIssuer", "valid until"];
         assert_eq!(texts.map(|text| findings.matches(text).count()), [1, 1, 1, 0, 0], "{findings}");
     });
 }

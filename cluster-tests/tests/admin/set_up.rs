@@ -46,7 +46,7 @@ fn check_shows_right_form_and_ignored_settings() {
         ("[public]\nhttps = 443\n", "write https = [\"[::]:443\"]"),
         ("[login]\ntrusted_networks = \"10.0.0.0/8\"\n", "write trusted_networks = [\"10.0.0.0/8\"]"),
         ("[public]\nconsole = true\n", "Warning: public.console is ignored: public.https is empty"),
-        ("[backup]\nfolder = \"/backup\"\n", "Warning: [backup] is ignored"),
+        ("[backup]\nfolder = \"/backup\"\n", "Warning: backup.folder is ignored"),
     ] {
         fs::write(server.configuration(), text).expect("written");
         let shown = run(&mut server.command(&["check", "--no-files"])).all();

@@ -90,6 +90,8 @@ fn readme_leads_to_signed_mail_and_reply() {
         machine.run("curl -fsS --cacert /run/ca.pem https://mail.example.org/").succeeded();
         assert_eq!(machine.run("stat -c %U /var/lib/sterna/admin.token").stdout, "sterna\n");
 
+        confirm_key(&machine, &shown);
+
         let records = shown.lines().filter(|line| line.contains(". 3600 IN "));
         let records = RECORDS.lines().chain(records).collect::<Vec<_>>().join("\n") + "\n";
         drop(before);
@@ -107,6 +109,18 @@ fn readme_leads_to_signed_mail_and_reply() {
         repeat(&machine, &setup, process);
         repeat_after_removal(&machine);
     });
+}
+
+/// Checks that the key is outside the data folder, also after a rotation, and answers the doctor's questions.
+fn confirm_key(machine: &ScratchMachine, shown: &str) {
+    let key = || machine.run("cat /etc/sterna/key/cluster.key").succeeded().stdout;
+    assert!(shown.contains(&key()) && shown.contains("backup.saved_key key-"), "{shown}");
+    machine.run("sterna cluster key rotate").succeeded();
+    assert!(!shown.contains(&key()));
+    assert_eq!(machine.run("find /var/lib/sterna -type f -name 'cluster*key*'").succeeded().stdout, "");
+    let hint = machine.run("sterna cluster key").succeeded().stderr;
+    machine.run(hint.lines().last().expect("a command")).succeeded();
+    machine.run("sterna config set backup.second_place false").succeeded();
 }
 
 fn exchange_mail(machine: &ScratchMachine, far: &Host) {

@@ -5,6 +5,7 @@ mod access;
 mod azure;
 mod backup;
 mod check;
+mod default_backups;
 mod distant;
 mod erasure;
 mod faults;

@@ -111,8 +111,9 @@ fn checklist_is_shown_until_mail_flows() {
     names.add_address("far.test", Ipv4Addr::LOCALHOST);
     let port = free_port();
     let _sink = Sink::accepting(Ipv4Addr::LOCALHOST, port);
-    let options =
-        Options { name_server: Some(names.address()), outbound_port: Some(port), ..Options::default() };
+    let name_server = Some(names.address());
+    let settings = "[backup]\n".to_owned();
+    let options = Options { name_server, outbound_port: Some(port), settings, ..Options::default() };
     script::run(&TestServer::start_with(&[], &options), "first_steps");
 }
 

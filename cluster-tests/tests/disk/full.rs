@@ -32,6 +32,14 @@ impl Mount {
         Self { folder }
     }
 
+    /// Changes the size.
+    pub(crate) fn resize(&self, megabytes: u32) {
+        let mut command = Command::new("mount");
+        command.args(["-o", &format!("remount,size={megabytes}m")]).arg(self.folder.path());
+        let output = command.output().expect("mount runs");
+        assert!(output.status.success(), "{output:?}");
+    }
+
     /// Fills all free space.
     pub(crate) fn fill(&self) {
         let mut ballast = File::create(self.ballast()).expect("a file");

@@ -19,8 +19,8 @@
 {{- if gt (len (compact (values (omit $recovery "restoreAt" "skipUnreadable" "serveEarly")))) 1 -}}
 {{- $wrong = append $wrong "recovery: acceptLossOn, restoreBackup, promote and migrateToBucket exclude each other. Set only one of them." -}}
 {{- end -}}
-{{- if and $recovery.restoreBackup (not (or (.Values.backup).bucket (.Values.config.backup).store)) -}}
-{{- $wrong = append $wrong "recovery.restoreBackup needs backup.bucket or config.backup, which say where the backups are." -}}
+{{- if and $recovery.restoreBackup (not (or .Values.bodies.bucket (.Values.backup).bucket (.Values.config.backup).store)) -}}
+{{- $wrong = append $wrong "recovery.restoreBackup needs bodies.bucket, backup.bucket or config.backup, which say where the backups are." -}}
 {{- end -}}
 {{- if and $recovery.restoreAt (not $recovery.restoreBackup) -}}
 {{- $wrong = append $wrong "recovery.restoreAt needs recovery.restoreBackup: set both, or neither." -}}

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use anyhow::bail;
 use futures::TryStreamExt;
-use sterna_node_config::{BackupLocation, Config, body_storage};
+use sterna_node_config::{BackupLocation, BackupStore, Config, body_storage};
 use sterna_storage_bodies::ObjectName;
 use sterna_storage_bodies::objects::ObjectClient;
 use sterna_storage_transfer::backup::BackupTarget;
@@ -134,6 +134,9 @@ async fn used_backups(config: &Config) -> Result<Option<String>> {
     // The marker is not encrypted, so any key will do.
     let key = ClusterKey::random();
     let target = match config.backup.location() {
+        None if config.backup.store == BackupStore::Bodies => {
+            BackupTarget::beside_bodies(body_storage::open(config, true).await?, config.body_store(), key)
+        }
         None => return Ok(None),
         Some(BackupLocation::Folder(path)) => BackupTarget::existing_folder(&path, key).await?,
         Some(BackupLocation::Bucket(bucket)) => BackupTarget::bucket(&bucket, key)?,

@@ -6,6 +6,7 @@ use serde::Deserialize;
 use sterna_storage_bodies::{BucketConfig, BucketKind};
 use sterna_storage_transfer::backup::KeepRule;
 
+use super::bodies::BodiesSection;
 use super::bucket::section_with_bucket;
 use super::error::InvalidSetting;
 
@@ -16,7 +17,7 @@ section_with_bucket! {
         /// Time between two automatic backups. With 0, no automatic backups are made.
         pub interval_seconds: u64 = 60 * 60,
         /// Time between two restore points, which hold the changes between backups. With 0, there are none.
-        pub point_interval_seconds: u64 = 0,
+        pub point_interval_seconds: u64 = 60,
         /// Rate limit for reading and writing, in octets per second; 0 means no limit.
         pub octets_per_second: u64 = 50_000_000,
         /// Number of most recent backups to keep.
@@ -27,9 +28,16 @@ section_with_bucket! {
         pub keep_weekly: usize = 8,
         /// Number of months for which the last backup of the month is kept.
         pub keep_monthly: usize = 12,
+        /// Whether `sterna doctor` reports a problem while the backups are beside the bodies.
+        pub second_place: bool = true,
+        /// Fingerprint of the recovery code of which the operator has a copy.
+        pub saved_key: Option<String> = None,
         /// Whether the backups are another installation's, as in a trial copy.
         #[serde(skip)]
         pub is_read_only: bool = false,
+        /// In a trial copy: `[bodies]` of the original.
+        #[serde(skip)]
+        pub original_bodies: Option<Box<BodiesSection>> = None,
     }
 }
 
@@ -37,8 +45,10 @@ section_with_bucket! {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum BackupStore {
-    /// No backups are made.
+    /// The bucket or folder of the bodies. These backups have only the metadata.
     #[default]
+    Bodies,
+    /// No backups are made.
     None,
     /// A folder, such as a mounted disk.
     Folder,
@@ -61,7 +71,7 @@ pub enum BackupLocation {
 impl BackupStore {
     fn bucket_kind(self) -> Option<BucketKind> {
         match self {
-            Self::None | Self::Folder => None,
+            Self::Bodies | Self::None | Self::Folder => None,
             Self::S3 => Some(BucketKind::S3),
             Self::Gcs => Some(BucketKind::Gcs),
             Self::Azure => Some(BucketKind::Azure),
@@ -82,10 +92,15 @@ const BUCKET_SETTINGS: [(&str, &str); 8] = [
 ];
 
 impl BackupSection {
-    /// Returns where backups are stored, or `None` if backups are turned off.
+    /// Returns whether the installation has backups.
+    pub fn is_enabled(&self) -> bool {
+        self.store != BackupStore::None
+    }
+
+    /// Returns where backups are stored, or `None` if they have no place of their own.
     pub fn location(&self) -> Option<BackupLocation> {
         match self.store {
-            BackupStore::None => None,
+            BackupStore::Bodies | BackupStore::None => None,
             BackupStore::Folder => Some(BackupLocation::Folder(self.folder.clone().unwrap_or_default())),
             _ => self.bucket_with_default_limits().map(|bucket| BackupLocation::Bucket(Box::new(bucket))),
         }

@@ -12,6 +12,8 @@ use super::bucket::{
 
 /// Default of `grace_seconds` when the bodies are backed up together with the metadata.
 const OWN_GRACE_SECONDS: u64 = 60 * 60;
+/// Replaces [`OWN_GRACE_SECONDS`] while the backups are beside the bodies, unless the disk is short of space.
+pub(super) const BACKUPS_GRACE_SECONDS: u64 = 7 * 24 * 60 * 60;
 /// Default of `grace_seconds` when backups of the metadata do not contain the bodies. Deleted bodies are kept
 /// this long, so a backup of the metadata can be restored until it reaches this age.
 pub(super) const SEPARATE_GRACE_SECONDS: u64 = 30 * 24 * 60 * 60;
@@ -52,8 +54,8 @@ section_with_bucket! {
         pub cache_octets: u64 = BodyStoreConfig::default().cache_octets,
         /// Size of the cache of a bucket on the local disk, in octets; 0 for none.
         pub disk_cache_octets: u64 = 1 << 30,
-        /// How long an unreferenced object is kept before it is deleted. The default is an hour if a backup
-        /// of the data folder contains the bodies too, and 30 days otherwise.
+        /// How long an unreferenced object is kept before it is deleted. The default is 30 days. If the data
+        /// folder contains the bodies, it is seven days with backups beside them, and otherwise an hour.
         ///
         /// Past the limit: if you restore an older backup of the metadata, the messages that were deleted
         /// after that backup have no bodies. Reading these messages fails, and `sterna bodies verify` lists

@@ -14,6 +14,13 @@ pub async fn open(config: &Config, is_alone: bool) -> Result<Bucket> {
     open_section(&config.bodies, &config.server.data, is_alone).await
 }
 
+/// Opens the storage that has the backups if they have no place of their own. For a trial copy, it is the original's.
+#[boxed]
+pub async fn open_with_backups(config: &Config) -> Result<Bucket> {
+    let section = config.backup.original_bodies.as_deref().unwrap_or(&config.bodies);
+    open_section(section, &config.server.data, config.metadata.is_alone()).await
+}
+
 /// Opens the second bucket or folder: of `[bodies]` and `standby.bodies`, the one that is not the body store
 /// now. Returns `None` if only one is configured.
 #[boxed]

@@ -58,6 +58,8 @@ const OF_CLUSTER: &[&str] = &[
     "backup.keep_daily",
     "backup.keep_weekly",
     "backup.keep_monthly",
+    "backup.second_place",
+    "backup.saved_key",
 ];
 
 /// Settings and sections of the cluster that a node reads only at its start. Every use of all others must follow

@@ -1,6 +1,6 @@
 //! Loads and saves the cluster key, which protects the keys of all message bodies.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::{fs, io};
 
 use base64::Engine as _;
@@ -21,7 +21,36 @@ pub const FILES: [&str; 3] = ["cluster.key.spare", "cluster.partial", "cluster.k
 
 const KEY_FILE: SparedFile = SparedFile { is_damaged, ..data_folder::SPARED };
 
-/// Encodes the key in the format of its file.
+/// Where `sterna setup` keeps the key. The data folder then has a link to it, and the spare is here too.
+pub const OUTSIDE: &str = "/etc/sterna/key/cluster.key";
+
+/// Returns the file that the functions of this module use for `path`. If the process cannot write to [`OUTSIDE`], a
+/// new key replaces the link.
+fn resolve(path: &Path) -> PathBuf {
+    let is_linked = fs::read_link(path).is_ok_and(|target| target == Path::new(OUTSIDE));
+    if is_linked && may_write_outside() { OUTSIDE.into() } else { path.to_owned() }
+}
+
+fn may_write_outside() -> bool {
+    rustix::fs::access(durable_fs::parent(Path::new(OUTSIDE)), rustix::fs::Access::WRITE_OK).is_ok()
+}
+
+/// Makes `path` a link to [`OUTSIDE`], which need not exist yet.
+pub fn link_outside(path: &Path) -> io::Result<()> {
+    std::os::unix::fs::symlink(OUTSIDE, path)?;
+    durable_fs::sync_folder(durable_fs::parent(path))
+}
+
+/// Returns whether [`OUTSIDE`] is a place for the key of a restored installation. Without a `given` key, it must have one.
+pub fn fits_outside(given: Option<&ClusterKey>) -> bool {
+    may_write_outside()
+        && match load(Path::new(OUTSIDE)) {
+            Ok(kept) => given.is_none_or(|given| given.continues(&kept) || kept.continues(given)),
+            Err(error) => given.is_some() && error.kind() == io::ErrorKind::NotFound,
+        }
+}
+
+/// Encodes the key in the format of its file, which is also the recovery code.
 pub fn encode(key: &ClusterKey) -> Zeroizing<String> {
     Zeroizing::new(STANDARD.encode(key.to_octets().expose()))
 }
@@ -29,6 +58,7 @@ pub fn encode(key: &ClusterKey) -> Zeroizing<String> {
 /// Saves the key of the cluster that this node joins, or a rotated key. Never drops a key that the file has:
 /// fails if the file contains another cluster's key, and leaves a file from a later rotation as it is.
 pub fn save(path: &Path, key: &ClusterKey) -> io::Result<()> {
+    let path = &resolve(path);
     let known = if path.exists() { Some(load(path)?) } else { None };
     if known.as_ref().is_some_and(|known| known.continues(key)) {
         return Ok(());
@@ -56,6 +86,7 @@ pub fn load_or_create(path: &Path) -> io::Result<ClusterKey> {
 
 /// Loads the cluster key. Nodes of a cluster never create a new one.
 pub fn load(path: &Path) -> io::Result<ClusterKey> {
+    let path = &resolve(path);
     let text = Zeroizing::new(fs::read_to_string(path)?);
     // The process that created the file may have been killed before it synced the folder that contains the
     // file.
@@ -74,19 +105,20 @@ pub fn load(path: &Path) -> io::Result<ClusterKey> {
     Ok(key)
 }
 
-fn decode(text: &[u8]) -> Option<ClusterKey> {
+/// Decodes the content of the file.
+pub fn decode(text: &[u8]) -> Option<ClusterKey> {
     ClusterKey::from_octets(&Zeroizing::new(STANDARD.decode(text.trim_ascii()).ok()?))
 }
 
 /// Restores a damaged or missing key from its spare copy.
 pub fn restore(path: &Path) {
-    KEY_FILE.restore(path);
+    KEY_FILE.restore(&resolve(path));
 }
 
 /// Scrubs the file, its spare copy and its check. `key` is the one in use. Returns what is still wrong.
 pub fn scrub(path: &Path, key: &ClusterKey) -> Option<String> {
     record_older_keys(path, key);
-    KEY_FILE.scrub(path, &|found| {
+    KEY_FILE.scrub(&resolve(path), &|found| {
         decode(found).is_some_and(|found| found.continues(key) || key.continues(&found))
     })
 }
@@ -103,6 +135,7 @@ fn is_damaged(found: &[u8], spare: &[u8]) -> bool {
 
 /// Lets [`load`] notice damage to the older keys in the file at `path`, which contains `key`.
 pub fn record_older_keys(path: &Path, key: &ClusterKey) {
+    let path = &resolve(path);
     let key = key.snapshot();
     let octets = key.to_octets();
     let older = &octets.expose()[..octets.expose().len() - key.newest().expose().len()];

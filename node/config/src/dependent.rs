@@ -103,7 +103,7 @@ fn storage(config: &Config) -> Vec<Rule> {
     let is_unread = |source: &CredentialsSource, file: &Option<PathBuf>| {
         file.is_some() && *source != CredentialsSource::File
     };
-    let is_bucket = !matches!(backup.store, BackupStore::None | BackupStore::Folder);
+    let is_bucket = !matches!(backup.store, BackupStore::Bodies | BackupStore::None | BackupStore::Folder);
     vec![
         (
             "backup.store is \"none\"",
@@ -114,9 +114,15 @@ fn storage(config: &Config) -> Vec<Rule> {
                     != BackupSection {
                         interval_seconds: backup.interval_seconds,
                         point_interval_seconds: backup.point_interval_seconds,
+                        store: BackupStore::None,
                         ..BackupSection::default()
                     },
             )],
+        ),
+        (
+            "backup.store is \"bodies\"",
+            backup.store == BackupStore::Bodies,
+            vec![("backup.folder", backup.folder.is_some()), ("backup.bucket", backup.bucket.is_some())],
         ),
         (
             "backup.store is \"folder\"",
@@ -185,7 +191,8 @@ mod tests {
             ("[public]\nconsole = true", "public.console is ignored: public.https is empty"),
             ("[scim]\npublic = true", "scim.public is ignored: public.https is empty"),
             ("[acme]\ncontact = \"ann@a.example\"", "[acme] is ignored: acme.enabled is false"),
-            ("[backup]\nfolder = \"/backup\"", "[backup] is ignored: backup.store is \"none\""),
+            ("[backup]\nfolder = \"/backup\"", "backup.folder is ignored: backup.store is \"bodies\""),
+            ("[backup]\nstore = \"none\"\nkeep_last = 2", "[backup] is ignored: backup.store is \"none\""),
             (
                 "[failover]\nsecret_file = \"s\"",
                 "failover.secret_file is ignored: failover.witness is not set",

@@ -14,7 +14,7 @@ use sterna_storage_types::DomainName;
 use super::acme::AcmeSection;
 use super::audit::AuditSection;
 use super::backup::{BackupSection, BackupStore};
-use super::bodies::BodiesSection;
+use super::bodies::{BACKUPS_GRACE_SECONDS, BodiesSection};
 use super::dkim::DkimSection;
 use super::doctor::DoctorSection;
 use super::failover::FailoverSection;
@@ -136,7 +136,7 @@ pub struct Config {
 impl Config {
     /// Returns whether this node scrubs the backups at regular intervals.
     pub fn scrubs_backups(&self) -> bool {
-        self.scrub.backups && self.backup.store != BackupStore::None
+        self.scrub.backups && self.backup.is_enabled()
     }
 
     /// Returns the age from which mail is repacked, if passes start by themselves.
@@ -246,12 +246,18 @@ impl Config {
     pub fn body_store(&self) -> BodyStoreConfig {
         let folder = self.bodies.bucket().is_none().then(|| self.bodies.folder(&self.server.data));
         let max_repacked_octets = self.repack.extra_octets;
-        BodyStoreConfig {
+        let is_separate = self.has_separate_bodies();
+        let mut store = BodyStoreConfig {
             folder,
             max_repacked_octets,
             sweep_octets_per_second: self.repack.octets_per_second,
-            ..self.bodies.store_config(self.has_separate_bodies())
+            ..self.bodies.store_config(is_separate)
+        };
+        if self.backup.store == BackupStore::Bodies && !is_separate && self.bodies.grace_seconds.is_none() {
+            store.shortened_delay = Some(store.deletion_delay);
+            store.deletion_delay = Duration::from_secs(BACKUPS_GRACE_SECONDS);
         }
+        store
     }
 
     /// Returns the secret files in the configuration, as pairs of setting name and path.

@@ -430,13 +430,14 @@ fn idle_timeout_below_rfc_minimum_causes_warning() {
 
 #[test]
 fn bodies_outside_data_folder_are_kept_for_30_days() {
-    let hour = 3600;
+    let week = 7 * 24 * 3600;
     let month = 30 * 24 * 3600;
     let cluster = "[metadata]\nengine = \"raft\"\n[cluster]\nlisten = [\"[::]:1\"]\naddress = \"a:1\"\n";
     let bucket = "store = \"s3\"\nbucket = \"mail\"\nregion = \"r\"\n";
     for (before, bodies, expected) in [
-        ("", "", hour),
-        ("", "folder = \"/data/bodies\"\n", hour),
+        ("", "", week),
+        ("", "folder = \"/data/bodies\"\n", week),
+        ("[backup]\nstore = \"none\"\n", "", 3600),
         ("", "folder = \"/data/../bodies\"\n", month),
         ("", "folder = \"/data-2/bodies\"\n", month),
         (cluster, "folder = \"/data/bodies\"\n", month),

@@ -94,6 +94,7 @@ impl Config {
         *cluster = ClusterSection::default();
         *standby = StandbySection::default();
         *failover = FailoverSection::default();
+        backup.original_bodies.get_or_insert_with(|| Box::new(bodies.clone()));
         *bodies = bodies.moved_to(&BodiesSection::default());
         backup.is_read_only = true;
         backup.interval_seconds = 0;
@@ -148,6 +149,8 @@ mod tests {
         full.acme.enabled = true;
         plain.confine_to_trial();
         full.confine_to_trial();
+        // The copy only reads there.
+        assert_ne!(full.backup.original_bodies.take(), plain.backup.original_bodies.take());
         assert_eq!(full, plain);
         assert_eq!(full.queue.entries, 7);
         assert!(!full.push.enabled && !full.acme.enabled && !full.reports.send && full.dns.zone.is_empty());

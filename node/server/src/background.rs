@@ -303,7 +303,7 @@ pub(crate) fn share(config: &Config, context: &NodeContext, is_backup: bool) -> 
         Duty::Push => context.push.is_some(),
         Duty::BackupCopies => config.backup.location().is_some(),
         Duty::Backup => {
-            config.backup.location().is_some()
+            config.backup.is_enabled()
                 && (!config.cluster.frontend || config.metadata.involves(MetadataEngine::FoundationDb))
         }
         _ => true,

@@ -46,11 +46,11 @@ pub async fn mark_restored(config: &Config) -> anyhow::Result<bool> {
 
 /// Returns the number of data losses that only the backup target knows, if there is one.
 async fn forgotten_losses(config: &Config, database: &Database) -> anyhow::Result<u16> {
-    if config.backup.location().is_none() {
+    if !config.backup.is_enabled() {
         return Ok(0);
     }
     let key = cluster_key::load(&config.server.data.join("cluster.key"))?;
-    Ok(open_target(&config.backup, key).await?.losses_since(database).await?)
+    Ok(open_target(config, key).await?.losses_since(database).await?)
 }
 
 /// Notes a single server's number of data losses in its data folder. Must precede [`skip_lost_ids`].

@@ -7,9 +7,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, anyhow, bail, ensure};
 use rustix::io::Errno;
-use sterna_node_config::{
-    BackupLocation, BackupSection, Config, MetadataEngine, body_storage, cluster_key, data_folder,
-};
+use sterna_node_config::{BackupLocation, Config, MetadataEngine, body_storage, cluster_key, data_folder};
 use sterna_node_operations::backups::open_target;
 use sterna_storage_bodies::Bucket;
 use sterna_storage_bodies::objects::existing_folder;
@@ -176,12 +174,13 @@ pub async fn salvage(
 }
 
 async fn open_backups(config: &Config, key: &ClusterKey) -> anyhow::Result<Option<BackupTarget>> {
-    if config.backup.location().is_none() {
+    if !config.backup.is_enabled() {
         return Ok(None);
     }
-    let section = BackupSection { is_read_only: true, ..config.backup.clone() };
+    let mut config = Box::new(config.clone());
+    config.backup.is_read_only = true;
     let context = "opening the backups (--no-backup does without them)";
-    let target = open_target(&section, key.clone()).await.context(context)?;
+    let target = open_target(&config, key.clone()).await.context(context)?;
     target.points().await.context(context)?;
     Ok(Some(target))
 }

@@ -42,6 +42,8 @@ pub struct BodyStoreConfig {
     /// How long an unreferenced object is kept before it is deleted. Must exceed the time that the slowest
     /// reader, backup or standby needs to fetch an object after reading the metadata that refers to it.
     pub deletion_delay: Duration,
+    /// A shorter `deletion_delay` for the time in which the disk of `folder` is short of space.
+    pub shortened_delay: Option<Duration>,
     /// Repacking by account pauses once it has copied this many octets within `deletion_delay`, on all nodes together.
     pub max_repacked_octets: u64,
     /// Maximum average rate at which this node's sweep repacks segments with garbage.
@@ -85,6 +87,7 @@ impl Default for BodyStoreConfig {
             folder: None,
             retry_timeout: Duration::from_secs(10),
             deletion_delay: Duration::from_secs(60 * 60),
+            shortened_delay: None,
             max_repacked_octets: 1_000_000_000_000,
             sweep_octets_per_second: 10_000_000,
             // Half a year of weekly repacks.

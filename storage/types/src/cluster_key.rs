@@ -75,6 +75,12 @@ impl ClusterKey {
         u16::try_from(self.all().len() - 1).unwrap_or(u16::MAX)
     }
 
+    /// Returns a short public name of the newest key.
+    pub fn fingerprint(&self) -> String {
+        let hash = blake3::derive_key("sterna fingerprint of the cluster key", self.newest().expose());
+        format!("key-{}", &blake3::Hash::from(hash).to_hex()[..12])
+    }
+
     /// Returns a copy that later rotations do not change.
     #[must_use]
     pub fn snapshot(&self) -> Self {

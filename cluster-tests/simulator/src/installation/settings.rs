@@ -167,7 +167,11 @@ impl Installation {
                      keep_monthly = 0\n",
                     30 + points
                 );
+            } else {
+                text += "point_interval_seconds = 0\n";
             }
+        } else {
+            text += "[backup]\nstore = \"none\"\n";
         }
         text
     }

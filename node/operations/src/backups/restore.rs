@@ -8,7 +8,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use metrics::gauge;
 use sterna_node_cluster::stores::Stores;
-use sterna_node_config::{BackupSection, Config};
+use sterna_node_config::Config;
 use sterna_storage_bodies::objects::ObjectSource;
 use sterna_storage_bodies::{ObjectName, RestoreState, UncopiedObjects};
 use sterna_storage_kv::shards::{Duty, FailureLog, Outcome, Shard, Shards, Work, Worker};
@@ -29,7 +29,7 @@ const GIVE_UP_TIMEOUT: Duration = Duration::from_secs(90);
 
 /// The objects in the backup target, which is opened at the first read.
 struct BackupObjects {
-    config: BackupSection,
+    config: Config,
     cluster_key: ClusterKey,
     opened: OnceCell<Arc<dyn ObjectSource>>,
 }
@@ -37,7 +37,7 @@ struct BackupObjects {
 /// Lets the body store read in the backup what a restore has not copied yet.
 pub fn read_uncopied_in_backup(config: &Config, stores: &Stores) {
     let cluster_key = stores.cluster_key.clone();
-    let objects = BackupObjects { config: config.backup.clone(), cluster_key, opened: OnceCell::new() };
+    let objects = BackupObjects { config: config.clone(), cluster_key, opened: OnceCell::new() };
     stores.bodies.read_uncopied_in(Arc::new(objects));
 }
 

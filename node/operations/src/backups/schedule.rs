@@ -20,6 +20,8 @@ const REQUEST_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 const SCRUB_CHECK_INTERVAL: Duration = Duration::from_secs(60);
 /// How long a node takes no task of another node after one has failed. Otherwise a watch wakes it.
 const TASK_RETRY_INTERVAL: Duration = Duration::from_secs(60);
+/// How often each node looks for outdated backups in places that get no new ones.
+const FORMER_CHECK_INTERVAL: Duration = Duration::from_secs(60 * 60);
 /// How long a node waits after a failed backup before it makes another one.
 const BACKUP_RETRY_INTERVAL: Duration = Duration::from_secs(10 * 60);
 
@@ -35,17 +37,23 @@ pub fn describe_metrics() {
         "sterna_restore_remaining_objects",
         "Objects that a restore has still to copy from the backup"
     );
-    describe_gauge!("sterna_backup_enabled", "1 if a place for backups is configured");
+    describe_gauge!("sterna_backup_enabled", "1 unless backups are turned off");
 }
 
-/// Publishes the metrics, and returns the workers that make backups; none if no target is configured. A backup that
+/// Publishes the metrics, and returns the workers that make and delete backups. A backup that
 /// is in progress at shutdown is continued later.
 pub fn workers(backups: BackupService) -> Vec<Worker> {
     gauge!("sterna_backup_enabled").set(f64::from(u8::from(backups.is_configured())));
     publish(&BackupState::default(), None);
     publish_points(false);
+    let former = Worker::calling("backup_expiry", FORMER_CHECK_INTERVAL, backups.clone(), |backups, _| {
+        Box::pin(async move { backups.expire_former().await.map(|()| Outcome::CAUGHT_UP) })
+    })
+    .in_background()
+    .waiting_first()
+    .on_failure(FailureLog::Debug("cannot delete former backups beside the bodies, will be retried"));
     if !backups.is_configured() {
-        return Vec::new();
+        return vec![former];
     }
     let schedule = Schedule {
         backups: backups.clone(),
@@ -104,7 +112,7 @@ pub fn workers(backups: BackupService) -> Vec<Worker> {
         .waiting_first()
         .on_failure(FailureLog::Debug("serving a request for a backup failed")),
     ];
-    workers.into_iter().chain(tasks).collect()
+    workers.into_iter().chain(tasks).chain([former]).collect()
 }
 
 /// Copies and verifies objects for other nodes.

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use sterna_gateway_delivery::deliver::journal::is_archive_copy;
 use sterna_node_cluster::stores::Stores;
-use sterna_node_config::{BackupSection, LiveConfig};
+use sterna_node_config::{BackupSection, BackupStore, LiveConfig, body_storage};
 use sterna_storage_bodies::objects::ObjectSource;
 use sterna_storage_kv::damage_record::{DamageRecord, FINDINGS_PER_PLACE, Place};
 use sterna_storage_kv::shards::ShardSet;
@@ -94,7 +94,7 @@ impl BackupService {
         }))
     }
 
-    fn settings(&self) -> BackupSection {
+    pub(crate) fn settings(&self) -> BackupSection {
         self.0.config.current().backup.clone()
     }
 
@@ -111,9 +111,14 @@ impl BackupService {
         is_on.then(|| Duration::from_secs(config.point_interval_seconds))
     }
 
-    /// Returns whether a bucket or folder for backups is configured.
+    /// Returns whether the installation has backups.
     pub fn is_configured(&self) -> bool {
-        self.settings().location().is_some()
+        self.settings().is_enabled()
+    }
+
+    /// Returns whether the operator has confirmed a copy of the current cluster key.
+    pub(crate) fn is_key_saved(&self) -> bool {
+        self.settings().saved_key == Some(self.0.cluster_key.fingerprint())
     }
 
     /// Returns whether this node reads the metadata as well as any other: it has a replica, or no node has one.
@@ -124,7 +129,13 @@ impl BackupService {
 
     pub(super) async fn target(&self) -> Result<&BackupTarget> {
         let open = || async {
-            let target = open_target(&self.settings(), self.0.cluster_key.clone()).await?;
+            let config = self.0.config.current();
+            let key = self.0.cluster_key.clone();
+            let target = if config.backup.store == BackupStore::Bodies && !config.backup.is_read_only {
+                BackupTarget::beside_bodies(self.0.stores.bodies.bucket().clone(), config.body_store(), key)
+            } else {
+                open_target(&config, key).await?
+            };
             Ok(if self.shares_work() { target.shared_by(self.0.origin) } else { target })
         };
         self.0.target.get_or_try_init(open).await
@@ -132,7 +143,8 @@ impl BackupService {
 
     /// Returns whether this node and others can take part in each other's backups and verifications.
     pub(super) fn shares_work(&self) -> bool {
-        !self.0.single_node && !self.settings().is_read_only
+        let config = self.settings();
+        !self.0.single_node && !config.is_read_only && config.location().is_some()
     }
 
     /// Does the open tasks of other nodes. If there are none, returns a watch for the next ones.
@@ -234,6 +246,24 @@ impl BackupService {
         let Some(at) = made else { return Ok(PointOutcome::NeedsBackup) };
         tracing::debug!(at = at.as_secs(), "restore point complete");
         Ok(PointOutcome::Made)
+    }
+
+    /// Deletes the outdated backups beside bodies where no new ones are made: after `backup.store` has changed, and
+    /// in the other region's bucket.
+    pub(super) async fn expire_former(&self) -> Result<()> {
+        let Inner { config, stores, cluster_key, node_id, single_node, writing, .. } = &*self.0;
+        let config = config.current();
+        let own = (config.backup.store != BackupStore::Bodies).then(|| stores.bodies.bucket().clone());
+        let places = Vec::from_iter(own.into_iter().chain(body_storage::open_other(&config).await?));
+        for bodies in places {
+            let target = BackupTarget::beside_bodies(bodies, config.body_store(), cluster_key.clone());
+            if target.has_outdated(&stores.mail_db).await? {
+                let _writing = writing.lock().await;
+                let lease = BackupLease::acquire(&stores.mail_db, *node_id, *single_node).await?;
+                lease.hold(target.delete_outdated()).await?;
+            }
+        }
+        Ok(())
     }
 
     /// Notes the data losses in the target, if there are more than `noted`, and updates that number.

@@ -1,16 +1,21 @@
 //! Opens the bucket or folder for backups that the configuration names.
 
-use sterna_node_config::{BackupLocation, BackupSection};
+use sterna_node_config::{BackupLocation, BackupSection, BackupStore, Config, body_storage};
 use sterna_storage_transfer::backup::BackupTarget;
 use sterna_storage_types::{ClusterKey, Error, Result, boxed};
 
 use crate::folder_access::SystemUser;
 
-/// Opens the backup target, without sending a request to a bucket. Fails with `Invalid` if no target is
-/// configured.
+/// Opens the backup target, without sending a request to a bucket. Fails with `Invalid` if backups are turned
+/// off.
 #[boxed]
-pub async fn open_target(config: &BackupSection, cluster_key: ClusterKey) -> Result<BackupTarget> {
+pub async fn open_target(whole: &Config, cluster_key: ClusterKey) -> Result<BackupTarget> {
+    let config = &whole.backup;
     let target = match config.location() {
+        None if config.store == BackupStore::Bodies => {
+            let bodies = body_storage::open_with_backups(whole).await?;
+            Ok(BackupTarget::beside_bodies(bodies, whole.body_store(), cluster_key))
+        }
         None => Err(Error::Invalid("no place for backups is configured: set backup.store".into())),
         Some(BackupLocation::Folder(path)) if config.is_read_only => {
             BackupTarget::existing_folder(&path, cluster_key).await
@@ -28,6 +33,21 @@ pub async fn open_target(config: &BackupSection, cluster_key: ClusterKey) -> Res
         }
     }?;
     Ok(if config.is_read_only { target.read_only() } else { target })
+}
+
+/// Like [`open_target`], for a complete restore. After a switch of regions, the newest backups beside the bodies are
+/// in `standby.bodies`.
+#[boxed]
+pub async fn open_newest_target(config: &Config, cluster_key: ClusterKey) -> Result<BackupTarget> {
+    let target = open_target(config, cluster_key.clone()).await?;
+    if target.copies_bodies() {
+        return Ok(target);
+    }
+    let Some(bodies) = body_storage::open_other(config).await? else { return Ok(target) };
+    let other = BackupTarget::beside_bodies(bodies, config.body_store(), cluster_key);
+    // The place of a destroyed region does not answer.
+    let [own_time, other_time] = [target.newest_time().await, other.newest_time().await];
+    Ok(if other_time.ok().flatten() > own_time.ok().flatten() { other } else { target })
 }
 
 /// Replaces the error by one that names the folder and the user, if the folder for backups is not writable.

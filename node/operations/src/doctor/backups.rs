@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use sterna_node_api::finding::{Finding, SERVER, State};
 use sterna_node_api::{Text, text};
+use sterna_node_config::BackupStore;
 use sterna_storage_kv::damage_record::{FINDINGS_PER_PLACE, Place};
 use sterna_storage_transfer::backup::BackupState;
 use sterna_storage_types::{Result, boxed};
@@ -58,6 +59,29 @@ pub async fn check_backups(backups: &BackupService) -> Finding {
             Err(error) => finding(State::Unknown, Text::verbatim(error)),
         },
     }
+}
+
+/// Checks that the backups, and the key that opens them, would survive the loss of this installation.
+pub fn check_safekeeping(backups: &BackupService) -> Vec<Finding> {
+    let config = backups.settings();
+    let mut findings = Vec::new();
+    if !config.is_enabled() || config.is_read_only {
+        return findings;
+    }
+    if config.store == BackupStore::Bodies {
+        let state = if config.second_place { State::Problem } else { State::Optional };
+        let text = text!("the backups are beside the bodies, and would be lost with them");
+        let cure = text!(
+            "set [backup], or refuse with `sterna config set backup.second_place false`: see docs/operate/backup.md"
+        );
+        findings.push(Finding::new(SERVER, &text!("second place"), state, text).with_cure(cure));
+    }
+    if !backups.is_key_saved() {
+        let text = text!("no copy is confirmed, and no backup can be read without one");
+        let cure = text!("run `sterna cluster key`, store the code elsewhere, and confirm that as it says");
+        findings.push(Finding::new(SERVER, &text!("recovery code"), State::Problem, text).with_cure(cure));
+    }
+    findings
 }
 
 /// Returns a finding while a restore copies the bodies.

@@ -52,7 +52,7 @@ mod tokens;
 mod transport_policy;
 mod web;
 
-pub use backups::check_backups;
+pub use backups::{check_backups, check_safekeeping};
 pub use bodies::{check_bodies, check_erasure};
 pub use caa::DOCTOR_PARALLEL;
 pub use ceilings::Ceiling;

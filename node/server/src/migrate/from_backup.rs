@@ -7,7 +7,7 @@ use std::{fs, io};
 use anyhow::{Context, bail};
 use sterna_node_config::{Config, MetadataEngine, body_storage, cluster_key, trial};
 use sterna_node_groupware::record_restore;
-use sterna_node_operations::backups::open_target;
+use sterna_node_operations::backups::open_newest_target;
 use sterna_storage_bodies::objects::{BucketOwnerId, set_owner};
 use sterna_storage_bodies::{Bucket, UncopiedObjects};
 use sterna_storage_directory::end_restored_sessions;
@@ -135,7 +135,7 @@ pub async fn restore_all(
     let key = cluster_key::load(&file).with_context(|| {
         format!("backups can only be read with the cluster key: put your copy of it at {}", file.display())
     })?;
-    let target = open_target(&config.backup, key.clone()).await.map_err(into_anyhow)?;
+    let target = open_newest_target(config, key.clone()).await.map_err(into_anyhow)?;
     let target = if options.skips_unreadable { target.accepting_gaps() } else { target };
     match Box::pin(restore_from(&target, &key, config, options, progress)).await {
         Err(error)
@@ -296,7 +296,7 @@ impl Restore<'_> {
         let mut deferred_objects = None;
         let mut suspects = Vec::new();
         // The folder may have the mark of a trial copy from an earlier command.
-        if options.serves_early && !is_trial && !backup.has_gaps() {
+        if options.serves_early && !is_trial && target.copies_bodies() && !backup.has_gaps() {
             let deferred = backup.defer_objects(&objects, &databases.mail, &on_object).await;
             deferred_objects = Some(deferred.map_err(into_anyhow)?);
         } else {

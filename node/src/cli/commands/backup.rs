@@ -1,6 +1,6 @@
 //! `sterna backup`
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use anyhow::Context as _;
 use clap::{Args, Subcommand};
@@ -18,6 +18,7 @@ use sterna_storage_types::{ClusterKey, Timestamp};
 
 use crate::cli::api_commands::ApiCommands;
 use crate::cli::output::{self, Column, Output, columns};
+use crate::cli::password;
 use crate::cli::progress_bar::Bar;
 
 /// `sterna backup`
@@ -60,7 +61,7 @@ pub struct BackupRestoreArgs {
     /// the backup until they have
     #[arg(long, conflicts_with_all = ["account", "trial"])]
     pub serve_early: bool,
-    /// Copy of cluster.key, for --all. Default: the file in the data folder
+    /// File with the recovery code, for --all; `-` reads it from standard input. Default: the key on this machine
     #[arg(long, value_name = "FILE", requires = "all")]
     pub cluster_key: Option<PathBuf>,
     /// The key from the `--cluster-key` file, if it was read before the command dropped root privileges.
@@ -76,6 +77,10 @@ impl BackupRestoreArgs {
     /// Returns the key from the file that `--cluster-key` names; `None` without that option.
     pub(in crate::cli) fn given_key(&self) -> anyhow::Result<Option<ClusterKey>> {
         match (&self.loaded_key, &self.cluster_key) {
+            (None, Some(file)) if file == Path::new("-") => {
+                let code = password::line("recovery code", std::io::stdin().lock())?;
+                cluster_key::decode(code.expose().as_bytes()).map(Some).context("this is not a recovery code")
+            }
             (None, Some(file)) => {
                 cluster_key::load(file).map(Some).with_context(|| format!("reading {}", file.display()))
             }
@@ -172,10 +177,7 @@ pub(in crate::cli) async fn restore_all(
         }
         return Ok(output.say("This backup is already restored here: start the server.")?);
     }
-    if let Some(key) = wanted.given_key()? {
-        data_folder::make_folder(&config.server.data)?;
-        cluster_key::save(&config.server.data.join("cluster.key"), &key)?;
-    }
+    place_key(config, wanted.given_key()?.as_ref())?;
     let bar = Mutex::new(Bar::new());
     let progress = |done| drop(bar.lock().draw("restored", None, &format!("{done} objects and keys")));
     let options = RestoreOptions {
@@ -188,6 +190,21 @@ pub(in crate::cli) async fn restore_all(
     std::fs::write(note, text)?;
     bar.lock().finish()?;
     report_restore(output, &restored, at.map(|at| at.as_millis()), config.is_trial)
+}
+
+/// Saves the `given` key for a complete restore. On a machine that `sterna setup` has prepared, the key stays outside
+/// the data folder.
+fn place_key(config: &Config, given: Option<&ClusterKey>) -> std::io::Result<()> {
+    let data = &config.server.data;
+    let file = data.join("cluster.key");
+    let is_of_service = *data == Config::default().server.data && !config.is_trial;
+    if is_of_service && file.symlink_metadata().is_err() && cluster_key::fits_outside(given) {
+        data_folder::make_folder(data)?;
+        cluster_key::link_outside(&file)?;
+    }
+    let Some(key) = given else { return Ok(()) };
+    data_folder::make_folder(data)?;
+    cluster_key::save(&file, key)
 }
 
 /// Prints the result of a complete restore, for which the operator has asked with the time `wanted_ms`.

@@ -68,7 +68,7 @@ pub enum ClusterCommand {
     },
     /// Show the nodes, the voters and the leaders
     Status,
-    /// Print the key that decrypts all mail, to keep a copy outside the cluster
+    /// Print the recovery code: the key that decrypts all mail, to keep a copy outside the cluster
     Key {
         /// What to do instead
         #[command(subcommand)]
@@ -161,12 +161,14 @@ pub(in crate::cli) fn key(config: &Config, output: &Output) -> anyhow::Result<()
     let path = config.server.data.join("cluster.key");
     let key = cluster_key::load(&path).with_context(|| format!("reading {}", path.display()))?;
     let text = cluster_key::encode(&key);
-    output.document(&json!({ "key": text.as_str() }))?;
+    output.document(&json!({ "key": text.as_str(), "fingerprint": key.fingerprint() }))?;
     output.say(text.as_str())?;
-    Ok(output.warn(
-        "This is the content of cluster.key. Keep it secret, and store a copy elsewhere: without it, no \
-         message in the bucket or folder can be read.",
-    )?)
+    Ok(output.warn(format!(
+        "This is the recovery code, the content of cluster.key. Keep it secret, and store a copy elsewhere: without \
+         it, no message in the bucket or folder can be read. Then confirm that:\n  \
+         sterna config set backup.saved_key {}",
+        key.fingerprint()
+    ))?)
 }
 
 fn own_address(config: &Config) -> anyhow::Result<&NodeAddress> {

@@ -7,7 +7,7 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, ensure};
-use sterna_node_config::{Config, data_folder};
+use sterna_node_config::{Config, cluster_key, data_folder};
 use sterna_node_console::manual;
 use sterna_node_operations::folder_access::SystemUser;
 use sterna_storage_kv::durable_fs;
@@ -22,7 +22,7 @@ const UNIT: &str = include_str!("../../../../helm/debian/sterna.service");
 const UNIT_FOLDERS: [&str; 3] = ["/etc/systemd/system", "/usr/lib/systemd/system", "/lib/systemd/system"];
 const PROGRAM_FILE: &str = "/usr/local/bin/sterna";
 const MANUAL_FOLDER: &str = "/usr/local/share/doc/sterna/docs";
-/// The only folder to which the unit lets the server write.
+/// The only folder to which the unit lets the server write, apart from that of the key.
 const DATA_FOLDER: &str = "/var/lib/sterna";
 /// Services that would take the server's ports at the next boot.
 const OTHER_MAIL_SERVERS: [&str; 6] = ["postfix", "exim4", "exim", "sendmail", "opensmtpd", "dovecot"];
@@ -45,6 +45,8 @@ enum Change {
     Manual(PathBuf),
     User,
     DataFolder,
+    /// Creates the folder of the key, and this link to the key. The first start creates the key itself.
+    KeyFolder(PathBuf),
     File(String),
     /// Appends to a file that has only comments.
     Append(String),
@@ -93,7 +95,14 @@ impl Step {
             }
             Some(Change::DataFolder) => {
                 data_folder::make_folder(path)?;
-                run_program("chown", &["sterna:", "--", &*path.to_string_lossy()])?;
+                hand_over(path)?;
+            }
+            Some(Change::KeyFolder(link)) => {
+                durable_fs::create_folder(durable_fs::parent(path))?;
+                data_folder::make_folder(path)?;
+                hand_over(path)?;
+                cluster_key::link_outside(link)?;
+                run_program("chown", &["-h", "sterna:", "--", &*link.to_string_lossy()])?;
             }
             Some(Change::File(text)) => {
                 prepare_file(path)?;
@@ -107,6 +116,12 @@ impl Step {
         }
         Ok(())
     }
+}
+
+/// Gives a folder to the server's user.
+fn hand_over(folder: &Path) -> anyhow::Result<()> {
+    run_program("chown", &["sterna:", "--", &*folder.to_string_lossy()])?;
+    Ok(())
 }
 
 /// Copies a folder. The copies can be read by all, whatever the modes of the originals are.
@@ -153,6 +168,7 @@ pub(super) fn plan(
     {
         steps.insert(0, Step::new("manual", MANUAL_FOLDER, Some(Change::Manual(source))));
     }
+    steps.extend(key_folder(&config.server.data, report));
     steps.extend(unit(supervisor));
     let has_own_unit = steps.iter().any(|step| step.name == "unit" && step.change.is_none())
         || Path::new(UNIT_FOLDERS[0]).join("sterna.service.d").exists();
@@ -235,6 +251,23 @@ fn data(folder: &Path, supervisor: Supervisor, report: &mut Report) -> Step {
         ));
     }
     Step::new("folder", folder, (is_of_root && is_empty).then_some(Change::DataFolder))
+}
+
+/// Returns the step that keeps the key of a new installation outside its data folder.
+fn key_folder(data: &Path, report: &mut Report) -> Option<Step> {
+    let link = data.join("cluster.key");
+    if link.symlink_metadata().is_ok() || data.join("metadata").exists() {
+        return None;
+    }
+    let file = Path::new(cluster_key::OUTSIDE);
+    if file.exists() {
+        report.problem(format!(
+            "{} is the key of an earlier installation: mount its data folder, or run `sterna backup restore --all`. \
+             For a new installation, move the key's folder aside",
+            file.display()
+        ));
+    }
+    Some(Step::new("key folder", durable_fs::parent(file), Some(Change::KeyFolder(link))))
 }
 
 /// A chroot gets the unit too if it has systemd, because it may be booted later.

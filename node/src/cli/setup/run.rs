@@ -191,6 +191,9 @@ impl Plan {
         }
         summary::show_state(&server, config, &wishes.domain, report).await?;
         summary::show_next(&server, config, login.as_deref(), report)?;
+        if !present.has_data {
+            summary::show_recovery_code(config, report)?;
+        }
         installation::advise_sendmail(report)?;
         if *supervisor == Supervisor::Absent {
             summary::show_restart(process, report)?;

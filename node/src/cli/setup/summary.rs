@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use serde_json::json;
 use sterna_node_api::client::requests;
-use sterna_node_config::Config;
+use sterna_node_config::{Config, cluster_key};
 use sterna_node_operations::doctor::{State, order_check};
 use sterna_storage_types::DomainName;
 use tokio::time::Instant;
@@ -140,9 +140,20 @@ pub(super) fn show_next(
     if let Some(webmail) = webmail {
         output.say(format!("     Users read their mail at {webmail}"))?;
     }
-    output.say(
-        "  3. Store the output of `sudo sterna cluster key` on another machine. Mail and backups need that key.",
-    )
+    output.say("  3. Give the backups a second place: see docs/operate/backup.md.")
+}
+
+/// Prints the recovery code of a new installation, as the last of the next steps.
+pub(super) fn show_recovery_code(config: &Config, report: &mut Report) -> anyhow::Result<()> {
+    let key = cluster_key::load(&config.server.data.join("cluster.key"))?;
+    let code = cluster_key::encode(&key);
+    report.document["recovery_code"] = json!(code.as_str());
+    Ok(report.output.say(format!(
+        "  4. Store this recovery code away from this machine. Without it, no mail or backup can be read:\n       \
+         {}\n     Then confirm that: sudo sterna config set backup.saved_key {}",
+        code.as_str(),
+        key.fingerprint()
+    ))?)
 }
 
 /// Says how the server is stopped and started without systemd. `process` is known if this run has started it.

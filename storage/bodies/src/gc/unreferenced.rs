@@ -10,6 +10,7 @@ use sterna_storage_types::{Result, Timestamp};
 use tokio::time::Instant;
 
 use super::deletion::DeletionPass;
+use crate::free_space::is_short_of_space;
 use crate::pages::BLOCK_MILLIS;
 use crate::records::object_name::ObjectName;
 use crate::records::pending_object::PendingObject;
@@ -42,8 +43,14 @@ impl BodyStore {
     /// Deletes the unreferenced objects whose deletion delay is over.
     pub(super) async fn delete_unreferenced(&self, pass: &mut DeletionPass<'_>) -> Result<()> {
         let begun = Instant::now();
-        let mut left =
-            UNREFERENCED_BY_TIME.prefix().through(pass.now.minus(self.inner.config.deletion_delay));
+        let config = &self.inner.config;
+        let mut delay = config.deletion_delay;
+        if let Some(shortened) = config.shortened_delay
+            && is_short_of_space(config.folder.clone()).await
+        {
+            delay = shortened;
+        }
+        let mut left = UNREFERENCED_BY_TIME.prefix().through(pass.now.minus(delay));
         while !left.is_empty() && !pass.is_refused() && begun.elapsed() < LONGEST_RUN {
             let mut names = Vec::new();
             let mut entries = Vec::new();

@@ -87,6 +87,18 @@ impl Bucket {
         Self { shared_folder: Some(name), ..Self::from(folder) }
     }
 
+    /// Returns the storage whose objects are in a folder of this one.
+    pub fn subfolder(&self, folder: &str) -> Self {
+        let name = [self.name(), folder].join(", ");
+        let prefix = Path::from_iter(self.prefix.parts().chain([folder.into()]));
+        let mut below = Self { prefix, ..self.clone() };
+        match &mut below.remote {
+            Some(remote) => remote.name = name,
+            None => below.shared_folder = Some(name),
+        }
+        below
+    }
+
     /// Returns whether other nodes or clusters can reach the bucket. Such a bucket needs an ownership marker.
     pub fn is_shared(&self) -> bool {
         self.remote.is_some() || self.shared_folder.is_some()

@@ -110,7 +110,7 @@ impl BackupTarget {
         let config = Database::new(BackupEngine::open(self, manifest.directory, &[]).await?);
         let settings = BodyStoreConfig { cache_octets: CACHE_OCTETS, ..BodyStoreConfig::default() };
         let bodies =
-            BodyStore::open_copy(mail.clone(), self.bucket.clone(), self.cluster_key.clone(), settings)
+            BodyStore::open_copy(mail.clone(), self.bodies().clone(), self.cluster_key.clone(), settings)
                 .await?;
         let settings = MailStoreConfig { single_node: true, ..MailStoreConfig::default() };
         let mail_store = MailStore::new(mail.clone(), bodies.clone(), settings);

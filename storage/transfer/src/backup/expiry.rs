@@ -7,7 +7,7 @@ use object_store::path::Path;
 use sterna_storage_bodies::{BodyStore, ObjectName};
 use sterna_storage_kv::Database;
 use sterna_storage_kv::damage_record::Place;
-use sterna_storage_types::{Error, Result, Timestamp};
+use sterna_storage_types::{Error, Result, Timestamp, boxed};
 
 use super::domain_keys::newest_keys;
 use super::findings::Findings;
@@ -34,9 +34,17 @@ fn expired(moments: &[Moment], keep: KeepRule, inexact: &[Timestamp]) -> Vec<Mom
 }
 
 /// Returns what has [`expired`]. Reads the manifests only if an inexact one could keep another backup. An unreadable
-/// one counts as exact.
+/// one counts as exact. Beside the bodies, backups expire by their age instead, or when the disk is short of space.
 async fn find_expired(target: &BackupTarget, moments: &[Moment], keep: KeepRule) -> Vec<Moment> {
     let old = expired(moments, keep, &[]);
+    if let Some(beside) = &target.beside {
+        let must_yield = target.must_yield().await;
+        let newest = moments.iter().rposition(|moment| !moment.is_point).unwrap_or(0);
+        let is_old = |moment: &Moment| {
+            must_yield || beside.is_outdated(*moment) || moment.is_point && old.binary_search(moment).is_ok()
+        };
+        return moments[..newest].iter().copied().filter(is_old).collect();
+    }
     if [keep.daily, keep.weekly, keep.monthly] == [0; 3] || old.iter().all(|moment| moment.is_point) {
         return old;
     }
@@ -122,7 +130,9 @@ async fn dispensable(
     moments: &[Moment],
     mut old: Vec<Moment>,
 ) -> Result<Vec<Moment>> {
-    keep_more_complete(target, db, moments, &mut old).await?;
+    if target.copies_bodies() {
+        keep_more_complete(target, db, moments, &mut old).await?;
+    }
     keep_sound_keys(target, db, bodies, moments, &mut old).await?;
     if !old.is_empty() {
         let held = target.held().await?;
@@ -174,6 +184,19 @@ pub(super) async fn expire_ahead(
     // Refused deletions must not open the circuit breaker for the backup that follows.
     delete_manifests(&target.with_brief_retries(), &old, &|_| false).await?;
     Ok(true)
+}
+
+#[boxed]
+impl BackupTarget {
+    /// Deletes the outdated backups beside the bodies, also the newest, after the installation has begun to use
+    /// another target. Needs the lease.
+    pub async fn delete_outdated(&self) -> Result<()> {
+        let held = self.held().await?;
+        let mut old = self.outdated().await?;
+        old.retain(|moment| !held.contains(&moment.name()));
+        delete_manifests(self, &old, &|_| false).await?;
+        delete_unneeded(self).await.map(drop)
+    }
 }
 
 /// Fails if an object of the backup is marked as damaged, is missing, or is a body object of the wrong length. The

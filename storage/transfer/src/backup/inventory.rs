@@ -102,6 +102,9 @@ impl Inventory {
     }
 
     async fn push(&mut self, span: Span, target: &BackupTarget, written: &WrittenBlobs) -> Result<()> {
+        if !target.copies_bodies() {
+            return Ok(());
+        }
         let is_over = std::mem::take(&mut self.is_batch_over) && self.batch_spans > 0;
         if is_over || self.batch_spans >= BATCH_OBJECTS {
             self.stored.push_back(Box::pin(target.put_blob(&self.batch, written)).await?);

@@ -6,7 +6,8 @@
 //! the keys that were written since the last one (`docs/develop/decisions/0044`).
 //!
 //! Reading order: `sealing` (encryption and names), `table` (pieces of sorted pairs), `records`, `moment`, `target`
-//! (layout of the bucket or folder), `table_writer`, `recent_blobs`, `pieces`, `layers`, `patch` and `object_list` (tables),
+//! (layout of the bucket or folder), `beside_bodies` (a target without bodies),
+//! `table_writer`, `recent_blobs`, `pieces`, `layers`, `patch` and `object_list` (tables),
 //! `metadata_reader` and `inventory` (the source), `unfinished`, `survey` and `known_objects` (what the target has),
 //! `run` (one backup) with `snapshot`, `metadata_copier`, `copy_window`, `recorded_copier`, `copied_objects`,
 //! `keep_rule`, `lacked_objects`, `domain_keys`, `keyless`, `blob_filter`, `needed`, `holds`, `expiry` and `marker_repair`;
@@ -19,6 +20,7 @@
 
 mod affected;
 mod backlog;
+mod beside_bodies;
 mod blob_filter;
 mod contents;
 mod copied_objects;

@@ -94,7 +94,11 @@ impl BackupContents {
             false => (Unreadable::Refused, CopyWindow::new()),
         };
         let width = window.width;
-        let backups = self.target.clone();
+        let mut backups = self.target.clone();
+        if !backups.copies_bodies() {
+            backups.bucket = backups.bodies().clone();
+            backups.objects = ObjectClient::new(backups.bucket.clone(), MIGRATION_TIMEOUT, None);
+        }
         let copier = RestoreCopier { backups, bodies, is_resumed: restore.is_resumed, unreadable, window };
         let copying = Copying { backup: self, catalogue, copier, restored: OnceCell::new() };
         let copies =
@@ -145,6 +149,7 @@ impl BackupContents {
 
     async fn catalogue(&self, restore: &ObjectRestore) -> Result<Catalogue> {
         let list = match self.object_list().await {
+            _ if !self.target.copies_bodies() => None,
             Err(error) if is_damage(&error) || restore.skips_unreadable => None,
             list => Some(list?),
         };
@@ -213,6 +218,13 @@ impl Catalogue {
 impl Copying<'_> {
     /// Restores an object. `octets` is its length in the metadata. Returns the object unless it is sound.
     async fn restore(&self, name: ObjectName, octets: Option<u64>) -> Result<Option<SuspectObject>> {
+        // Only a trial copy has another body storage than such a backup.
+        if !self.backup.target.copies_bodies()
+            && let Some(size) = self.copier.bodies.size(name).await?
+            && octets.is_none_or(|octets| octets == size)
+        {
+            return Ok(None);
+        }
         let (object, was_missing) = self.catalogue.look_up(name, octets).await?;
         // Without the backup's list, all objects would otherwise be suspects.
         if self.copier.restore(name, object).await?

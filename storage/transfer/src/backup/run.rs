@@ -151,6 +151,10 @@ impl BackupRun<'_> {
     pub async fn add_point(&self) -> Result<Option<Timestamp>> {
         let state = BackupState::load(&self.source.databases.mail).await?;
         self.claim(&state).await?;
+        // The next backup frees space.
+        if self.target.must_yield().await {
+            return Ok(None);
+        }
         let mut copier = Box::pin(self.begin(true)).await?;
         let last = skip_damage(last_snapshot(&copier).await)?.flatten();
         Ok(self.complete(&mut copier, last, false).await?.map(|summary| summary.at))
@@ -163,8 +167,12 @@ impl BackupRun<'_> {
         let Some(installation) = identity(&databases.mail).await? else {
             return Err(Error::Invalid("nothing to back up: this installation has no data yet".into()));
         };
-        let is_known = !self.is_new_target && state.last.is_some() && state.target == target.name();
+        let mut is_known = !self.is_new_target && state.last.is_some() && state.target == target.name();
         let id = installation.cluster();
+        if let Some(beside) = &target.beside {
+            beside.check_owner(id).await?;
+            is_known = false;
+        }
         let claimed = target.claim(&databases.mail, id, is_known).await;
         if matches!(claimed, Err(Error::Invalid(_))) && Box::pin(repair_marker(target, id)).await? {
             return Ok(());
@@ -241,8 +249,9 @@ async fn last_snapshot(copier: &SnapshotCopier<'_>) -> Result<Option<Snapshot>> 
     let target = copier.target;
     let Some(moment) = target.moments().await?.pop() else { return Ok(None) };
     let manifest = target.manifest_of(moment).await?;
-    let is_wanted =
-        copier.is_point || !needs_new_base(&manifest) && target.has_newest_key(manifest.mail).await?;
+    let is_of_today = manifest.lineage.is_some_and(|lineage| lineage.base_at.day() == Timestamp::now().day());
+    let has_good_base = !needs_new_base(&manifest) && (is_of_today || target.copies_bodies());
+    let is_wanted = copier.is_point || has_good_base && target.has_newest_key(manifest.mail).await?;
     let is_usable = is_wanted
         && (!copier.has_listed || copier.has_all_of(&manifest).await?)
         && !(copier.is_point && needs_lost_metadata(target, &manifest).await?);

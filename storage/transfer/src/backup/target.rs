@@ -15,7 +15,7 @@
 //! | `spare/OBJECT` | second copy of a manifest, of metadata or of a count of losses. Sterna 1.0 ignores it |
 
 use std::collections::BTreeSet;
-use std::path::Path as FilePath;
+use std::path::{Path as FilePath, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
@@ -87,6 +87,17 @@ pub struct BackupTarget {
     pub(super) gaps: Option<Arc<Gaps>>,
     /// If set, backups and verifications offer tasks to other nodes. Identifies this process.
     pub(super) origin: Option<u64>,
+    /// Set if the target is in the body storage, and has no copies of the bodies.
+    pub(super) beside: Option<Arc<BesideBodies>>,
+}
+
+/// The body storage that contains a target.
+pub(super) struct BesideBodies {
+    pub(super) bodies: Bucket,
+    /// How long an unreferenced object stays.
+    pub(super) deletion_delay: Duration,
+    /// `None` for a bucket.
+    pub(super) folder: Option<PathBuf>,
 }
 
 /// How one run writes metadata, and how much it has written.
@@ -162,6 +173,7 @@ impl BackupTarget {
             decodes_in_parallel: false,
             gaps: None,
             origin: None,
+            beside: None,
         }
     }
 
@@ -513,6 +525,9 @@ impl BackupTarget {
         let id = self.key.id(content);
         if self.can_reuse(id, written).await {
             return Ok(id);
+        }
+        if self.must_yield().await {
+            return Err(Error::DiskFull("backups leave the remaining space to mail".into()));
         }
         written.rate.wait_for(2 * content.len() as u64).await;
         let path = blob_path(id);

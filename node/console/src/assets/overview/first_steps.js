@@ -58,6 +58,20 @@ export async function firstSteps(serverFindings) {
 }
 
 /**
+ * Returns the step that stays, also without the checklist, until it is done or refused.
+ * @param {Promise<Schema<'Finding'>[]>} serverFindings
+ */
+export function secondPlace(serverFindings) {
+  const element = card('', h('ul', { class: 'findings' },
+    step(false, t('Give the backups a second place'), href(['doctor']), t('Set [backup] in the configuration, and keep the cluster key in another place.'))));
+  element.hidden = true;
+  serverFindings.then((found) => {
+    element.hidden = !found.some(({ check, state }) => check === 'second place' && state === 'problem');
+  }, () => undefined);
+  return element;
+}
+
+/**
  * Returns whether a message has come from another server, and whether another server has taken one.
  * @param {Schema<'MailCountsView'>} total
  */

@@ -8,7 +8,7 @@ import { t } from '../i18n.js';
 import { head } from '../layout.js';
 import { href, reloadPage, remember } from '../location.js';
 import { charts } from '../overview/charts.js';
-import { firstSteps } from '../overview/first_steps.js';
+import { firstSteps, secondPlace } from '../overview/first_steps.js';
 import { domainHealth, serverHealth } from '../overview/health.js';
 import { moves } from '../overview/moves.js';
 import { mailTiles, stateTiles } from '../overview/totals.js';
@@ -38,6 +38,7 @@ export async function show({ session, query }) {
   return [
     head(t('Overview'), { actions: chooser }),
     checklist,
+    findings && secondPlace(findings),
     moving,
     await stateTiles(statistics, domain, isWholeServer),
     isWholeServer ? h('div', { class: 'columns' }, health, zones) : zones,

@@ -12,8 +12,9 @@ use sterna_node_operations::doctor::{
     Ceiling, Checker, Finding, Installation, ProblemChanges, Protection, SERVER, State, check_backups,
     check_bodies, check_companies, check_configuration, check_damage, check_digests, check_domain_move,
     check_erasure, check_hand_over, check_hourly_limit, check_journal, check_key_task, check_leavers,
-    check_old_server, check_open_aliases, check_open_groups, check_protection, check_server, check_sync,
-    check_time_zones, check_tokens, check_versions, shows_pending_key, without_phishing_checks,
+    check_old_server, check_open_aliases, check_open_groups, check_protection, check_safekeeping,
+    check_server, check_sync, check_time_zones, check_tokens, check_versions, shows_pending_key,
+    without_phishing_checks,
 };
 use sterna_storage_directory::Domain;
 use sterna_storage_types::{DomainName, Error, boxed};
@@ -85,6 +86,7 @@ async fn server_findings(
     findings.extend(check_configuration(&state.directory, &state.queue).await);
     if let Some(backups) = &state.maintenance.backups {
         findings.push(check_backups(backups).await);
+        findings.extend(check_safekeeping(backups));
     }
     let config = state.config.current();
     findings.extend(Box::pin(check_sync(&state.sync, config.scim.group_senders.is_some())).await);

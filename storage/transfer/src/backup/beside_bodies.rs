@@ -1,0 +1,78 @@
+//! A target in the bucket or folder of the bodies. Its backups have only the metadata, and an empty list of objects.
+//! They find their bodies in place, because garbage collection delays each deletion.
+
+use std::sync::Arc;
+
+use sterna_storage_bodies::{BodyStoreConfig, Bucket, is_short_of_space};
+use sterna_storage_kv::Database;
+use sterna_storage_types::{ClusterKey, Error, Result, Timestamp, boxed};
+
+use super::moment::Moment;
+use super::target::{BackupTarget, BesideBodies};
+
+/// Name of the target's folder among those of the bodies.
+const FOLDER: &str = "metadata-backups";
+
+/// Days (UTC) with backups beside the bodies. Each day's first backup reads all metadata, so no value is older.
+///
+/// Past the limit: the backup is deleted, unless it is the newest.
+const BACKUP_DAYS_BESIDE_BODIES: u32 = 7;
+
+impl BesideBodies {
+    /// Returns whether a backup has reached its age. A date far in the future is as wrong as one in the past.
+    pub(super) fn is_outdated(&self, moment: Moment) -> bool {
+        let now = Timestamp::now();
+        now.since(moment.at) >= self.deletion_delay
+            || now.day().abs_diff(moment.at.day()) >= BACKUP_DAYS_BESIDE_BODIES
+    }
+
+    /// Fails unless the bodies are this installation's. Otherwise they are another's, or are not mounted.
+    pub(super) async fn check_owner(&self, installation: [u8; 16]) -> Result<()> {
+        if !self.bodies.is_shared() || self.bodies.owner().await? == Some(installation) {
+            return Ok(());
+        }
+        let name = self.bodies.name();
+        Err(Error::Unavailable(format!("{name} lacks the ownership marker of this installation").into()))
+    }
+}
+
+#[boxed]
+impl BackupTarget {
+    /// Creates the target within the body storage `bodies`, which has these settings. Sends no request.
+    pub fn beside_bodies(bodies: Bucket, config: BodyStoreConfig, cluster_key: ClusterKey) -> Self {
+        let mut target = Self::new(bodies.subfolder(FOLDER), cluster_key);
+        let BodyStoreConfig { deletion_delay, folder, .. } = config;
+        target.beside = Some(Arc::new(BesideBodies { bodies, deletion_delay, folder }));
+        target
+    }
+
+    /// Returns whether the backups have copies of the bodies.
+    pub fn copies_bodies(&self) -> bool {
+        self.beside.is_none()
+    }
+
+    /// Returns the storage in which the backups find their bodies.
+    pub(super) fn bodies(&self) -> &Bucket {
+        self.beside.as_ref().map_or(&self.bucket, |beside| &beside.bodies)
+    }
+
+    /// Returns whether the target is on the disk of the bodies, and must leave the remaining space to mail.
+    pub(super) async fn must_yield(&self) -> bool {
+        is_short_of_space(self.beside.as_ref().and_then(|beside| beside.folder.clone())).await
+    }
+
+    /// Returns the time of the backup or restore point that was made last. Gives up soon if the target fails.
+    pub async fn newest_time(&self) -> Result<Option<Timestamp>> {
+        Ok(self.with_brief_retries().moments().await?.pop().map(|moment| moment.at))
+    }
+
+    /// Returns whether the installation with the database `db` has backups here that have reached their age.
+    pub async fn has_outdated(&self, db: &Database) -> Result<bool> {
+        Ok(!self.outdated().await?.is_empty() && self.belongs_to(db).await?)
+    }
+
+    pub(super) async fn outdated(&self) -> Result<Vec<Moment>> {
+        let Some(beside) = &self.beside else { return Ok(Vec::new()) };
+        Ok(self.moments().await?.into_iter().filter(|moment| beside.is_outdated(*moment)).collect())
+    }
+}
