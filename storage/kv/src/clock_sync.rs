@@ -187,6 +187,11 @@ pub async fn read(tx: &mut Transaction) -> Result<Option<Timestamp>> {
     Ok(CLOCK.at().get(tx).await?.map(|reading| reading.at))
 }
 
+/// Returns the time in a pair, if it is that of the store clock.
+pub(crate) fn time_in(key: &[u8], value: &[u8]) -> Option<Timestamp> {
+    CLOCK.has(key).then(|| ClockRecord::decode(value).ok())?.map(|record| record.at)
+}
+
 /// Stores a time. This is used when the clock is created, synced, or migrated from another store.
 pub fn write(tx: &mut Transaction, at: Timestamp) {
     CLOCK.at().set(tx, &ClockRecord { at });

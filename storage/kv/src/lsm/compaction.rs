@@ -12,6 +12,7 @@ use sterna_storage_types::{Backoff, Error};
 use super::commit_queue::{CommitQueue, Maintenance};
 use super::compaction_plan::{Job, LEVELS, Level, Method, Planner, TABLE_OCTETS};
 use super::reclaim::Reclaim;
+use super::rewrite::Rewrite;
 use super::store::LsmStore;
 use super::worker_signal::{TICK, WorkerSignal};
 use crate::durable_fs;
@@ -39,6 +40,7 @@ struct State {
     // See `Planner::stuck`.
     stuck: [Level; LEVELS],
     reclaim: Reclaim,
+    rewrite: Rewrite,
     // Table files that no running job has written. Readers may need them even after they were replaced.
     known_tables: BTreeSet<u64>,
     // Whether a job has failed, and its tables are not deleted yet.
@@ -57,6 +59,7 @@ impl<E> Compactor<E> {
             running: Vec::new(),
             stuck: [Level::default(); LEVELS],
             reclaim: Reclaim::Idle,
+            rewrite: Rewrite::default(),
             known_tables: BTreeSet::new(),
             has_orphans: false,
             backoff: Backoff::new(TICK, BACKOFF_MAX),
@@ -86,6 +89,7 @@ impl<E> Compactor<E> {
             Ok(stuck) => {
                 state.stuck[job.from] = stuck.unwrap_or_default();
                 state.reclaim.job_ended(job, now, started.elapsed());
+                state.rewrite.job_ended(job, now, started.elapsed());
                 if !state.has_orphans {
                     state.backoff.reset();
                     self.inbox.set_maintenance_error(Maintenance::Compaction, None);
@@ -126,6 +130,7 @@ impl<E> Compactor<E> {
         }
         let levels = levels(&self.store);
         let reclaims = state.reclaim.advance(&self.store, &self.signal, &levels, now) && is_first;
+        let rewritten = state.rewrite.advance(&self.store, &levels, is_first, now);
         let folder = &self.store.tree.tree_config().path;
         let planner = Planner {
             levels: &levels,
@@ -133,6 +138,7 @@ impl<E> Compactor<E> {
             threads: self.threads,
             stuck: &state.stuck,
             reclaims,
+            rewritten,
             prefers_steps: state.failed_at.is_some_and(|failed_at| now < failed_at + STEPS_AFTER_FAILURE),
             has_room: &|octets| durable_fs::disk_has_free(folder, octets + MERGE_RESERVE_OCTETS),
         };

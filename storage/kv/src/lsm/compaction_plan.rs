@@ -83,6 +83,8 @@ pub(super) struct Planner<'a> {
     pub(super) stuck: &'a [Level; LEVELS],
     /// Whether levels are also merged for their tombstones.
     pub(super) reclaims: bool,
+    /// The level that a rewrite wants merged.
+    pub(super) rewritten: Option<usize>,
     /// Whether levels are merged in steps even if the disk seems to have room.
     pub(super) prefers_steps: bool,
     /// Returns whether the disk has room for new tables of this size.
@@ -146,7 +148,7 @@ impl Planner<'_> {
     }
 
     fn is_reclaimed(&self, level: usize) -> bool {
-        self.reclaims && has_many_tombstones(self.levels, level)
+        self.rewritten == Some(level) || (self.reclaims && has_many_tombstones(self.levels, level))
     }
 }
 
@@ -179,6 +181,7 @@ mod tests {
             threads: 3,
             stuck: &NONE,
             reclaims: false,
+            rewritten: None,
             prefers_steps: false,
             has_room: &|_| true,
         }

@@ -5,7 +5,7 @@
 //! [`store`] (applies entries), [`read`] with `value_cache` and `disk_waits` (reads at versions),
 //! [`commit_queue`] and [`resolver`] (turn queued transactions into a log entry), `conflict_window` with
 //! `written_keys` (finds conflicts), `flush` with `value_gc` (maintenance), `compaction` with
-//! `compaction_plan`, `reclaim` and `interrupt`, [`workers`] (the maintenance threads), [`bulk_load`] (fills a
+//! `compaction_plan`, `reclaim`, [`rewrite`] and `interrupt`, [`workers`] (the maintenance threads), [`bulk_load`] (fills a
 //! tree from another store), [`resources`] (sizes for a machine), [`scan`] with `key_journal` (for backups),
 //! [`manifest`] and [`stored_tree`] (the checks before a store opens), [`scrub`] (those of an open store),
 //! [`salvage`] (reads a damaged one).
@@ -26,6 +26,7 @@ pub mod read;
 mod reclaim;
 pub mod resolver;
 pub mod resources;
+pub mod rewrite;
 pub mod salvage;
 pub mod scan;
 pub mod scrub;

@@ -25,21 +25,21 @@ use lsm_tree::{
     AbstractTree, AnyTree, Cache, CompressionType, DescriptorTable, Guard, SequenceNumberCounter,
 };
 use parking_lot::{Mutex, RwLock};
-use sterna_storage_types::{Error, Result};
+use sterna_storage_types::{Error, Result, Timestamp};
 
 use super::commit_queue::{Maintenance, WRITE_BATCH_OCTETS};
 use super::disk_waits::DiskWaits;
 use super::interrupt::Interrupt;
 use super::key_journal::KeyJournal;
 use super::value_cache::ValueCache;
-use super::values::{self, ValuePointer};
+use super::values::{self, StoredValue, ValuePointer};
 use super::write_batch::{WriteBatch, WriteOp};
 use super::{manifest, resources};
 use crate::bookmark::Bookmark;
 use crate::damage::DAMAGED_TABLE;
-use crate::durable_fs;
 use crate::table::Value;
 use crate::wal::{Entry, Log, OnFatal, Position};
+use crate::{clock_sync, durable_fs};
 
 /// Values of at least this many octets are stored only in the log; the tree holds a pointer. Smaller values
 /// are stored in the tree, where a range read fetches them together with their neighbours.
@@ -107,6 +107,10 @@ pub struct LsmStore {
     latest_version: AtomicU64,
     // Last entry that may be purged from the log once the tree's files hold it.
     purge_limit: AtomicU64,
+    // See `Self::expired_index`.
+    pub(super) expired_index: AtomicU64,
+    // The first and the last time of the store clock that were applied since the store was opened.
+    pub(super) clock_span: Mutex<Option<(Timestamp, Timestamp)>>,
     // Number of running full scans. No log segment is deleted while a full scan runs.
     pub(super) full_scans: AtomicUsize,
     // Held while a version is published and while a scan chooses its version, so the journal ends at that
@@ -237,6 +241,8 @@ impl LsmStore {
             persisted,
             latest_version: visible,
             purge_limit: purgeable,
+            expired_index: AtomicU64::new(0),
+            clock_span: Mutex::new(None),
             full_scans: copies,
             journal,
             oldest_version: floor,
@@ -337,6 +343,33 @@ impl LsmStore {
     pub fn rotate_now(&self) {
         let _applying = self.applying.lock();
         self.rotate(&mut self.journal.lock(), &mut self.applied.lock());
+    }
+
+    /// Returns whether the tree's files contain an entry after `index`. Rotates the memtable if it has the first one.
+    pub(super) fn persist_beyond(&self, index: u64) -> bool {
+        let applied = self.applied();
+        if (applied.sealed..applied.index).contains(&index) {
+            self.rotate_now();
+        }
+        self.persisted().0 > index
+    }
+
+    /// Returns the entry up to which the log is too old to be kept: see [`super::rewrite`].
+    pub fn expired_index(&self) -> u64 {
+        self.expired_index.load(Ordering::Relaxed)
+    }
+
+    /// Copies the value of a key into the tree, if it is in this log segment. That is not written to the log, so the
+    /// segment must stay until the tree's files contain a later entry.
+    pub(super) fn inline_value(&self, key: &[u8], segment: u64) -> Result<()> {
+        let _applying = self.applying.lock();
+        let version = self.latest_version();
+        if let Some(StoredValue::Place(place)) = self.stored(version, key)?
+            && place.position.segment == segment
+        {
+            self.tree.insert(key, &values::inline(&self.value_at(place)?)[..], item_seqno(version) + 1);
+        }
+        Ok(())
     }
 
     /// Returns how far the log has been applied.
@@ -485,6 +518,9 @@ impl LsmStore {
                 Ok(memtable)
             }
             WriteOp::Set(key, value, _) | WriteOp::SetInline(key, value) => {
+                if let Some(time) = clock_sync::time_in(key, value) {
+                    self.clock_span.lock().get_or_insert((time, time)).1 = time;
+                }
                 Ok(self.set_inline(version, key, value))
             }
             WriteOp::Clear(key) => Ok(self.clear(version, key)),

@@ -1,6 +1,6 @@
 //! Garbage collection of separated values: long values that stay in the log, while the tree holds only a
 //! pointer to them. Finds log segments without live values, so that these segments can be deleted. If a
-//! segment has only a few live values left, this module moves them into the tree.
+//! segment has only a few live values left, or has expired, this module moves them into the tree.
 //!
 //! The store does not track which of these values were overwritten or deleted, since that would cost a read
 //! for each write. It scans old segments instead, at growing intervals.
@@ -10,11 +10,11 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use lsm_tree::Guard;
+use lsm_tree::{AbstractTree, Guard};
 use sterna_storage_types::{Backoff, Result};
 
 use super::commit_queue::{CommitQueue, PendingCommit};
-use super::store::LsmStore;
+use super::store::{AppliedPosition, LsmStore};
 use super::values::{self, StoredValue};
 use crate::engine::{CommitRequest, Mutation, Version};
 use crate::range::KeyRange;
@@ -28,6 +28,10 @@ const SCAN_INTERVAL_MAX: Duration = Duration::from_secs(3600);
 const PASS_TIME: Duration = Duration::from_millis(100);
 /// If less than this percentage of a segment is live, its values are relocated to the tree.
 const LIVE_PERCENT: u64 = 25;
+/// Octets that are copied from expired segments into the memtable before it is flushed.
+const COPIED_OCTETS: u64 = 16 << 20;
+/// Nothing is copied while level 0 has more runs, so that commits never wait because of it.
+const COPYING_RUNS: usize = 8;
 
 /// Garbage collection of separated values.
 pub(super) struct ValueGc<E> {
@@ -39,6 +43,10 @@ pub(super) struct ValueGc<E> {
     pass_time: Duration,
     // When the first scan of the current pass began.
     pass_since: Option<Instant>,
+    // Octets that the current pass may still copy from expired segments.
+    room_octets: u64,
+    // How far the log was applied when values were last copied, while the copies are not safe.
+    copied_at: Option<AppliedPosition>,
 }
 
 /// Scan schedule of a log segment, with the result of the last scan.
@@ -54,13 +62,18 @@ impl<E> ValueGc<E> {
     /// double.
     pub(super) fn new(store: Arc<LsmStore>, inbox: Arc<CommitQueue<E>>, first_interval: Duration) -> Self {
         let scans = BTreeMap::new();
-        Self { store, inbox, scans, first_interval, pass_time: PASS_TIME, pass_since: None }
+        Self { store, inbox, scans, first_interval, pass_time: PASS_TIME, pass_since: None, room_octets: 0, copied_at: None }
     }
 
     /// Begins a pass over the segments. Segments that are not reached within the pass's time limit are
     /// scanned in later passes.
     pub(super) fn begin_pass(&mut self) {
         self.pass_since = None;
+        // A copy is safe once it is in a table, and no reader can have the pointer that it has replaced.
+        let store = &self.store;
+        self.copied_at = self.copied_at.filter(|at| !store.persist_beyond(at.index) || store.oldest_version() <= at.version);
+        let may_copy = self.copied_at.is_none() && store.tree.l0_run_count() <= COPYING_RUNS;
+        self.room_octets = if may_copy { COPIED_OCTETS } else { 0 };
     }
 
     /// Drops the scan schedule of a deleted segment.
@@ -81,6 +94,11 @@ impl<E> ValueGc<E> {
             // Readers of earlier versions may still follow a pointer into the segment.
             return Ok(self.store.oldest_version() < version);
         }
+        // Without room, the last copies may not be safe yet, and a scan would take their segment for dead.
+        let is_expired = segment <= self.store.expired_index();
+        if is_expired && self.room_octets == 0 {
+            return Ok(true);
+        }
         if scan.next > now || now.duration_since(*self.pass_since.get_or_insert(now)) > self.pass_time {
             return Ok(true);
         }
@@ -93,11 +111,27 @@ impl<E> ValueGc<E> {
             scan.dead_since = Some(visible);
             return Ok(self.store.oldest_version() < visible);
         }
+        if is_expired {
+            self.copy_values(segment, &live);
+            return Ok(true);
+        }
         // Relocation writes this replica's values to all others.
         if is_old && live_octets * 100 < octets * LIVE_PERCENT && !self.store.log.health().differs() {
             self.relocate_values(segment, &live);
         }
         Ok(true)
+    }
+
+    /// Copies values of an expired segment into this replica's tree. A relocation would not do: only the leader can
+    /// commit one, and its log may lack these values. A value that cannot be read stays where it is.
+    fn copy_values(&mut self, segment: u64, live: &[(Bytes, u32)]) {
+        for (key, length) in live {
+            if self.room_octets > 0 && self.store.inline_value(key, segment).is_ok() {
+                self.room_octets = self.room_octets.saturating_sub(u64::from(*length));
+                self.copied_at = Some(self.store.applied());
+                self.scans.entry(segment).and_modify(|scan| scan.next = Instant::now());
+            }
+        }
     }
 
     /// Relocates values to the tree. Each value is rewritten by a transaction with a read conflict range on

@@ -142,6 +142,7 @@ impl Log {
             current,
             written: Vec::new(),
             has_failed: false,
+            ends_segment: false,
         };
         writer.save_end();
         *log.writer.lock() = Some(writer);
@@ -183,6 +184,15 @@ impl Log {
     /// That saves two switches between threads. All earlier jobs must have reported their results.
     pub fn append_now(&self, entries: &[Entry]) -> Result<Vec<Position>> {
         self.writer.lock().as_mut().ok_or(Error::Closed)?.append_now(entries)
+    }
+
+    /// Makes the next append begin a new file. Returns the index of the last entry before it. This call blocks.
+    pub(crate) fn end_segment(&self) -> u64 {
+        let mut writer = self.writer.lock();
+        if let Some(writer) = writer.as_mut() {
+            writer.ends_segment = true;
+        }
+        self.last_index()
     }
 
     /// Scrubs the file `log.end`, unless the log is closed. This call blocks.

@@ -34,6 +34,8 @@ pub(super) struct Writer {
     /// Appends that wait for the sync.
     pub(super) written: Vec<UnsyncedAppend>,
     pub(super) has_failed: bool,
+    /// Whether the next append begins a new file.
+    pub(super) ends_segment: bool,
 }
 
 /// How long the log's thread has no job before it writes a sync marker.
@@ -234,7 +236,7 @@ impl Writer {
     fn segment_with_space(&mut self, octets: u64, next_index: u64) -> Result<&mut ActiveSegment> {
         let fits = self.current.as_ref().is_some_and(|current| {
             // A file without entries accepts an append of any size.
-            current.end + octets <= current.allocated || current.first_index == next_index
+            (current.end + octets <= current.allocated && !self.ends_segment) || current.first_index == next_index
         });
         if !fits {
             // Sync this file before the next one is created. Append nothing more to this file, even if
@@ -250,6 +252,7 @@ impl Writer {
             self.current = Some(created);
             self.save_end();
         }
+        self.ends_segment = false;
         Ok(self.current.as_mut().expect("just created"))
     }
 

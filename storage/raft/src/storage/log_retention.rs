@@ -81,7 +81,9 @@ impl LogRetention {
 
     /// Returns the highest index, in openraft's numbering, that may be purged.
     fn upto(&self, persisted: u64) -> Option<u64> {
-        let usual = upto(&self.log, persisted, self.kept_octets)?;
+        // An expired entry is not kept for any member.
+        let expired = self.state.store().expired_index().min(persisted).checked_sub(1);
+        let usual = upto(&self.log, persisted, self.kept_octets).max(expired)?;
         if !durable_fs::disk_has_free(
             &self.state.trees.folder,
             self.kept_octets.saturating_mul(FREE_SPACE_FACTOR),
@@ -89,7 +91,7 @@ impl LogRetention {
             return Some(usual);
         }
         let for_lagging = (self.state.store().tree.disk_space() / LAGGING_TREE_DIVISOR).min(LAGGING_OCTETS);
-        let oldest = upto(&self.log, persisted, for_lagging).unwrap_or(0);
+        let oldest = upto(&self.log, persisted, for_lagging).max(expired).unwrap_or(0);
         let metrics = self.raft.metrics();
         let metrics = metrics.borrow_watched();
         let matching = |node| Some(metrics.replication.as_ref()?.get(&node)?.as_ref()?.index);

@@ -15,6 +15,7 @@ mod network;
 mod old_copies;
 mod read_index;
 mod released;
+mod rewrite;
 mod serving;
 mod snapshots;
 

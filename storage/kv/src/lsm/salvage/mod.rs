@@ -5,6 +5,8 @@
 //! state), `remains` (adds the log and a backup).
 
 mod blocks;
+#[cfg(any(test, feature = "faults"))]
+mod file_search;
 mod gaps;
 mod remains;
 mod scratch;
@@ -12,5 +14,7 @@ mod tables;
 #[cfg(test)]
 mod tests;
 
+#[cfg(any(test, feature = "faults"))]
+pub use file_search::files_with;
 pub use gaps::{Doubt, Gaps};
 pub use remains::{Found, Remains};
