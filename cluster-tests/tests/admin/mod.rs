@@ -16,6 +16,7 @@ mod dkim;
 mod dns_advice;
 mod doctor;
 mod early_service;
+mod erasure;
 mod first_tasks;
 mod group_trace;
 mod irreversible;

@@ -53,6 +53,7 @@ mod recovery;
 mod reference;
 mod region;
 mod relay;
+mod remains;
 mod reply;
 mod report;
 pub mod routes;
@@ -184,6 +185,7 @@ pub use region::{
     UnfinishedMergesView, UnmergedView,
 };
 pub use relay::{RecipientsBatch, RecipientsChange, RecipientsChanged, RelayTarget};
+pub use remains::RemainsView;
 pub use reply::{Empty, ErrorReply, ErrorView, ProblemView, ProgressLine, ProofView};
 pub use report::{DmarcSourceView, ReportQuery, TlsResultView};
 pub use scripts::{ActiveScriptChange, DomainScriptsChange, ScriptEntryView, ScriptView};

@@ -95,6 +95,7 @@ pub use groups::group::NewGroup;
 pub use groups::group_members::GROUP_MEMBERS_BATCH;
 pub use groups::group_members::{GroupMember, MemberCursor, MemberToken};
 pub use lifecycle::deletion::{ACCOUNT_RETENTION, RestorableAccount};
+pub use lifecycle::erasures::Erasure;
 pub use link_edits::{LinkEdit, interim_address};
 pub use linked::{LinkKind, Linked};
 pub use links::{LINK_ID_OCTETS, SCIM_SOURCE, SourceAge};

@@ -134,6 +134,11 @@ macro_rules! account_routes {
                 purge_account(address: &Address) query(DeletedAccountQuery { id: Option<u64> }) -> Empty
                     = DELETE "/deleted-accounts/{address}"
                     => people::deleted_account::purge, Address, Always, records_query(&["id"]);
+
+                /// Lists what is left of a person.
+                /// For each account that has this address or had it last, and each place that may have its data.
+                remains(address: &Address) -> Page<RemainsView> = GET "/remains/{address}"
+                    => people::remains::list, Server, Free;
             }
 
             "Roles" {

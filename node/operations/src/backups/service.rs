@@ -314,6 +314,11 @@ impl BackupService {
         Ok((target.name().to_owned(), target.list().await?))
     }
 
+    /// Returns how long a backup stays at most, or `None` without automatic backups, which make it expire.
+    pub fn longest_retention(&self) -> Option<Duration> {
+        Some(self.settings().keep_rule().longest(self.interval()?))
+    }
+
     /// Returns the times of all restore points, oldest first.
     pub async fn points(&self) -> Result<Vec<Timestamp>> {
         self.target().await?.points().await

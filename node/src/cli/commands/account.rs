@@ -220,6 +220,11 @@ pub enum AccountCommand {
         #[command(flatten)]
         consent: Consent,
     },
+    /// Show what is left of a person, where, and until when
+    Remains {
+        /// Present or last address of the account
+        address: Address,
+    },
 }
 
 const ACCOUNT_COLUMNS: &[Column<AccountView>] = columns![
@@ -333,6 +338,7 @@ impl ApiCommands {
             AccountCommand::Hold(arguments) => self.hold(arguments).await,
             AccountCommand::Holds(query) => self.holds(&query).await,
             AccountCommand::Delete { address, yes } => self.delete_account(&address, yes).await,
+            AccountCommand::Remains { address } => self.remains(&address).await,
             AccountCommand::Purge { address, id, consent } => {
                 self.purge_account(&address, id, &consent).await
             }

@@ -1,16 +1,16 @@
-//! `sterna account delete` and `purge`, and the list and restoration of deleted accounts.
+//! `sterna account delete`, `purge` and `remains`, and the list and restoration of deleted accounts.
 
 use std::io::{self, IsTerminal as _};
 
 use anyhow::bail;
-use sterna_node_api::DeletedAccountView;
 use sterna_node_api::byte_size::Octets;
 use sterna_node_api::client::{Refusal, requests};
+use sterna_node_api::{DeletedAccountView, RemainsView};
 use sterna_storage_types::{Address, DomainName};
 
 use crate::cli::api_commands::ApiCommands;
 use crate::cli::consent::Consent;
-use crate::cli::output::{Column, columns};
+use crate::cli::output::{self, Column, columns};
 use crate::cli::password;
 
 const COLUMNS: &[Column<DeletedAccountView>] = columns![
@@ -20,7 +20,39 @@ const COLUMNS: &[Column<DeletedAccountView>] = columns![
     "KEPT UNTIL": expires,
 ];
 
+const REMAINS_COLUMNS: &[Column<RemainsView>] = columns![
+    "ID": account,
+    "PLACE": place,
+    "UNTIL" => |remains| remains.until.map_or_else(|| "-".to_owned(), output::time),
+    "WHAT" => describe_remains,
+];
+
+fn describe_remains(remains: &RemainsView) -> String {
+    let detail = remains.detail.as_deref().unwrap_or_default();
+    match remains.place.as_str() {
+        "account" => "everything, until `sterna account delete`".to_owned(),
+        "hold" => format!("{detail}: keeps the account and its deleted mail"),
+        "deleted_account" => "everything; `sterna account purge` brings all dates forward".to_owned(),
+        "bodies" => "messages and the search index, encrypted".to_owned(),
+        "metadata" => "subjects, addresses and keys, in the files of all nodes".to_owned(),
+        "foundationdb" => "deleted values, until FoundationDB reuses their space".to_owned(),
+        "trace" => "senders, recipients and subjects".to_owned(),
+        "audit_log" => "the address, and the changes of the account".to_owned(),
+        "backups" => format!("up to {detail} now. Object Lock or versions keep expired ones longer"),
+        "purge_record" => "the address and the time of the purge".to_owned(),
+        _ => detail.to_owned(),
+    }
+}
+
 impl ApiCommands {
+    pub(super) async fn remains(&self, address: &Address) -> anyhow::Result<()> {
+        let items = self.client.send(&requests::remains(address)).await?.items;
+        if items.is_empty() {
+            bail!("no account has or last had the address {address}. Purges before Sterna 2.0 are not recorded");
+        }
+        Ok(self.output.table(&items, REMAINS_COLUMNS)?)
+    }
+
     pub(super) async fn delete_account(&self, address: &Address, yes: bool) -> anyhow::Result<()> {
         if !yes && !self.confirm_deletion(address).await? {
             return Ok(self.output.say("Nothing is deleted.")?);
@@ -76,7 +108,7 @@ impl ApiCommands {
         consent.require(&format!("the mail of the deleted account {address}"))?;
         self.change(
             &requests::purge_account(address, id),
-            &format!("The deleted account {address} is removed for good."),
+            &format!("The deleted account {address} is purged. `sterna account remains {address}` shows when the last of it is gone."),
         )
         .await
     }

@@ -4,6 +4,7 @@ pub(crate) mod alias_removal;
 pub(crate) mod closed;
 pub(crate) mod deletion;
 pub(crate) mod domain_moves;
+pub(crate) mod erasures;
 pub(crate) mod last_access;
 pub(crate) mod recreate;
 pub(crate) mod rename;

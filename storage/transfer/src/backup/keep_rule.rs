@@ -1,6 +1,7 @@
 //! Which old backups are kept.
 
 use std::collections::HashSet;
+use std::time::Duration;
 
 use sterna_storage_types::Timestamp;
 use sterna_storage_types::calendar::Day;
@@ -23,6 +24,15 @@ pub struct KeepRule {
 type Period = fn(i64) -> i64;
 
 impl KeepRule {
+    /// Returns how long a backup stays at most, as long as one is made at each `interval`.
+    pub fn longest(&self, interval: Duration) -> Duration {
+        let periods = [(self.last.max(1), 0), (self.daily, 1), (self.weekly, 7), (self.monthly, 31)];
+        let kept = periods.map(|(count, days): (usize, u64)| {
+            interval.max(Duration::from_hours(24 * days)).saturating_mul(u32::try_from(count).unwrap_or(u32::MAX))
+        });
+        kept.into_iter().max().unwrap_or_default().saturating_add(interval)
+    }
+
     /// Returns the backups to keep. `times` are in the order in which the backups were made. If the last backup
     /// of a period is `inexact`, the last exact one of that period is kept too.
     pub(super) fn select(&self, times: &[Timestamp], inexact: &[Timestamp]) -> HashSet<Timestamp> {

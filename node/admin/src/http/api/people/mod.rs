@@ -7,5 +7,6 @@ pub(crate) mod filter;
 pub(crate) mod forwarding;
 pub(crate) mod group;
 pub(crate) mod personal_alias;
+pub(crate) mod remains;
 pub(crate) mod share;
 pub(crate) mod sync;

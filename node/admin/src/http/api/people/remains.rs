@@ -1,0 +1,64 @@
+//! The handler that says what is left of a person, where, and until when (invariant I16).
+
+use std::time::Duration;
+
+use axum::Json;
+use sterna_node_api::{Page, RemainsView};
+use sterna_node_config::MetadataEngine;
+use sterna_node_operations::backups::BackupService;
+use sterna_storage_bodies::PURGE_DEADLINE;
+use sterna_storage_directory::Erasure;
+use sterna_storage_kv::lsm::rewrite::DELETED_VALUE_LIFETIME;
+use sterna_storage_types::{AccountId, Address, Result, Timestamp};
+
+use crate::http::error::ApiResult;
+use crate::http::extract::ApiPath;
+use crate::http::state::{ApiState, Context};
+
+fn row(account: AccountId, place: &str, until: Option<Timestamp>) -> RemainsView {
+    RemainsView { account: account.0, place: place.to_owned(), until, detail: None }
+}
+
+pub(crate) async fn list(state: Context, address: ApiPath<Address>) -> ApiResult<Json<Page<RemainsView>>> {
+    let mut items = Vec::new();
+    if let Some(account) = state.directory.account_by_address(&address).await? {
+        items.push(row(account.id, "account", None));
+        for name in state.mail.holds(account.id).await?.names() {
+            items.push(RemainsView { detail: Some(name.to_owned()), ..row(account.id, "hold", None) });
+        }
+    }
+    for erasure in state.directory.erasures_of(&address).await? {
+        items.extend(remains_of(&state, erasure).await?);
+    }
+    Ok(Json(Page { items, next: None }))
+}
+
+async fn remains_of(state: &ApiState, erasure: Erasure) -> Result<Vec<RemainsView>> {
+    let Erasure { account, created, purge, is_purged } = erasure;
+    let config = state.config.current();
+    let expired = |age: Duration| purge.plus(age).plus(DELETED_VALUE_LIFETIME);
+    let of_mail = [
+        ("bodies", state.bodies.erased_by(purge).plus(state.bodies.erasure_delay().await?)),
+        ("metadata", purge.plus(PURGE_DEADLINE)),
+        ("trace", expired(config.trace.retention().age)),
+    ];
+    let gone = of_mail.iter().fold(purge, |gone, (_, until)| gone.max(*until));
+    let now = Timestamp::now();
+    let mut rows = Vec::from_iter((!is_purged).then(|| row(account, "deleted_account", Some(purge))));
+    let dated = of_mail.into_iter().chain([("audit_log", expired(config.audit.retention().age))]);
+    rows.extend(dated.filter(|(_, until)| *until > now).map(|(place, until)| row(account, place, Some(until))));
+    if config.metadata.involves(MetadataEngine::FoundationDb) {
+        rows.push(row(account, "foundationdb", None));
+    }
+    if let Some(backups) = state.maintenance.backups.clone().filter(BackupService::is_configured) {
+        let (_, mut listed) = backups.list().await?;
+        listed.retain(|(at, _)| (created..gone).contains(at));
+        let newest = if now < gone { Some(gone) } else { listed.iter().map(|(at, _)| *at).max() };
+        // The row stays without backups, because a bucket may keep versions of expired ones.
+        let until = newest.zip(backups.longest_retention()).map(|(at, kept)| at.plus(kept));
+        let until = until.filter(|until| *until > now);
+        rows.push(RemainsView { detail: Some(listed.len().to_string()), ..row(account, "backups", until) });
+    }
+    rows.push(row(account, "purge_record", None));
+    Ok(rows)
+}
