@@ -28,7 +28,8 @@ fn no_file_keeps_mail_of_purged_account() {
         ("STERNA_TEST_INTERVALS", "expiry=1,cleanup=1,store_clock=1"),
     ];
     let settings = "[metadata]\nengine = \"local\"\n".to_owned();
-    let mut server = TestServer::start_with(&["ann", "bob"], &Options { environment, settings, ..Options::default() });
+    let mut server =
+        TestServer::start_with(&["ann", "bob"], &Options { environment, settings, ..Options::default() });
     let ann = address("ann");
     mail::send_text(server.port(Service::Mx), &ann, SUBJECT, WORD).expect("accepted");
     mail::deliver(&server, "bob", "Kept");
@@ -58,7 +59,8 @@ fn no_file_keeps_mail_of_purged_account() {
 #[test]
 fn command_names_what_is_left_of_person() {
     let target = tempfile::tempdir().expect("a folder");
-    let settings = format!("[backup]\nstore = \"folder\"\nfolder = {:?}\n", target.path().display().to_string());
+    let settings =
+        format!("[backup]\nstore = \"folder\"\nfolder = {:?}\n", target.path().display().to_string());
     let server = TestServer::start_with(&["ann"], &Options { settings, ..Options::default() });
     let ann = address("ann");
     let remains = || {

@@ -48,7 +48,9 @@ impl ApiCommands {
     pub(super) async fn remains(&self, address: &Address) -> anyhow::Result<()> {
         let items = self.client.send(&requests::remains(address)).await?.items;
         if items.is_empty() {
-            bail!("no account has or last had the address {address}. Purges before Sterna 2.0 are not recorded");
+            bail!(
+                "no account has or last had the address {address}. Purges before Sterna 2.0 are not recorded"
+            );
         }
         Ok(self.output.table(&items, REMAINS_COLUMNS)?)
     }

@@ -36,7 +36,12 @@ impl Directory {
             while let Some(page) = pager.next(database).await? {
                 for ((_, _, due, account), record) in RESTORABLE_ACCOUNTS.entries(&page)? {
                     let (_, created) = self.original_of(&Account::from(record)).await?;
-                    erasures.push(Erasure { account, created, purge: due.convert_clock(now, wall), is_purged: false });
+                    erasures.push(Erasure {
+                        account,
+                        created,
+                        purge: due.convert_clock(now, wall),
+                        is_purged: false,
+                    });
                 }
             }
         }
@@ -45,7 +50,12 @@ impl Directory {
             for purged in PURGED_ACCOUNTS.values(&page)? {
                 if names.contains(&canonical_address(&purged.address)) {
                     let purge = purged.purged.convert_clock(now, wall);
-                    erasures.push(Erasure { account: purged.id, created: purged.original.1, purge, is_purged: true });
+                    erasures.push(Erasure {
+                        account: purged.id,
+                        created: purged.original.1,
+                        purge,
+                        is_purged: true,
+                    });
                 }
             }
         }

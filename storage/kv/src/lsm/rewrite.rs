@@ -40,7 +40,10 @@ impl Start {
     fn load(store: &LsmStore, first: Timestamp) -> Self {
         let stored = store.get(Version(store.latest_version()), &KEY).ok().flatten();
         let decoded = stored.and_then(|mut value| {
-            Some(Self { at: Timestamp::from_millis(value.try_get_i64().ok()?), index: value.try_get_u64().ok()? })
+            Some(Self {
+                at: Timestamp::from_millis(value.try_get_i64().ok()?),
+                index: value.try_get_u64().ok()?,
+            })
         });
         decoded.unwrap_or_else(|| {
             let start = Self { at: first, index: 0 };

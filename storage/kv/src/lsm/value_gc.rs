@@ -62,7 +62,16 @@ impl<E> ValueGc<E> {
     /// double.
     pub(super) fn new(store: Arc<LsmStore>, inbox: Arc<CommitQueue<E>>, first_interval: Duration) -> Self {
         let scans = BTreeMap::new();
-        Self { store, inbox, scans, first_interval, pass_time: PASS_TIME, pass_since: None, room_octets: 0, copied_at: None }
+        Self {
+            store,
+            inbox,
+            scans,
+            first_interval,
+            pass_time: PASS_TIME,
+            pass_since: None,
+            room_octets: 0,
+            copied_at: None,
+        }
     }
 
     /// Begins a pass over the segments. Segments that are not reached within the pass's time limit are
@@ -71,7 +80,9 @@ impl<E> ValueGc<E> {
         self.pass_since = None;
         // A copy is safe once it is in a table, and no reader can have the pointer that it has replaced.
         let store = &self.store;
-        self.copied_at = self.copied_at.filter(|at| !store.persist_beyond(at.index) || store.oldest_version() <= at.version);
+        self.copied_at = self
+            .copied_at
+            .filter(|at| !store.persist_beyond(at.index) || store.oldest_version() <= at.version);
         let may_copy = self.copied_at.is_none() && store.tree.l0_run_count() <= COPYING_RUNS;
         self.room_octets = if may_copy { COPIED_OCTETS } else { 0 };
     }

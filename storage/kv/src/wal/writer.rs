@@ -236,7 +236,8 @@ impl Writer {
     fn segment_with_space(&mut self, octets: u64, next_index: u64) -> Result<&mut ActiveSegment> {
         let fits = self.current.as_ref().is_some_and(|current| {
             // A file without entries accepts an append of any size.
-            (current.end + octets <= current.allocated && !self.ends_segment) || current.first_index == next_index
+            (current.end + octets <= current.allocated && !self.ends_segment)
+                || current.first_index == next_index
         });
         if !fits {
             // Sync this file before the next one is created. Append nothing more to this file, even if

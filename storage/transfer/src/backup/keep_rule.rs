@@ -28,7 +28,9 @@ impl KeepRule {
     pub fn longest(&self, interval: Duration) -> Duration {
         let periods = [(self.last.max(1), 0), (self.daily, 1), (self.weekly, 7), (self.monthly, 31)];
         let kept = periods.map(|(count, days): (usize, u64)| {
-            interval.max(Duration::from_hours(24 * days)).saturating_mul(u32::try_from(count).unwrap_or(u32::MAX))
+            interval
+                .max(Duration::from_hours(24 * days))
+                .saturating_mul(u32::try_from(count).unwrap_or(u32::MAX))
         });
         kept.into_iter().max().unwrap_or_default().saturating_add(interval)
     }

@@ -46,7 +46,9 @@ async fn remains_of(state: &ApiState, erasure: Erasure) -> Result<Vec<RemainsVie
     let now = Timestamp::now();
     let mut rows = Vec::from_iter((!is_purged).then(|| row(account, "deleted_account", Some(purge))));
     let dated = of_mail.into_iter().chain([("audit_log", expired(config.audit.retention().age))]);
-    rows.extend(dated.filter(|(_, until)| *until > now).map(|(place, until)| row(account, place, Some(until))));
+    rows.extend(
+        dated.filter(|(_, until)| *until > now).map(|(place, until)| row(account, place, Some(until))),
+    );
     if config.metadata.involves(MetadataEngine::FoundationDb) {
         rows.push(row(account, "foundationdb", None));
     }
