@@ -148,6 +148,8 @@ def add_member_as_owner() -> None:
 def directory() -> None:
     for domain in ("example.test", "other.test"):
         sterna(f"domain add {domain} --quota 1GB")
+    sterna("domain add closed.test")
+    sterna("domain delete closed.test")
     sterna("domain add-name alias.test example.test")
     sterna("domain add-key other.test next --algorithm ed25519")
     sterna("domain set example.test --personal-aliases 5 --display-name Example --company example")
@@ -457,6 +459,8 @@ def delete_all() -> None:
         http("DELETE", f"/v1/accounts/{address}/hold", None, SETUP["token"])
     for domain in ("example.test", "other.test"):
         sterna(f"domain delete {domain} --with-accounts --yes")
+    for domain in ("example.test", "other.test", "closed.test"):
+        sterna(f"domain purge {domain} --yes")
 
 
 if __name__ == "__main__":

@@ -159,6 +159,7 @@ def leavers_with_changed_aliases() -> None:
     provider.call(201, "POST", "/Groups", group)
     api("PUT", "/aliases/sales@offboard.example", ["it@offboard.example"])
     api("DELETE", "/domains/sold.example")
+    api("DELETE", "/deleted-domains/sold.example")
     Provider.of_new_customer("sold.example")
     provider.set_active(200, ann, False)
     same(account("ann@offboard.example")["enabled"], False)
@@ -303,6 +304,7 @@ def many_resources() -> None:
     # A new domain with the same name begins with nothing.
     api("DELETE", "/accounts/it@many.example")
     api("DELETE", "/domains/many.example")
+    api("DELETE", "/deleted-domains/many.example")
     assert "many.example" not in json.dumps(api("GET", "/sync/sources"))
     same(Provider.of_new_customer("many.example").call(200, "GET", "/Groups")["totalResults"], 0)
 

@@ -55,6 +55,15 @@ await withBrowser(async (page) => {
   await press('Create', dialog);
   await dialog.locator('.error').waitFor();
   await assert.rejects(stored('new.test'), { status: 404 });
+  await press('Restore', row('new.test'));
+  await page.waitForURL(/domains\/new\.test/);
+  await stored('new.test');
+  await api('DELETE', '/domains/new.test?accounts=true');
+  await visit(page, '#/domains');
+  await press('Delete permanently', row('new.test'));
+  await dialog.getByRole('textbox').fill('new.test');
+  await save('Delete permanently', dialog);
+  assert.deepEqual((await api('GET', '/deleted-domains')).items, []);
   // Neither a question that is cancelled nor an address that the server refuses leaves anything behind.
   await dialog.getByLabel('First administrator').fill('boss');
   await page.evaluate(() => { globalThis.confirmsByHand = true; });

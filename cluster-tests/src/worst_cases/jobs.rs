@@ -104,13 +104,14 @@ pub const CASES: &[FeatureCase] = &[
     },
     FeatureCase {
         name: "job: deletion of a domain with 5,000 accounts",
-        routes: &["DELETE /domains/{name}"],
+        routes: &["DELETE /domains/{name}", "DELETE /deleted-domains/{name}"],
         prepare: |stage| {
             stage.appoint_for_server();
             stage.token.ok("POST", "/domains", &json!({ "name": OTHER }));
             stage.create_accounts(OTHER, 5000);
+            stage.token.ok("DELETE", &format!("/domains/{OTHER}?accounts=true"), NONE);
         },
-        send: |stage| stage.ask("DELETE", &format!("/domains/{OTHER}?accounts=true"), NONE),
+        send: |stage| stage.ask("DELETE", &format!("/deleted-domains/{OTHER}"), NONE),
     },
     FeatureCase {
         name: "job: backup of 20,000 messages",

@@ -275,6 +275,7 @@ fn apply_revives_no_account() {
         "account rename cid@ cindy@",
         "alias delete info@",
         "domain delete gone.test --with-accounts --yes",
+        "domain purge gone.test --yes",
     ] {
         site.cli(line);
     }

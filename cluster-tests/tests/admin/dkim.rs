@@ -324,12 +324,14 @@ fn deleted_name_loses_records_or_causes_finding() {
     let of_other = record_after(&["domain", "add-name", ALIAS, other], other);
     assert!(of_other != of_first && of_other == served(&knot, "ed1", other), "{of_other}");
     api.ok("DELETE", &format!("/domains/{other}"), &Value::Null);
+    api.ok("DELETE", &format!("/deleted-domains/{other}"), &Value::Null);
     assert_eq!([other, ALIAS].map(|name| is_published(&knot, "ed1", name)), [false, false]);
 
     record_after(&["domain", "add", ALIAS], ALIAS);
     let tsig_key = fs::read(knot.key()).expect("a key");
     fs::write(knot.key(), "hmac-sha256:sterna:d3Jvbmc=").expect("written");
     api.ok("DELETE", &format!("/domains/{ALIAS}"), &Value::Null);
+    api.ok("DELETE", &format!("/deleted-domains/{ALIAS}"), &Value::Null);
     fs::write(knot.key(), tsig_key).expect("written");
     server.cli(&["domain", "add", ALIAS]);
     let keys = json(&server, &["domain", "keys", ALIAS, "--check"]);

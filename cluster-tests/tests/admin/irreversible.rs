@@ -13,7 +13,7 @@ fn script_destroys_nothing_without_yes() {
     server.cli(&["account", "delete", &bob]);
     for line in [
         format!("account purge {bob}"),
-        format!("domain delete {DOMAIN} --with-accounts"),
+        format!("domain purge {DOMAIN}"),
         format!("domain delete-key {DOMAIN} rsa1"),
         "queue cancel --all".to_owned(),
         format!("quarantine delete 38M3ASWA0JFQCZ25 --domain {DOMAIN}"),
@@ -24,21 +24,20 @@ fn script_destroys_nothing_without_yes() {
         assert!(refusal.contains("confirm it with --yes"), "{line}: {refusal}");
     }
     server.cli(&["account", "undelete", &bob]);
-    server.cli(&["domain", "delete", DOMAIN, "--with-accounts", "--yes"]);
-    run(&mut server.command(&["domain", "show", DOMAIN])).failed();
 }
 
 #[test]
 fn answer_on_terminal_decides_deletion() {
     require!(needs::program("script"));
     let server = TestServer::start(&["ann"]);
-    let sterna = server.command(&["domain", "delete", DOMAIN, "--with-accounts"]);
+    server.cli(&["domain", "delete", DOMAIN, "--with-accounts"]);
+    let sterna = server.command(&["domain", "purge", DOMAIN]);
     let words: Vec<_> = sterna.get_args().map(|word| word.to_string_lossy()).collect();
     let line = format!("{} {}", server.binary().display(), words.join(" "));
     let answer = |answer: &[u8]| run_with(Command::new("script").args(["-qec", &line, "/dev/null"]), answer);
     let asked = answer(b"n\n").failed().stdout;
     assert!(asked.contains("with all its accounts and their mail for good"), "{asked}");
-    server.cli(&["account", "show", &address("ann")]);
+    assert!(server.cli(&["domain", "list", "--deleted"]).stdout.contains(DOMAIN));
     answer(b"y\n").succeeded();
-    run(&mut server.command(&["domain", "show", DOMAIN])).failed();
+    run(&mut server.command(&["domain", "undelete", DOMAIN])).failed();
 }

@@ -115,6 +115,7 @@ fn restored_mail_outlasts_key_of_deleted_domain() {
     let mut server = start(folder.path(), 1);
     back_up(&server);
     server.cli(&["domain", "delete", "--yes", DOMAIN, "--with-accounts"]);
+    server.cli(&["domain", "purge", "--yes", DOMAIN]);
     server.cli(&["domain", "add", DOMAIN]);
     assert_eq!(json(&server, &["backup", "restore", "--account", &address("ann")])["restored"], 3);
     pass_key_retention(&mut server);
@@ -159,6 +160,7 @@ fn share_key_of_deleted_domain(server: &mut TestServer) {
     server.cli(&["domain", "add", "between.test"]);
     server.cli(&["account", "rename", &address("ann"), "ann@between.test"]);
     server.cli(&["domain", "delete", "--yes", DOMAIN]);
+    server.cli(&["domain", "purge", "--yes", DOMAIN]);
     server.cli(&["domain", "add", DOMAIN]);
     server.cli(&["account", "rename", "ann@between.test", &address("ann")]);
     server.stop();
@@ -209,6 +211,7 @@ fn queued_mail_keeps_key_of_deleted_domain() {
     let id = mail::queue(&server).remove(0);
     server.cli(&["queue", "hold", &id]);
     server.cli(&["domain", "delete", "--yes", DOMAIN, "--with-accounts"]);
+    server.cli(&["domain", "purge", "--yes", DOMAIN]);
     pass_key_retention(&mut server);
     wait_for_log(&server, "encryption key of a deleted domain");
     assert!(!server.log().contains(KEY_DESTROYED), "the queue needs the key");

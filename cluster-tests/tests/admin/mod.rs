@@ -8,6 +8,7 @@ mod backup_faults;
 mod certificates;
 mod command_line;
 mod config_commands;
+mod deleted_domains;
 mod deleted_mail;
 mod demo;
 mod directory_state;

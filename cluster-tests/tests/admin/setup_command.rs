@@ -159,6 +159,7 @@ fn repeat(machine: &ScratchMachine, setup: &str, process: &str) {
     let in_use = machine.run("sterna setup --domain far.test --admin ida@far.test").succeeded().stdout;
     assert!(in_use.contains("1. Change no MX record yet") && !in_use.contains(" IN MX "), "{in_use}");
     machine.run("sterna domain delete far.test --with-accounts --yes").succeeded();
+    machine.run("sterna domain purge far.test --yes").succeeded();
 
     let second = document(machine, "sterna setup --domain example.net --admin bob@example.net");
     let link = second["password_link"].as_str().expect("a link");
@@ -184,6 +185,9 @@ fn repeat_after_removal(machine: &ScratchMachine) {
         ("domain delete example.net --with-accounts --yes", "deleted on purpose"),
     ] {
         machine.run(&format!("sterna {removal}")).succeeded();
+        if removal.starts_with("domain") {
+            machine.run("sterna domain purge example.net --yes").succeeded();
+        }
         let error = machine.run_with(setup, "").failed().stderr;
         assert!(error.contains(warning) && error.contains("--grant-admin"), "{removal}: {error}");
         assert!(!administers(), "{removal}");

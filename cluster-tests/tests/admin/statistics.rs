@@ -179,6 +179,7 @@ fn samples_follow_new_and_deleted_domains() {
         server.cli(&["domain", "add", name]);
     }
     ApiCaller::token(&server).ok("DELETE", "/domains/gone.test", &Value::Null);
+    server.cli(&["domain", "purge", "--yes", "gone.test"]);
     assert_eq!(restart_and_sample(&mut server), 2);
 }
 

@@ -234,6 +234,7 @@ fn held_junk_without_reader_expires() {
     forwarder.send(FORGED, "away", "250");
     assert_eq!((forwarder.held().len(), is_reported(server)), (1, false));
     server.cli(&["domain", "delete", DOMAIN, "--with-accounts", "--yes"]);
+    server.cli(&["domain", "purge", "--yes", DOMAIN]);
     assert!(is_reported(server));
     forwarder.server.restart_with("held_junk_seconds = 3600", "held_junk_seconds = 1");
     wait_for("the junk to expire", || forwarder.held().is_empty().then_some(()));

@@ -268,6 +268,15 @@ pub struct DeletedView {
     pub deleted_accounts: u64,
 }
 
+/// A deleted domain that can still be restored.
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
+pub struct DeletedDomainView {
+    /// Its name.
+    pub name: DomainName,
+    /// When it is deleted for good, in milliseconds since 1970.
+    pub expires: Timestamp,
+}
+
 /// Options of deleting a domain.
 #[derive(Debug, Default, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]

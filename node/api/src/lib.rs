@@ -134,7 +134,7 @@ pub use device::{BrowserSessionView, ClientSetupView, CredentialView, RecentLogi
 pub use dkim::{DkimKeyView, DkimKeysView, DkimState};
 pub use dns_advice::{AdviceAction, DnsStage, RecordAdvice};
 pub use domain::{
-    AlgorithmView, AliasDomainQuery, AliasDomainView, DeleteDomainQuery, DeletedView, DkimView, DnsQuery,
+    AlgorithmView, AliasDomainQuery, AliasDomainView, DeleteDomainQuery, DeletedDomainView, DeletedView, DkimView, DnsQuery,
     DnsRecord, DomainChange, DomainSummaryView, DomainView, NewDkimView, NewDomainView,
 };
 pub use domain_move::{

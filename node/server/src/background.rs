@@ -263,6 +263,7 @@ pub(crate) fn sending_workers(
         context.groupware.upkeep_worker(),
         state.clone().move_worker(),
         state.clone().search_worker(),
+        state.clone().domain_purge_worker(),
         state.notice_worker(),
     ];
     if let Some(client) = context.push.clone() {

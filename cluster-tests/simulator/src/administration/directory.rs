@@ -35,6 +35,7 @@ impl Operator {
         let is_held = self.model.live().any(|account| account.domain() == name && account.is_held);
         ensure!(is_kept == is_held, "{name} is kept: {is_kept}; it has a hold: {is_held}");
         if !is_kept {
+            self.ask(Server::New, "DELETE /deleted-domains/{name}", &[name], Value::Null).await?;
             self.model.domains.remove(name);
             let accounts = self.model.accounts.iter_mut().filter(|account| account.domain() == name);
             accounts.for_each(|account| account.state = State::Gone);

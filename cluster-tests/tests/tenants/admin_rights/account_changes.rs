@@ -101,6 +101,7 @@ fn account_moves_between_administered_domains() {
     assert!(audit.contains(&format!("{EVE} -> {eve}")), "{audit}");
     server.cli(&["account", "role", &eve, "--domains", "other.test", "--mail-access"]);
     server.cli(&["domain", "delete", "--yes", "other.test"]);
+    server.cli(&["domain", "purge", "--yes", "other.test"]);
     assert!(!server.cli(&["account", "role"]).stdout.contains(&eve));
     boss.ok("PATCH", &format!("/accounts/{eve}"), &json!({ "name": "Eve" }));
     mail::deliver(&server, "team", "after");

@@ -137,6 +137,7 @@ fn recreated_domain_inherits_no_places_in_groups() {
     token.ok("POST", "/groups", &json!({ "address": address("team"), "owners": [ANN, EVE] }));
     token.ok("PATCH", &format!("{TEAM}/members"), &json!({ "add": [EVE] }));
     token.ok("DELETE", "/domains/other.test?accounts=true", NONE);
+    token.ok("DELETE", "/deleted-domains/other.test", NONE);
     token.ok("POST", "/domains", &json!({ "name": "other.test" }));
     token.ok("POST", "/accounts", &json!({ "address": EVE }));
     assert_eq!(token.get(TEAM)["owners"], json!([ANN]));

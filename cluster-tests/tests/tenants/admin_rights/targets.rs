@@ -201,6 +201,7 @@ fn targets_leave_deleted_domain_and_old_server() {
     assert_eq!(reached(), [true; 3]);
     server.cli(&["account", "delete", ANN, "--yes"]);
     assert_eq!(token.send("DELETE", "/domains/other.test?accounts=true", "").0, 200);
+    token.ok("DELETE", "/deleted-domains/other.test", NONE);
     assert_eq!(token.get(&format!("/resolve/{PAYROLL}"))["forwards"], json!([]), "no placeholder leaves");
 
     server.add_account("ann");

@@ -139,7 +139,12 @@ impl RecipientResolver {
                 Box::pin(self.resolve(&postmaster, size_octets)).await
             }
             Resolution::NotLocal { is_current } => Ok(RecipientLookup::Remote { mailbox, is_current }),
-            Resolution::Unknown => Err(storage_reply::NO_SUCH_USER),
+            Resolution::Unknown => match mailbox.domain() {
+                MailDomain::Name(name) if self.directory.is_deleted_domain(name).await.map_err(lookup_failed)? => {
+                    Ok(RecipientLookup::Remote { mailbox: mailbox.clone(), is_current: true })
+                }
+                _ => Err(storage_reply::NO_SUCH_USER),
+            },
             Resolution::Deliver { accounts, forwards, groups, external, addressees } => {
                 if forwards.is_empty() && !is_role(mailbox.local_part()) {
                     self.check_quota(&accounts, size_octets).await?;

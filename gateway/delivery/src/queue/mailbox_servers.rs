@@ -76,6 +76,7 @@ impl Worker {
         for name in names.collect::<HashSet<_>>() {
             match self.inner.parts.directory.domain(name).await {
                 Ok(domain) => {
+                    let domain = domain.filter(|domain| domain.deletion.is_none());
                     let relay = domain.and_then(|domain| Some((domain.id, domain.relay.clone()?)));
                     found.by_domain.extend(relay.map(|(domain, relay)| {
                         let host = relay.host;

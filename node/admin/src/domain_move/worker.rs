@@ -92,8 +92,9 @@ impl Moves {
     async fn advance(&mut self, id: DomainId) -> Result<()> {
         let state = (self.state)();
         let snapshot = state.domain_moves.find(id).await?;
-        // The cleanup deletes the move of a deleted domain.
-        let Some((snapshot, domain)) = snapshot.zip(state.directory.domain_by_id(id).await?) else {
+        // The move of a deleted domain waits. The cleanup deletes it after the purge.
+        let domain = state.directory.domain_by_id(id).await?.filter(|domain| domain.deletion.is_none());
+        let Some((snapshot, domain)) = snapshot.zip(domain) else {
             self.runs.remove(&id);
             return Ok(());
         };

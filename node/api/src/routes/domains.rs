@@ -35,10 +35,25 @@ macro_rules! domain_routes {
                     => domain::update, Domain, BySettings(Domain::SETTINGS), previews;
 
                 /// Deletes a domain.
-                /// Errors: 400 if it has accounts, unless `accounts=true`.
+                /// It can be restored for 14 days. Its names stay in use until it is purged.
+                /// Errors: 400 if it has accounts, unless `accounts=true`, or if one is under a legal hold.
                 delete_domain(name: &DomainName) query(DeleteDomainQuery { accounts: bool })
                     -> ProgressLine<Changed<DeletedView>> = DELETE "/domains/{name}"
-                    => domain::delete, Server, Always, records_query(&["accounts"]);
+                    => domains::deletion::delete, Server, Always, records_query(&["accounts"]);
+
+                /// Lists deleted domains.
+                deleted_domains() query(PageQuery) -> Page<DeletedDomainView> = GET "/deleted-domains"
+                    => domains::deletion::list, Server, Free;
+
+                /// Restores a deleted domain.
+                restore_domain(name: &DomainName) -> Changed<DomainView> = POST "/deleted-domains/{name}/restore"
+                    => domains::deletion::restore, Server, Always;
+
+                /// Removes a deleted domain permanently.
+                /// Errors: 400 if an account is under a legal hold.
+                purge_domain(name: &DomainName) -> ProgressLine<Changed<DeletedView>>
+                    = DELETE "/deleted-domains/{name}"
+                    => domains::deletion::purge, Server, Always;
 
                 /// Lists the DNS records of a domain.
                 /// `name` may be a domain alias. The records are fitted to what DNS shows: SPF is merged, a

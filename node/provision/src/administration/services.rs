@@ -30,7 +30,7 @@ pub struct Administration {
 impl Administration {
     /// Returns a domain by one of its names, or fails with `NotFound`.
     pub async fn domain(&self, name: &DomainName) -> AdminResult<Arc<Domain>> {
-        let domain = self.directory.domain(name).await?;
+        let domain = self.directory.domain(name).await?.filter(|domain| domain.deletion.is_none());
         domain.ok_or_else(|| AdminError::not_found(format!("domain {name}")))
     }
 

@@ -39,7 +39,11 @@ pub enum DomainCommand {
         recipients: Option<PathBuf>,
     },
     /// List all domains
-    List,
+    List {
+        /// List the deleted domains that can still be restored
+        #[arg(long)]
+        deleted: bool,
+    },
     /// Show a domain
     Show {
         /// Domain name
@@ -47,13 +51,26 @@ pub enum DomainCommand {
     },
     /// Change a domain
     Set(DomainSetArgs),
-    /// Delete a domain
+    /// Delete a domain. `sterna domain undelete` restores it within 14 days
     Delete {
         /// Domain name
         name: DomainName,
         /// Also delete its accounts and their mail
         #[arg(long)]
         with_accounts: bool,
+        /// Do not ask for confirmation. Without a terminal, as in a script, the command never asks
+        #[arg(long)]
+        yes: bool,
+    },
+    /// Restore a deleted domain with its accounts and their mail
+    Undelete {
+        /// Domain name
+        name: DomainName,
+    },
+    /// Remove a deleted domain and its mail permanently, before its 14 days are over
+    Purge {
+        /// Domain name
+        name: DomainName,
         /// Confirmation.
         #[command(flatten)]
         consent: Consent,
@@ -201,17 +218,13 @@ impl ApiCommands {
                 new.quota_octets = new.quota_octets.filter(|octets| *octets > 0);
                 self.add_domain(&new, recipients.as_deref()).await
             }
-            DomainCommand::List => self.show_all(&requests::domains(), DOMAIN_COLUMNS).await,
+            DomainCommand::List { deleted: false } => self.show_all(&requests::domains(), DOMAIN_COLUMNS).await,
+            DomainCommand::List { deleted: true } => self.deleted_domains().await,
             DomainCommand::Show { name } => self.show(&requests::domain(&name)).await,
             DomainCommand::Set(changes) => self.change_domain(changes).await,
-            DomainCommand::Delete { name, with_accounts, consent } => {
-                let parts =
-                    if with_accounts { "all its accounts and their mail" } else { "its aliases and keys" };
-                consent.require(&format!("the domain {name} with {parts}"))?;
-                let result =
-                    self.follow(&requests::delete_domain(&name, with_accounts), "accounts deleted").await?;
-                self.changed(&format!("Domain {name} is deleted."), &result)
-            }
+            DomainCommand::Delete { name, with_accounts, yes } => self.delete_domain(&name, with_accounts, yes).await,
+            DomainCommand::Undelete { name } => self.undelete_domain(&name).await,
+            DomainCommand::Purge { name, consent } => self.purge_domain(&name, &consent).await,
             DomainCommand::SetLogo { name, file } => self.set_logo(&name, &file).await,
             DomainCommand::DeleteLogo { name } => self.delete_logo(&name).await,
             DomainCommand::Dns { name, all, stage } => self.dns(&name, all, stage).await,

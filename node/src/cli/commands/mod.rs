@@ -14,6 +14,7 @@ pub(super) mod config;
 pub(super) mod damage;
 mod deleted;
 mod deleted_accounts;
+mod deleted_domains;
 mod devices;
 mod dkim_keys;
 mod dns_publish;

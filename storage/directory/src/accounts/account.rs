@@ -12,7 +12,7 @@ use sterna_storage_types::{
 use super::old_server::{self, Placement};
 use super::{given_password, pause, revocation};
 use crate::change_log;
-use crate::domains::domain::domain_in;
+use crate::domains::domain::{check_not_deleted, domain_in};
 use crate::model::{Account, DetailsChange, Domain, Page, PasswordOrigin, PauseScope, ScramKeys};
 use crate::records::{AccountRecord, AddressRecord, CacheKey};
 use crate::referrers;
@@ -400,6 +400,7 @@ pub(crate) async fn claim_address(
     address: &Address,
     record: &AddressRecord,
 ) -> Result<CacheKey> {
+    check_not_deleted(tx, domain, address.domain()).await?;
     let at = address_of(domain, address).key();
     if is_taken(tx.get(&at).await?)? {
         return Err(taken(address));

@@ -20,7 +20,7 @@ use crate::tables::{
     ALIASES_BY_TARGET, ALIASES_INDEXED, DELETED_ACCOUNTS, DELETED_DOMAINS, DKIM_TASKS, DKIM_TASKS_BY_TIME,
     DOMAIN_ACCOUNTS, DOMAIN_NAMES, DOMAIN_SHARDS_STATE, DOMAINS, DOMAINS_BY_COMPANY, DOMAINS_BY_SHARD,
     GROUP_MEMBERSHIPS, GROUPS, LAST_ACCESSES, NEXT_ID, PERSONAL_ALIAS_OWNERS, PERSONAL_ALIASES_BY_OWNER,
-    PERSONAL_ALIASES_BY_TIME, REFERRERS, RESTORABLE_ACCOUNTS, RESTORABLE_ACCOUNTS_BY_TIME,
+    PERSONAL_ALIASES_BY_TIME, REFERRERS, RESTORABLE_ACCOUNTS, RESTORABLE_ACCOUNTS_BY_TIME, RESTORABLE_DOMAINS,
     SCRIPTS_OF_ACCOUNTS, SCRIPTS_OF_DOMAINS, SETTINGS, TABLES, address_of, alias_by_target, company_hash,
     domain_in_shard, referrer,
 };
@@ -143,6 +143,13 @@ async fn inspect_domain_indexes(config: &mut Inspection<'_>) -> Result<()> {
     config.fill(DOMAINS.scan(), companies).await?;
     let member: SourceOf<'_> = &|key, _| Ok(DOMAINS.key(DOMAINS_BY_COMPANY.parse(key)?.1));
     config.prune(DOMAINS_BY_COMPANY.scan(), member, companies).await?;
+    let deleted: Entries<'_> = &|key, value| {
+        let entry = RESTORABLE_DOMAINS.at(DOMAINS.parse(key)?).pair(&());
+        Ok(Vec::from_iter(DomainRecord::decode(value)?.deletion.map(|_| entry)))
+    };
+    config.fill(DOMAINS.scan(), deleted).await?;
+    let record: SourceOf<'_> = &|key, _| Ok(DOMAINS.key(RESTORABLE_DOMAINS.parse(key)?));
+    config.prune(RESTORABLE_DOMAINS.scan(), record, deleted).await?;
 
     let times: Entries<'_> = &|key, value| {
         Ok(vec![DKIM_TASKS_BY_TIME.at(DkimTask::decode(value)?.due, DKIM_TASKS.parse(key)?).pair(&())])

@@ -19,7 +19,7 @@ use crate::store::{Directory, settings_in};
 use crate::tables::{
     ACTIVE_DOMAIN_SCRIPTS, ADDRESSES, ALIAS_DOMAIN_NAMES, DELETED_DOMAINS, DOMAIN_ACCOUNTS, DOMAIN_LOGOS,
     DOMAIN_NAMES, DOMAINS, GROUP_MEMBERSHIPS, GROUPS, KEY_USERS, LEFT_ADDRESSES, MEMBER_TOKENS,
-    PERSONAL_ALIAS_OWNERS, SCIM_ENDPOINTS, SETTINGS, domain_in_shard, scripts_of,
+    PERSONAL_ALIAS_OWNERS, RESTORABLE_DOMAINS, SCIM_ENDPOINTS, SETTINGS, domain_in_shard, scripts_of,
 };
 
 /// Maximum DKIM keys of a domain: current and previous ones for two algorithms, and spare ones for a
@@ -94,10 +94,7 @@ impl Directory {
                 dkim_tasks::schedule(tx, id, DKIM_FIRST_LOOK).await?;
             }
             let mut touched = vec![CacheKey::Name(domain.name.clone()), CacheKey::Domain(id)];
-            let mut settings = settings_in(tx).await?;
-            if settings.default_domain.is_none() {
-                settings.default_domain = Some(id);
-                SETTINGS.at().set(tx, &SettingsRecord::from(&settings));
+            if replace_default(tx, None, Some(id)).await? {
                 touched.push(CacheKey::Settings);
             }
             change_log::append(tx, touched).await
@@ -139,7 +136,7 @@ impl Directory {
     }
 
     #[boxed]
-    async fn write_domain_update(
+    pub(crate) async fn write_domain_update(
         &self,
         tx: &mut Transaction,
         name: &DomainName,
@@ -151,6 +148,7 @@ impl Directory {
         self.precondition.check("the domain", &before)?;
         let mut domain = before.clone();
         update(&mut domain)?;
+        domain.enabled &= domain.deletion.is_none();
         // Of these two, the later choice holds.
         domain.new_accounts_on_old_server &=
             domain.relay.is_some() && (before.new_accounts_here || !domain.new_accounts_here);
@@ -167,7 +165,7 @@ impl Directory {
         Ok(domain)
     }
 
-    /// Deletes a domain with its aliases and alias domains. Fails with `Invalid` while the domain has
+    /// Deletes a domain for good, with its aliases and alias domains. Fails with `Invalid` while the domain has
     /// accounts, so that no mail is deleted by mistake. [`Directory::deleted_domains`] lists the deleted
     /// domain until all data that is encrypted with the domain's key has been removed.
     pub async fn delete_domain(&self, name: &DomainName) -> Result<()> {
@@ -175,15 +173,7 @@ impl Directory {
         self.change(async |tx| {
             let id = domain_in(tx, name).await?;
             self.check_precondition_in(tx, name).await?;
-            let one = RangeOptions { limit: Some(1), ..RangeOptions::default() };
-            if tx.range(DOMAIN_ACCOUNTS.of(id).range(), one).next().await?.is_some() {
-                return Err(Error::Invalid(
-                    format!(
-                        "domain {name} still has accounts: delete them first, or together with the domain"
-                    )
-                    .into(),
-                ));
-            }
+            check_no_accounts(tx, id, name).await?;
             let mut touched = vec![CacheKey::Name(name.clone()), CacheKey::Domain(id)];
             for (entry, _) in
                 tx.range(ALIAS_DOMAIN_NAMES.of(id).range(), RangeOptions::default()).collect().await?
@@ -205,13 +195,11 @@ impl Directory {
             companies::reindex(tx, id, company.as_ref(), None).await?;
             referrers::write(tx, DOMAINS.key(id), None).await?;
             domain_in_shard(id).clear(tx);
+            RESTORABLE_DOMAINS.at(id).clear(tx);
             dkim_tasks::cancel(tx, id).await?;
             let now = tx.now().await?;
             DELETED_DOMAINS.at(id).set(tx, &now.as_millis().cast_unsigned());
-            let mut settings = settings_in(tx).await?;
-            if settings.default_domain == Some(id) {
-                settings.default_domain = None;
-                SETTINGS.at().set(tx, &SettingsRecord::from(&settings));
+            if replace_default(tx, Some(id), None).await? {
                 touched.push(CacheKey::Settings);
             }
             *deleted.lock() = Some(id);
@@ -227,12 +215,6 @@ impl Directory {
             tracing::warn!(%error, domain = %name, "cannot delete addresses of a deleted domain, will retry");
         }
         Ok(())
-    }
-
-    /// Checks that the domain meets the precondition that was set with [`Directory::only_if`]. Call this
-    /// before a change that takes several transactions.
-    pub async fn check_domain_precondition(&self, name: &DomainName) -> Result<()> {
-        self.check_precondition_in(&mut self.shared.database.begin(), name).await
     }
 
     async fn check_precondition_in(&self, tx: &mut Transaction, name: &DomainName) -> Result<()> {
@@ -265,12 +247,23 @@ impl Directory {
         Ok(first.is_none())
     }
 
-    /// Lists domains, sorted by name, starting after `after`.
+    /// Lists the domains that are not deleted, sorted by name, starting after `after`.
     pub async fn domains(&self, after: Option<&DomainName>, limit: usize) -> Result<Page<Arc<Domain>>> {
-        let records = self.page(DOMAIN_NAMES.after(after), limit, async |tx, entry, value| {
+        self.list_domains(after, limit, false).await
+    }
+
+    /// Like [`Self::domains`], and can include the deleted domains that are not yet purged.
+    pub async fn list_domains(
+        &self,
+        after: Option<&DomainName>,
+        limit: usize,
+        with_deleted: bool,
+    ) -> Result<Page<Arc<Domain>>> {
+        let records = self.page(DOMAIN_NAMES.after(after), limit, async move |tx, entry, value| {
             let NameRecord::Domain(id) = NameRecord::decode(value)? else { return Ok(None) };
             let Some(record) = DOMAINS.at(DomainId(id)).get_snapshot(tx).await? else { return Ok(None) };
-            Ok(Some((DOMAIN_NAMES.parse(entry)?.to_string(), record)))
+            let name = DOMAIN_NAMES.parse(entry)?.to_string();
+            Ok((with_deleted || record.deletion.is_none()).then_some((name, record)))
         });
         let Page { items, next } = records.await?;
         let domains = items.into_iter().map(|record| self.shared.open_domain(record).map(Arc::new));
@@ -281,6 +274,7 @@ impl Directory {
     pub async fn create_alias_domain(&self, name: &DomainName, target: &DomainName) -> Result<AliasDomain> {
         self.change(async |tx| {
             let id = domain_in(tx, target).await?;
+            check_not_deleted(tx, id, target).await?;
             let options = RangeOptions { limit: Some(ALIAS_DOMAINS), ..RangeOptions::default() };
             if tx.range(ALIAS_DOMAIN_NAMES.of(id).range(), options).collect().await?.len() >= ALIAS_DOMAINS {
                 let most = ALIAS_DOMAINS;
@@ -367,12 +361,47 @@ pub(crate) async fn domain_in(tx: &mut Transaction, name: &DomainName) -> Result
     }
 }
 
-async fn claim_name(tx: &mut Transaction, name: &DomainName, record: &NameRecord) -> Result<()> {
-    let at = DOMAIN_NAMES.key(name);
-    if tx.get(&at).await?.is_some() {
-        return Err(Error::Exists(format!("domain {name}").into()));
+/// Changes the default domain if it is `old`. Returns whether it was.
+pub(crate) async fn replace_default(tx: &mut Transaction, old: Option<DomainId>, new: Option<DomainId>) -> Result<bool> {
+    let mut settings = settings_in(tx).await?;
+    let is_old = settings.default_domain == old;
+    if is_old {
+        settings.default_domain = new;
+        SETTINGS.at().set(tx, &SettingsRecord::from(&settings));
     }
-    tx.set(at, record.encode());
+    Ok(is_old)
+}
+
+/// Fails with `Invalid` if a domain has accounts.
+pub(crate) async fn check_no_accounts(tx: &mut Transaction, id: DomainId, name: &DomainName) -> Result<()> {
+    let one = RangeOptions { limit: Some(1), ..RangeOptions::default() };
+    if tx.range(DOMAIN_ACCOUNTS.of(id).range(), one).next().await?.is_some() {
+        let text = format!("domain {name} still has accounts: delete them first, or together with the domain");
+        return Err(Error::Invalid(text.into()));
+    }
+    Ok(())
+}
+
+/// Fails with `NotFound` if a domain is deleted. Its purge would destroy what is added to it.
+pub(crate) async fn check_not_deleted(tx: &mut Transaction, id: DomainId, name: &DomainName) -> Result<()> {
+    if is_deleted(tx, id).await? { Err(missing(name)) } else { Ok(()) }
+}
+
+/// The index spares the read of the record, which decides: Sterna 1.1 may have rewritten it.
+async fn is_deleted(tx: &mut Transaction, id: DomainId) -> Result<bool> {
+    Ok(RESTORABLE_DOMAINS.at(id).exists(tx).await?
+        && DOMAINS.at(id).get(tx).await?.is_some_and(|record| record.deletion.is_some()))
+}
+
+async fn claim_name(tx: &mut Transaction, name: &DomainName, record: &NameRecord) -> Result<()> {
+    if let Some(NameRecord::Domain(id) | NameRecord::AliasOf(id)) = DOMAIN_NAMES.at(name).get(tx).await? {
+        let text = match is_deleted(tx, DomainId(id)).await? {
+            true => format!("deleted domain {name} (undelete or purge it first)"),
+            false => format!("domain {name}"),
+        };
+        return Err(Error::Exists(text.into()));
+    }
+    DOMAIN_NAMES.at(name).set(tx, record);
     Ok(())
 }
 

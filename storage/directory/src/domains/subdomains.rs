@@ -17,12 +17,14 @@ const SUBDOMAIN_LABELS: usize = 10;
 impl Directory {
     /// Like [`Directory::domain`]. For any other name, returns the nearest domain above it if that domain has
     /// [`Domain::subdomains`]. A domain therefore never gets mail for a name at or below another domain.
+    /// A deleted domain receives none.
     pub async fn receiving_domain(&self, name: &DomainName) -> Result<Option<Arc<Domain>>> {
         let lookup = self.lookup();
-        lookup.reject_stale_absence(match lookup.receiving_domain_id(name).await? {
+        let found = match lookup.receiving_domain_id(name).await? {
             Some(id) => lookup.domain_by_id(id).await?,
             None => None,
-        })
+        };
+        lookup.reject_stale_absence(found.filter(|domain| domain.deletion.is_none()))
     }
 }
 

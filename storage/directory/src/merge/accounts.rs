@@ -274,6 +274,9 @@ pub(super) async fn apply_domain(directory: &Directory, change: &Change) -> Resu
     let former = Domain::from(DomainRecord::decode(former)?);
     let restrict = |domain: &mut Domain| {
         domain.enabled &= !change.adds(ENABLED, false);
+        if let Some(deletion) = &mut domain.deletion {
+            deletion.was_enabled &= !change.adds(ENABLED, false);
+        }
         domain.external_forwarding &= !change.adds(FORWARD, false);
         domain.needs_second_factor |= change.adds(NEEDS_SECOND_FACTOR, true);
         if change.removes(DIGEST, QuarantineDigest::Request)

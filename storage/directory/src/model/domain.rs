@@ -4,7 +4,7 @@ use sterna_storage_types::{Address, DomainId, DomainName, Error, Result, Timesta
 
 use super::account::check_detail;
 use super::setting::{Items, check_range, describe_settings, struct_with_settings};
-use super::types::{DkimKey, DomainPolicy, DomainRelay, InactiveKey};
+use super::types::{DkimKey, DomainDeletion, DomainPolicy, DomainRelay, InactiveKey};
 use crate::age_limit::TRASH_DAYS;
 
 /// Days after which messages in Junk and Trash are deleted. This is the initial setting of a new domain.
@@ -432,6 +432,8 @@ macro_rules! declare_domain {
                 relay: Option<DomainRelay> = None,
                 /// The [digest](crate::Logo::digest) of its logo, if it has one.
                 logo_digest: Option<String> = None,
+                /// Set while it is deleted and not yet purged. It is then disabled.
+                deletion: Option<DomainDeletion> = None,
             }
             $basics $spam $rules $tls $accounts $mail $newest
         }

@@ -3,6 +3,18 @@
 use serde::{Deserialize, Serialize};
 use sterna_storage_types::{AccountId, Address, DomainId, DomainName, Secret, Timestamp};
 
+/// The state of a deleted domain. This struct is stored inside a record, so its fields must not change.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DomainDeletion {
+    /// When the domain is purged, by the store clock.
+    pub(crate) due: Timestamp,
+    /// Whether an undelete enables it.
+    pub(crate) was_enabled: bool,
+    pub(crate) was_default: bool,
+    /// Whether its purge has begun, after which it cannot be undeleted.
+    pub(crate) is_purging: bool,
+}
+
 /// The other server that hosts a domain's mailboxes. Mail for recipients that are not local accounts or
 /// aliases is relayed to this server.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -7,12 +7,12 @@ use sterna_storage_types::{Address, DomainId, DomainName, Secret, Timestamp};
 
 use crate::mail_rule::MailRule;
 use crate::model::{
-    DEFAULT_QUARANTINE_DAYS, DigestLanguage, DkimAlgorithm, DkimKey, DkimOrigin, Domain, DomainRelay,
+    DEFAULT_QUARANTINE_DAYS, DigestLanguage, DkimAlgorithm, DkimKey, DkimOrigin, Domain, DomainDeletion, DomainRelay,
     FailureAction, InactiveKey, InactiveState, LanguageTag, ListedAction, QuarantineDigest, StsMode, Tenths,
 };
 
 /// Octets that the fields after `dkim_origins` take in a [`DomainRecord`].
-const LATER_FIELDS_OCTETS: usize = 12;
+const LATER_FIELDS_OCTETS: usize = 13;
 
 #[derive(Serialize, Deserialize)]
 pub(crate) struct DomainRecord {
@@ -101,6 +101,9 @@ pub(crate) struct DomainRecord {
     default_quota_octets: Option<u64>,
     #[serde(default)]
     new_accounts_here: bool,
+    /// If Sterna 1.1 drops it, the domain remains as a disabled one.
+    #[serde(default)]
+    pub(crate) deletion: Option<DomainDeletion>,
 }
 
 impl Record for DomainRecord {
@@ -230,6 +233,7 @@ impl From<&Domain> for DomainRecord {
             are_checks_chosen: true,
             default_quota_octets: domain.default_quota_octets,
             new_accounts_here: domain.new_accounts_here,
+            deletion: domain.deletion,
         }
     }
 }
@@ -292,6 +296,7 @@ impl From<DomainRecord> for Domain {
             language: record.language.map(LanguageTag::stored),
             default_quota_octets: record.default_quota_octets,
             new_accounts_here: record.new_accounts_here,
+            deletion: record.deletion,
         }
     }
 }
@@ -371,7 +376,7 @@ mod tests {
             };
             let value = DomainRecord::from(&domain).encode();
             assert_eq!(checks(&value), (false, quarantine_digest, hold_executables));
-            assert_eq!(checks(&value[..value.len() - 3]), expected, "as 1.1 stores it");
+            assert_eq!(checks(&value[..value.len() - 4]), expected, "as 1.1 stores it");
             let before_digests = &value[..value.len() - LATER_FIELDS_OCTETS];
             assert_eq!(checks(before_digests), (true, Request, false));
         }

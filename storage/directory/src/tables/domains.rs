@@ -39,7 +39,7 @@ tables! {
         deletion: Cleared,
         ..presets::follows("DOMAIN_NAMES")
     }
-    /// When a domain was deleted, in milliseconds of the store clock, until its keys are destroyed.
+    /// When a domain was purged, in milliseconds of the store clock, until its keys are destroyed.
     pub(crate) DELETED_DOMAINS: u64 {
         key: [b"dy", domain: DomainId],
         database: Config, stripe: Subspace, owner: Domain,
@@ -69,6 +69,12 @@ tables! {
     /// The domains of each company, by [`company_hash`].
     pub(crate) DOMAINS_BY_COMPANY: () {
         key: [b"dV\x02", company: u64, domain: DomainId],
+        database: Config, stripe: Subspace, owner: Domain,
+        ..presets::follows("DOMAINS")
+    }
+    /// The domains that are deleted and not yet purged.
+    pub(crate) RESTORABLE_DOMAINS: () {
+        key: [b"dV\x03", domain: DomainId],
         database: Config, stripe: Subspace, owner: Domain,
         ..presets::follows("DOMAINS")
     }

@@ -151,6 +151,7 @@ pub(super) fn domain(_: &[u8], value: &[u8]) -> Result<Option<Facts>> {
         password_reset: false,
         display_name: None,
         logo_digest: None,
+        deletion: None,
         company: None,
         hold_executables: false,
         quarantine_digest: QuarantineDigest::Off,
@@ -180,6 +181,7 @@ pub(super) fn domain(_: &[u8], value: &[u8]) -> Result<Option<Facts>> {
         .with_each("language of digests", language)
         .with_each("language", domain.language.as_ref().map(LanguageTag::as_str))
         .with_each("default_quota_octets", domain.default_quota_octets)
+        .with_each("deleted", domain.deletion.map(|_| true))
         .with_each("display name", &domain.display_name)
         .with_each(COMPANY, &domain.company)
         .with_each("executables held", domain.hold_executables.then_some(true))

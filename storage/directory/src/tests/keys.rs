@@ -34,6 +34,7 @@ fn keys_are_those_of_released_versions() {
         (DOMAIN_SHARDS_STATE.key(), b"dV\0"),
         (domain_in_shard(HOME).key(), b"dV\x011domain_1"),
         (DOMAINS_BY_COMPANY.key(u64::from_be_bytes(*b"company1"), HOME), b"dV\x02company1domain_1"),
+        (crate::tables::RESTORABLE_DOMAINS.key(HOME), b"dV\x03domain_1"),
         (DKIM_SETTINGS.key(), b"dI\0"),
         (DKIM_TASKS.key(HOME), b"dI\x01domain_1"),
         (DKIM_TASKS_BY_TIME.key(Timestamp::from_millis(-1), HOME), b"dI\x02\0\0\0\0\0\0\0\0domain_1"),

@@ -4,11 +4,11 @@ use std::sync::Arc;
 
 use axum::Json;
 use sterna_node_api::{
-    DeleteDomainQuery, DeletedView, DomainChange, DomainView, NewDomainView, Page, SearchQuery,
+    DomainChange, DomainView, NewDomainView, Page, SearchQuery,
     WithPropagation,
 };
 use sterna_node_operations::domain_rules::DomainRules;
-use sterna_storage_directory::{AdminRole, Directory, Domain};
+use sterna_storage_directory::{AdminRole, Domain};
 use sterna_storage_types::DomainName;
 
 use super::account::ADMIN_PAGE_ITEMS;
@@ -17,8 +17,7 @@ use crate::http::caller::Caller;
 use crate::http::entity_tag::{IfMatch, Tagged};
 use crate::http::error::{ApiError, ApiResult};
 use crate::http::extract::{ApiJson, ApiPath, ApiQuery};
-use crate::http::progress::{Progress, progress_response};
-use crate::http::reply::{Created, Lines, Naming};
+use crate::http::reply::{Created, Naming};
 use crate::http::state::{ApiState, Context};
 
 pub(crate) async fn list(
@@ -63,7 +62,7 @@ async fn administered(
 ) -> ApiResult<Page<Arc<Domain>>> {
     let mut domains = Vec::with_capacity(role.domains.len());
     for id in &role.domains {
-        domains.extend(state.directory.domain_by_id(*id).await?);
+        domains.extend(state.directory.domain_by_id(*id).await?.filter(|domain| domain.deletion.is_none()));
     }
     domains.retain(|domain| {
         search.is_in(&domain.name) && after.as_ref().is_none_or(|after| domain.name > *after)
@@ -117,85 +116,5 @@ fn rules(state: &ApiState) -> DomainRules<'_> {
         host_name: &state.public.host_name,
         mx_ports: &state.public.mx_ports,
         serves_https: state.public.has_client_setup,
-    }
-}
-
-/// Deletes a domain. Reports progress, because the domain may have many accounts.
-pub(crate) async fn delete(
-    state: Context,
-    caller: Caller,
-    name: ApiPath<DomainName>,
-    query: ApiQuery<DeleteDomainQuery>,
-    if_match: IfMatch,
-) -> ApiResult<Lines<WithPropagation<DeletedView>>> {
-    let state = state.0;
-    let name = name.0;
-    let found = load_or_404(&state, &name).await?;
-    let domain = &found.name;
-    if *domain != name {
-        return Err(ApiError::invalid(format!("{name} is an alias of the domain {domain}")));
-    }
-    state.administration.check_domain_loss(caller.actor(), found.id).await?;
-    let guarded = state.directory.only_if(if_match.0);
-    // If no accounts are to be deleted, the deletion is quick. It then runs before the response starts, so
-    // that an error can still set the HTTP status.
-    if !query.accounts {
-        let deleted = delete_empty(&state, &guarded, &name, 0).await?;
-        return Ok(progress_response(async move |_| Ok(deleted)));
-    }
-    guarded.check_domain_precondition(&name).await?;
-    Ok(progress_response(async move |progress| {
-        check_none_held(&state, &name).await?;
-        let accounts = delete_accounts(&state, &name, &progress).await?;
-        delete_empty(&state, &state.directory, &name, accounts).await
-    }))
-}
-
-/// Deletes a domain that has no accounts left. `accounts` is the number deleted, for the reply and the log.
-async fn delete_empty(
-    state: &ApiState,
-    directory: &Directory,
-    name: &DomainName,
-    accounts: u64,
-) -> ApiResult<WithPropagation<DeletedView>> {
-    let domain = load_or_404(state, name).await?;
-    let names = state.dkim.names(&domain).await?;
-    directory.delete_domain(name).await?;
-    state.dkim.withdraw(&domain, &names).await;
-    state.doctor.forget(name).await;
-    crate::http::scim::forget_domain(state, name).await;
-    tracing::info!(domain = %name, accounts, "domain deleted");
-    Ok(WithPropagation { what: DeletedView { deleted_accounts: accounts }, in_force: state.in_force().await })
-}
-
-/// Fails if an account of the domain is under a legal hold.
-async fn check_none_held(state: &ApiState, name: &DomainName) -> ApiResult<()> {
-    let mut after = None;
-    loop {
-        let page = state.directory.accounts(name, after.as_deref(), ADMIN_PAGE_ITEMS).await?;
-        for account in &page.items {
-            state.administration.check_not_held(account).await?;
-        }
-        after = page.next;
-        if after.is_none() {
-            return Ok(());
-        }
-    }
-}
-
-/// Deletes all accounts of the domain and reports progress. Returns the number of deleted accounts.
-async fn delete_accounts(state: &ApiState, name: &DomainName, progress: &Progress) -> ApiResult<u64> {
-    let mut deleted = 0;
-    loop {
-        let page = state.directory.accounts(name, None, ADMIN_PAGE_ITEMS).await?;
-        if page.items.is_empty() {
-            return Ok(deleted);
-        }
-        for account in page.items {
-            state.administration.check_not_held(&account).await?;
-            state.directory.delete_account_with_domain(&account).await?;
-            deleted += 1;
-        }
-        progress.done(deleted).await;
     }
 }

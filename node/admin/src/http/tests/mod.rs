@@ -394,6 +394,7 @@ async fn domain_alias_cannot_delete_its_domain() {
     let gone = server.ok(Method::DELETE, "/domains/example.org?accounts=true", Value::Null).await;
     assert!(gone.to_string().contains("deleted_accounts"), "{gone}");
     server.fails(Method::GET, "/domains/example.org", Value::Null, (404, "not_found")).await;
+    server.ok(Method::DELETE, "/deleted-domains/example.org", Value::Null).await;
     server.fails(Method::GET, "/accounts/ann@example.org", Value::Null, (404, "not_found")).await;
 }
 
@@ -508,7 +509,9 @@ async fn lists_are_paged_and_domain_deletion_needs_confirmation() {
     };
     let refused = lines("/domains/example.org").await;
     assert_eq!(refused.last().expect("a line")["error"]["kind"], "invalid");
-    let told = lines("/domains/example.org?accounts=true").await;
+    let deleted = lines("/domains/example.org?accounts=true").await;
+    assert_eq!(deleted, [json!({ "result": { "deleted_accounts": 5 } })]);
+    let told = lines("/deleted-domains/example.org").await;
     assert_eq!(told, [json!({ "done": 5 }), json!({ "result": { "deleted_accounts": 5 } })]);
     let domains = server.ok(Method::GET, "/domains", Value::Null).await;
     assert_eq!(domains["items"], json!([]));

@@ -314,6 +314,9 @@ const DOMAIN: &[&str] = &[
 const SERVER: &[&str] = &[
     "POST /domains",
     "DELETE /domains/{name}",
+    "GET /deleted-domains",
+    "POST /deleted-domains/{name}/restore",
+    "DELETE /deleted-domains/{name}",
     "POST /alias-domains",
     "DELETE /alias-domains/{name}",
     "POST /accounts/import",

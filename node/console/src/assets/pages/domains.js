@@ -15,6 +15,7 @@ import { readable } from '../names.js';
 import { generatePassword } from '../password.js';
 import { isServerAdmin } from '../session.js';
 import { badge, button, changed, checkbox, field } from '../ui.js';
+import { deletedDomains } from './deleted_domains.js';
 
 /** @typedef {Schema<'DomainSummaryView'>} Summary */
 
@@ -56,6 +57,7 @@ export async function show({ session, query }) {
       isCompact: true,
       empty: t('There is no domain yet.'),
     }),
+    mayCreate && await deletedDomains(session),
   ];
 }
 
@@ -136,6 +138,7 @@ function create(session) {
     const domain = await call('POST /domains', { body: { name, quota_octets } });
     const login = address && await createAdministrator(address, domain.name, mail_access).catch(async (error) => {
       await follow('DELETE /domains/{name}', { path: { name: domain.name } });
+      await follow('DELETE /deleted-domains/{name}', { path: { name: domain.name } });
       throw error;
     });
     changed(t('{name} is created. Publish its DNS records next.', { name: readable(domain.name) }), domain);

@@ -47,7 +47,9 @@ pub(crate) async fn list(
     };
     let mut items = Vec::with_capacity(page.items.len());
     for further in page.items {
-        if let Some(target) = state.directory.domain_by_id(further.target).await? {
+        if let Some(target) = state.directory.domain_by_id(further.target).await?
+            && target.deletion.is_none()
+        {
             items.push(AliasDomainView { name: further.name, target: target.name.clone() });
         }
     }

@@ -1,6 +1,7 @@
 //! What belongs to a domain: logo, keys, DNS records, scripts, reports and settings.
 
 pub(crate) mod brand;
+pub(crate) mod deletion;
 pub(crate) mod dkim;
 pub(crate) mod dns_publish;
 pub(crate) mod dns_records;

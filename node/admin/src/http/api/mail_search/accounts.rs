@@ -67,7 +67,7 @@ impl Finder<'_> {
         }
         let mut after: Option<DomainName> = None;
         loop {
-            let page = directory.domains(after.as_ref(), DIRECTORY_BATCH).await?;
+            let page = directory.list_domains(after.as_ref(), DIRECTORY_BATCH, true).await?;
             for domain in &page.items {
                 self.add_domain(domain).await?;
             }

@@ -1,0 +1,114 @@
+//! A deleted domain waits 14 days, and can be undeleted with all that it had.
+
+use std::time::Duration;
+
+use serde_json::json;
+use sterna_cluster_tests::admin_api::ApiCaller;
+use sterna_cluster_tests::host::wait_for;
+use sterna_cluster_tests::jmap_client::JmapClient;
+use sterna_cluster_tests::programs::run;
+use sterna_cluster_tests::server::{DOMAIN, Service, TestServer, address};
+use sterna_cluster_tests::store_clock;
+
+use crate::support::mail;
+
+const DAY: Duration = Duration::from_secs(24 * 60 * 60);
+
+fn cli(server: &TestServer, line: &str) -> String {
+    server.cli(&Vec::from_iter(line.split(' '))).stdout
+}
+
+fn refusal(server: &TestServer, line: &str) -> String {
+    run(&mut server.command(&Vec::from_iter(line.split(' ')))).failed().stderr
+}
+
+fn pass(server: &mut TestServer, time: Duration) {
+    server.stop();
+    store_clock::advance(server, time);
+    server.shorten_intervals("domain_purges=1");
+    server.run();
+}
+
+#[test]
+fn undeleted_domain_has_all_but_what_was_taken() {
+    let mut server = TestServer::start(&["ann", "bob"]);
+    let ann = address("ann");
+    mail::deliver(&server, "ann", "before");
+    mail::wait_for_messages(&server, "ann", 1);
+    for line in [
+        "domain add other.test",
+        "account add eve@other.test --generate",
+        "domain add-name alias.test example.test",
+        "alias add info@example.test ann@example.test eve@other.test",
+        "alias add sales@other.test ann@example.test",
+        "group add team@example.test",
+        "group add-member team@example.test ann@example.test",
+    ] {
+        cli(&server, line);
+    }
+    let paths = ["/domains/example.test", "/alias-domains", "/groups/team@example.test/members", "/settings"];
+    let state = |server: &TestServer| paths.map(|path| ApiCaller::token(server).get(path));
+    let before = state(&server);
+    assert!(refusal(&server, "domain delete example.test").contains("still has accounts"));
+    cli(&server, "domain delete example.test --with-accounts");
+
+    assert!(!cli(&server, "domain list").contains(DOMAIN));
+    assert!(cli(&server, "domain list --deleted").contains(DOMAIN));
+    for recipient in [ann.as_str(), "ann@alias.test", "sales@other.test"] {
+        let reply = mail::send_text(server.port(Service::Mx), recipient, "meanwhile", "Text").expect_err("refused");
+        assert!(reply.contains("550"), "{recipient}: {reply}");
+    }
+    for name in [DOMAIN, "alias.test"] {
+        assert!(refusal(&server, &format!("domain add {name}")).contains("undelete or purge"));
+    }
+    for line in ["domain set example.test --enable", "account rename eve@other.test eve@example.test"] {
+        assert!(refusal(&server, line).contains("not found"), "{line}");
+    }
+    cli(&server, "account set bob@example.test --disable");
+    cli(&server, "account delete eve@other.test");
+    cli(&server, "account add eve@other.test --generate");
+
+    pass(&mut server, DAY * 13);
+    cli(&server, "domain undelete example.test");
+    assert_eq!(state(&server), before);
+    mail::deliver(&server, "info", "after");
+    mail::wait_for_messages(&server, "ann", 2);
+    let api = ApiCaller::token(&server);
+    assert!(!api.get("/resolve/info@example.test").to_string().contains("eve@"), "the newcomer gets no mail");
+    assert_eq!(api.get("/accounts/bob@example.test")["enabled"], false);
+}
+
+#[test]
+fn deleted_domain_is_foreign_and_admits_no_login() {
+    let server = TestServer::start(&["ann"]);
+    cli(&server, "domain add other.test");
+    let api = ApiCaller::token(&server);
+    api.ok("POST", "/accounts", &json!({ "address": "eve@other.test" }));
+    assert!(JmapClient::log_in(&server, "ann").is_ok());
+    cli(&server, "domain delete other.test --with-accounts");
+    // The domain may be at another provider now.
+    mail::submit(&server, "ann", &["eve@other.test"], "Subject: moved\r\n\r\nText\r\n");
+    wait_for("an attempt to send it out", || {
+        let queue = api.get("/queue").to_string();
+        (queue.contains("DNS") || queue.contains("MX")).then_some(())
+    });
+    cli(&server, "domain delete example.test --with-accounts");
+    run(&mut server.command(&["domain", "show", DOMAIN])).failed();
+    assert_eq!(api.get("/domains")["items"], json!([]));
+    assert!(JmapClient::log_in(&server, "ann").is_err());
+}
+
+#[test]
+fn expired_domain_is_purged_unless_held() {
+    let mut server = TestServer::start(&["ann"]);
+    cli(&server, "domain delete example.test --with-accounts");
+    cli(&server, "account hold ann@example.test --reason case");
+    assert!(refusal(&server, "domain purge example.test --yes").contains("legal hold"));
+    pass(&mut server, DAY * 15);
+    wait_for("the attempt", || server.log().contains("cannot purge a deleted domain").then_some(()));
+    cli(&server, "account hold ann@example.test --release");
+    let api = ApiCaller::token(&server);
+    wait_for("the purge", || (api.get("/deleted-domains")["items"] == json!([])).then_some(()));
+    cli(&server, "domain add example.test");
+    assert_eq!(api.get("/domains/example.test/accounts")["items"], json!([]));
+}

@@ -1,0 +1,45 @@
+//! `sterna domain delete`, `undelete` and `purge`, and the list of deleted domains.
+
+use std::io::{self, IsTerminal as _};
+
+use sterna_node_api::DeletedDomainView;
+use sterna_node_api::client::requests;
+use sterna_storage_types::DomainName;
+
+use crate::cli::api_commands::ApiCommands;
+use crate::cli::consent::Consent;
+use crate::cli::output::{Column, columns};
+use crate::cli::password::confirm;
+
+const COLUMNS: &[Column<DeletedDomainView>] = columns![
+    "DOMAIN": name,
+    "KEPT UNTIL": expires,
+];
+
+impl ApiCommands {
+    pub(super) async fn delete_domain(&self, name: &DomainName, with_accounts: bool, yes: bool) -> anyhow::Result<()> {
+        let parts = if with_accounts { "all its accounts and their mail" } else { "its aliases and keys" };
+        if !yes && io::stdin().is_terminal() && !confirm(&format!("Delete {name} with {parts}? [y/N] "))? {
+            return Ok(self.output.say("Nothing is deleted.")?);
+        }
+        let result = self.follow(&requests::delete_domain(name, with_accounts), "accounts deleted").await?;
+        let text = format!("Domain {name} is deleted. `sterna domain undelete` restores it within 14 days.");
+        self.changed(&text, &result)
+    }
+
+    pub(super) async fn deleted_domains(&self) -> anyhow::Result<()> {
+        self.show_all(&requests::deleted_domains(), COLUMNS).await
+    }
+
+    pub(super) async fn undelete_domain(&self, name: &DomainName) -> anyhow::Result<()> {
+        let restored = self.client.send(&requests::restore_domain(name)).await?;
+        let state = if restored.what.enabled { "" } else { " It stays disabled." };
+        self.changed(&format!("Domain {name} is restored.{state}"), &restored)
+    }
+
+    pub(super) async fn purge_domain(&self, name: &DomainName, consent: &Consent) -> anyhow::Result<()> {
+        consent.require(&format!("the domain {name} with all its accounts and their mail"))?;
+        let result = self.follow(&requests::purge_domain(name), "accounts deleted").await?;
+        self.changed(&format!("The deleted domain {name} is removed for good."), &result)
+    }
+}

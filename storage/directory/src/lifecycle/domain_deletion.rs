@@ -1,0 +1,110 @@
+//! Deletes domains so that they can be undeleted. Such a domain is disabled, and keeps its names and all of its records
+//! until it is purged. So revocations, merges and the deletion of other accounts still reach them (invariant I13).
+
+use sterna_storage_types::{DomainId, DomainName, Error, Result, Timestamp, boxed};
+
+use crate::domains::domain::{check_no_accounts, check_not_deleted, domain_in, replace_default};
+use crate::change_log;
+use super::deletion::ACCOUNT_RETENTION;
+use crate::model::{Domain, DomainDeletion, Page};
+use crate::records::CacheKey;
+use crate::store::Directory;
+use crate::tables::{DOMAINS, RESTORABLE_DOMAINS};
+
+/// A deleted domain that is not yet purged.
+#[derive(Debug, Clone)]
+pub struct RestorableDomain {
+    /// Its name.
+    pub name: DomainName,
+    /// When it is purged, by the wall clock.
+    pub expires: Timestamp,
+    /// Whether its time is over, or its purge has begun.
+    pub is_due: bool,
+}
+
+#[boxed]
+impl Directory {
+    /// Deletes a domain, which can be undeleted for [`ACCOUNT_RETENTION`]. Fails with `Invalid` if it has accounts,
+    /// unless `with_accounts` is set.
+    pub async fn close_domain(&self, name: &DomainName, with_accounts: bool) -> Result<()> {
+        self.change(async |tx| {
+            let id = domain_in(tx, name).await?;
+            check_not_deleted(tx, id, name).await?;
+            let due = tx.now().await?.plus(ACCOUNT_RETENTION);
+            let was_default = replace_default(tx, Some(id), None).await?;
+            let close = move |domain: &mut Domain| {
+                let was_enabled = domain.enabled;
+                domain.deletion = Some(DomainDeletion { due, was_enabled, was_default, is_purging: false });
+                Ok(())
+            };
+            self.write_domain_update(tx, name, &close).await?;
+            if !with_accounts {
+                check_no_accounts(tx, id, name).await?;
+            }
+            RESTORABLE_DOMAINS.at(id).set(tx, &());
+            change_log::append(tx, vec![CacheKey::Domain(id), CacheKey::Settings]).await
+        })
+        .await
+    }
+
+    /// Undeletes a domain. Fails with `NotFound` if it is not deleted, or its purge has begun.
+    pub async fn reopen_domain(&self, name: &DomainName) -> Result<()> {
+        self.change(async |tx| {
+            let id = domain_in(tx, name).await?;
+            let deletion = DOMAINS.at(id).get(tx).await?.and_then(|record| record.deletion);
+            let deletion = deletion.filter(|deletion| !deletion.is_purging).ok_or_else(|| missing(name))?;
+            let reopen = move |domain: &mut Domain| {
+                domain.deletion = None;
+                domain.enabled = deletion.was_enabled;
+                Ok(())
+            };
+            self.write_domain_update(tx, name, &reopen).await?;
+            if deletion.was_default {
+                replace_default(tx, None, Some(id)).await?;
+            }
+            RESTORABLE_DOMAINS.at(id).clear(tx);
+            change_log::append(tx, vec![CacheKey::Domain(id), CacheKey::Settings]).await
+        })
+        .await
+    }
+
+    /// Ends the time in which a deleted domain can be undeleted. Fails with `NotFound` if it is no longer in the state
+    /// `seen`. The caller then deletes its accounts, and calls [`Self::delete_domain`].
+    pub async fn begin_domain_purge(&self, seen: &Domain) -> Result<()> {
+        let due = seen.deletion.map(|deletion| deletion.due);
+        let begin = |domain: &mut Domain| match &mut domain.deletion {
+            Some(deletion) if domain.id == seen.id && Some(deletion.due) == due => {
+                deletion.is_purging = true;
+                Ok(())
+            }
+            _ => Err(missing(&seen.name)),
+        };
+        self.update_domain(&seen.name, begin).await.map(drop)
+    }
+
+    /// Returns whether a name is that of a deleted domain that is not yet purged. The domain may have moved to another
+    /// provider, so mail that is addressed to it follows its MX records. Aliases and groups pass no mail to it.
+    pub async fn is_deleted_domain(&self, name: &DomainName) -> Result<bool> {
+        Ok(self.lookup().domain(name).await?.is_some_and(|domain| domain.deletion.is_some()))
+    }
+
+    /// Lists the deleted domains that are not yet purged, oldest first. `after` is the `next` of the previous page.
+    pub async fn restorable_domains(&self, after: Option<&str>, limit: usize) -> Result<Page<RestorableDomain>> {
+        let invalid = |_| Error::Invalid("after: not a cursor of this list".into());
+        let after = after.map(|id| id.parse().map(DomainId).map_err(invalid)).transpose()?;
+        let now = self.shared.database.now().await?;
+        self.page(RESTORABLE_DOMAINS.after(after), limit, async move |tx, key, _| {
+            let id = RESTORABLE_DOMAINS.parse(key)?;
+            let domain = DOMAINS.at(id).get_snapshot(tx).await?.map(Domain::from);
+            let Some(Domain { name, deletion: Some(deletion), .. }) = domain else { return Ok(None) };
+            let expires = Timestamp::now().plus(deletion.due.since(now));
+            let is_due = deletion.is_purging || deletion.due <= now;
+            Ok(Some((id.0.to_string(), RestorableDomain { name, expires, is_due })))
+        })
+        .await
+    }
+}
+
+fn missing(name: &DomainName) -> Error {
+    Error::NotFound(format!("deleted domain {name}").into())
+}
