@@ -221,7 +221,7 @@ def mailboxes() -> None:
         file.flush()
         sterna(f"import mbox {ANN} --into Work", file.name)
     sterna(f"spam allow {ANN} partner.test")
-    sterna(f"spam forget {DORA}")
+    sterna(f"spam forget --yes {DORA}")
     # The models of a domain need two such accounts.
     imap(User(BOB), append("INBOX", examples(GOOD, 200, "")), append("Junk", examples(JUNK, 51, "")))
     imap(User(BOB), "CREATE Plans", append("Plans", [message("plan")]))
@@ -448,7 +448,7 @@ def gap() -> None:
         f"settings set --postmaster {BOB}",
         "config set smtp.recipients 800",
         f"spam block {BOB} gap.test",
-        f"webhook delete {api('GET', '/webhooks')['items'][0]['id']}",
+        f"webhook delete --yes {api('GET', '/webhooks')['items'][0]['id']}",
     ):
         sterna(line)
 

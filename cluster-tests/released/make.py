@@ -436,7 +436,7 @@ def purge_sharer(command: Callable[..., object]) -> None:
     command("account", "share", "help@example.net", "--with", gone)
     command("group", "add", "sharers@example.net", "--owner", "help@example.net", "--member", gone)
     command("spam", "block", gone, "bore.example")
-    command("spam", "forget", gone)
+    command("spam", "forget", "--yes", gone)
     command("account", "delete", gone, "--yes")
     command("account", "purge", gone, "--yes")
 

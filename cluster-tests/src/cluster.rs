@@ -111,7 +111,7 @@ impl TestCluster {
     /// the node that runs the commands. Afterwards the replaced node is not running and is not a voter; see
     /// [`Self::admit`].
     pub fn replace(&mut self, place: usize, by: usize) {
-        self.nodes[by].cli(&["cluster", "remove", &self.numbers[place].to_string()]);
+        self.nodes[by].cli(&["cluster", "remove", "--yes", &self.numbers[place].to_string()]);
         self.nodes[place].kill();
         // Delete the folder in a child process. The folder may be on a `faulty_disk::Disk`, and this process
         // must then stay free to serve the FUSE requests.

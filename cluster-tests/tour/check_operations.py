@@ -51,7 +51,7 @@ def webhooks(installation: Installation) -> None:
     key = b64decode(webhook["secret"].removeprefix("whsec_"))
     signed = f"{header['webhook-id']}.{header['webhook-timestamp']}.".encode() + body
     same(header["webhook-signature"], "v1," + b64encode(hmac.digest(key, signed, "sha256")).decode())
-    installation.sterna(f"webhook delete {webhook['id']}", node=1)
+    installation.sterna(f"webhook delete --yes {webhook['id']}", node=1)
 
 
 def importing(installation: Installation) -> None:

@@ -1,4 +1,4 @@
-//! A command that destroys mail or keys for good needs an answer on a terminal, or `--yes`.
+//! A command that cannot be undone needs an answer on a terminal, or `--yes`.
 
 use std::process::Command;
 
@@ -15,6 +15,10 @@ fn script_destroys_nothing_without_yes() {
         format!("account purge {bob}"),
         format!("domain purge {DOMAIN}"),
         format!("domain delete-key {DOMAIN} rsa1"),
+        "cluster remove 2".to_owned(),
+        format!("spam forget {DOMAIN}"),
+        format!("import forget {}", address("ann")),
+        "webhook delete 1".to_owned(),
         "queue cancel --all".to_owned(),
         format!("quarantine delete 38M3ASWA0JFQCZ25 --domain {DOMAIN}"),
         "region cancel 38M3ASWA0JFQCZ25".to_owned(),

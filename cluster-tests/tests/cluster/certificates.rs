@@ -48,7 +48,7 @@ fn cluster_starts_after_all_certificates_expired() {
     let mut cluster = start(&bodies, [&clock; 3]);
     let [members @ .., removed] = &mut cluster.nodes;
     removed.stop();
-    members[0].cli(&["cluster", "remove", "3"]);
+    members[0].cli(&["cluster", "remove", "--yes", "3"]);
     members.iter_mut().for_each(TestServer::stop);
 
     clock.set(91 * DAY);
@@ -99,7 +99,7 @@ fn logged_removal_counts_without_saved_list() {
     let [voter, other, removed] = &mut cluster.nodes;
     let outdated = await_saved_list(voter);
     removed.stop();
-    voter.cli(&["cluster", "remove", "3"]);
+    voter.cli(&["cluster", "remove", "--yes", "3"]);
     voter.kill();
     other.kill();
     // As if the voter had crashed before it saved the new list.

@@ -86,7 +86,7 @@ fn removed_voter_joins_anew() {
     // The node numbers depend on the order in which the nodes asked to join.
     let [kept, removed] = [1, 2].map(|node| cluster.status(node)["node"].as_u64().expect("a number"));
     cluster.nodes[2].kill();
-    cluster.nodes[0].cli(&["cluster", "remove", &removed.to_string()]);
+    cluster.nodes[0].cli(&["cluster", "remove", "--yes", &removed.to_string()]);
     cluster.nodes[2].launch();
     assert!(!cluster.nodes[2].wait().success());
     assert!(cluster.nodes[2].log().contains(&format!("node {removed} was removed from the cluster")));

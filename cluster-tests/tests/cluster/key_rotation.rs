@@ -162,7 +162,7 @@ fn stopped_node_gets_key_and_removed_node_none() {
 
         let stolen = key(&cluster.nodes[2]);
         cluster.nodes[2].kill();
-        let remove = ["cluster", "remove", &cluster.numbers[2].to_string()];
+        let remove = ["cluster", "remove", "--yes", &cluster.numbers[2].to_string()];
         wait_for("the removal", || {
             run(&mut cluster.nodes[0].command(&remove)).status.success().then_some(())
         });

@@ -111,14 +111,14 @@ fn cluster_commands_transfer_leadership_and_remove_nodes() {
     let cluster = TestCluster::start(&[]);
     cluster.nodes[0].cli(&["cluster", "transfer", "2"]);
     assert_eq!((cluster.leader("mail", 0), cluster.leader("config", 2)), (1, 1));
-    cluster.nodes[1].cli(&["cluster", "remove", "3"]);
+    cluster.nodes[1].cli(&["cluster", "remove", "--yes", "3"]);
     let status = cluster.status(0);
     assert_eq!(status["nodes"][2]["state"], "removed", "{status}");
     assert_eq!(status["groups"][0]["voters"], serde_json::json!([1, 2]), "{status}");
     wait_for("the removed node to become not ready", || (!cluster.nodes[2].is_ready()).then_some(()));
     let told = refused(&cluster.nodes[0], &["cluster", "add", "3"]);
     assert!(told.contains("was removed"), "{told}");
-    let told = refused(&cluster.nodes[0], &["cluster", "remove", "9"]);
+    let told = refused(&cluster.nodes[0], &["cluster", "remove", "--yes", "9"]);
     assert!(told.contains("not found"), "{told}");
 }
 
@@ -174,7 +174,7 @@ fn follows_a_newcomer(leave: impl FnOnce(&mut TestServer), come_back: impl FnOnc
 #[test]
 fn voters_that_never_met_form_majority() {
     let (mut cluster, fourth, _bodies) = joined_by_a_fourth(|node| node.pause());
-    cluster.nodes[1].cli(&["cluster", "remove", "1"]);
+    cluster.nodes[1].cli(&["cluster", "remove", "--yes", "1"]);
     cluster.nodes[..2].iter_mut().for_each(TestServer::kill);
     cluster.nodes[2].resume();
     deliver(&cluster.nodes[2], "ann", "the others are gone");

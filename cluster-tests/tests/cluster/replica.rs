@@ -96,7 +96,7 @@ fn learner_accepts_mail_without_quorum() {
     });
     add(&cluster.nodes[0], 4);
     assert_eq!(members(&cluster, 0), serde_json::json!([[[1, 2, 3, 4], []], [[1, 2, 3, 4], []]]));
-    cluster.nodes[0].cli(&["cluster", "remove", "4"]);
+    cluster.nodes[0].cli(&["cluster", "remove", "--yes", "4"]);
     assert_eq!(members(&cluster, 0), serde_json::json!([[[1, 2, 3], []], [[1, 2, 3], []]]));
 }
 
@@ -116,6 +116,6 @@ fn removed_node_is_no_longer_learner() {
         status["groups"][0]["learners"].clone()
     };
     assert_eq!(learners(), serde_json::json!([2]));
-    founder.cli(&["cluster", "remove", "2"]);
+    founder.cli(&["cluster", "remove", "--yes", "2"]);
     assert_eq!(learners(), serde_json::json!([]));
 }

@@ -267,7 +267,7 @@ fn repeated_import_leaves_deleted_empty_folder_deleted() {
     let found = import();
     assert!(found.folders.contains_key("New") && !found.folders.contains_key("Old"), "{found:?}");
     assert!(!found.subscribed.iter().any(|name| name == "Old"), "{found:?}");
-    server.cli(&["import", "forget", &address("ann")]);
+    server.cli(&["import", "forget", "--yes", &address("ann")]);
     assert!(import().folders.contains_key("Old"));
 }
 

@@ -413,7 +413,7 @@ fn running_region_is_switched_without_loss() {
     let (mut primary, mut standby) = with_standby(&bodies, &settings);
     let before = uids_and_flags(&primary);
     add(&primary, 2);
-    standby.cli(&["cluster", "remove", "1"]);
+    standby.cli(&["cluster", "remove", "--yes", "1"]);
     primary.wait();
     mail::deliver(&standby, "ann", "between");
     standby.terminate();

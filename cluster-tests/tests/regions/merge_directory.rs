@@ -112,7 +112,7 @@ fn take_access_away(south: &TestServer, leaver: &str) {
         format!("account app-password ann@ --remove {}", first_id(get(south, "ann", "/app-passwords")))
             .as_str(),
         &format!("account token bob@ --remove {}", first_id(get(south, "bob", "/tokens"))),
-        &format!("webhook delete {}", first_id(ApiCaller::token(south).get("/webhooks"))),
+        &format!("webhook delete --yes {}", first_id(ApiCaller::token(south).get("/webhooks"))),
         "account role boss@ --none",
         "account role twice@ --only auditor --domains example.test",
         "account role reset@ --only auditor --whole-server",

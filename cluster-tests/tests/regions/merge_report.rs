@@ -8,7 +8,7 @@ fn report_names_node_removed_in_gap() {
     let places = Places::new();
     let (mut south, [mut north]) = places.start();
     begin_gap(&mut north);
-    south.cli(&["cluster", "remove", "2"]);
+    south.cli(&["cluster", "remove", "--yes", "2"]);
     take_over(&mut south, &mut north);
     let shown = merge(&north, &south);
     assert!(shown.contains("node 2: removed from the cluster"), "{shown}");

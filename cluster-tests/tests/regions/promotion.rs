@@ -277,7 +277,7 @@ fn voter_added_by_hand_serves_after_restart() {
     let number = |node: &TestServer| json(node, &["cluster", "status"])["node"].as_u64().expect("a number");
     let old_voter = number(&north).to_string();
     add(&north, number(&south));
-    south.cli(&["cluster", "remove", &old_voter]);
+    south.cli(&["cluster", "remove", "--yes", &old_voter]);
     south.stop();
     north.kill();
     south.launch();

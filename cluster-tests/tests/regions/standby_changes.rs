@@ -110,7 +110,7 @@ fn removing_cut_off_standby_leaves_one_primary() {
     let (world, south, north) = World::start(Proxies::All);
     world.cut(1, WITNESS);
     world.cut(1, 2);
-    let removal = run(&mut south.command(&["cluster", "remove", "2"]));
+    let removal = run(&mut south.command(&["cluster", "remove", "--yes", "2"]));
     wait_within(2 * TIMEOUT, "the takeover", || is_primary(&north).then_some(()));
     send(&north, "north").expect("accepted");
     assert!(send(&south, "south").is_err(), "two regions acknowledge mail");
@@ -126,12 +126,12 @@ fn new_standbys_cannot_outvote_the_named_one() {
     // The primary region cannot tell this from a cut link, behind which node 2 would take over alone.
     named.kill();
     wait_for("the lease to run out", || (!is_primary(&south)).then_some(()));
-    let shown = refused(&south, &["cluster", "remove", "2"]);
+    let shown = refused(&south, &["cluster", "remove", "--yes", "2"]);
     assert!(shown.contains("the witness does not answer"), "{shown}");
 
     world.network.heal();
     wait_for("the witness's lease", || send(&south, "again").ok());
-    south.cli(&["cluster", "remove", "2"]);
+    south.cli(&["cluster", "remove", "--yes", "2"]);
     world.await_named(&json!([3, 4]));
 }
 

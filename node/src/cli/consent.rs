@@ -1,4 +1,4 @@
-//! The confirmation of commands that destroy mail or keys for good.
+//! The confirmation of commands that destroy mail, keys or other data that cannot be entered again.
 
 use std::io::{self, IsTerminal as _};
 

@@ -17,6 +17,7 @@ use sterna_storage_raft::cluster::{Fingerprint, JoinSecret, NodeAddress};
 use sterna_storage_types::Timestamp;
 
 use crate::cli::api_commands::ApiCommands;
+use crate::cli::consent::Consent;
 use crate::cli::output::{Column, Output, columns, shown};
 use crate::cli::password;
 
@@ -87,6 +88,9 @@ pub enum ClusterCommand {
     Remove {
         /// Node number
         node: u64,
+        /// Confirmation.
+        #[command(flatten)]
+        consent: Consent,
     },
     /// Transfer leadership to a node
     Transfer {
@@ -208,7 +212,8 @@ impl ApiCommands {
                 };
                 self.change(&request, &format!("Node {node} {told}")).await
             }
-            ClusterCommand::Remove { node } => {
+            ClusterCommand::Remove { node, consent } => {
+                consent.require(&format!("node {node} from the cluster"))?;
                 self.change(&requests::remove_node(node), &format!("Node {node} is removed.")).await
             }
             ClusterCommand::Transfer { node } => {

@@ -18,6 +18,7 @@ use sterna_storage_types::Address;
 use super::import_hmailserver::HmailserverArgs;
 use super::list_input::encoding;
 use crate::cli::api_commands::ApiCommands;
+use crate::cli::consent::Consent;
 use crate::cli::mail_import::{
     CollectionImportArgs, ImportOptions, copy_collections, copy_settings, message_limit, run,
 };
@@ -101,6 +102,9 @@ pub enum ImportCommand {
     Forget {
         /// Address of the account
         account: Address,
+        /// Confirmation.
+        #[command(flatten)]
+        consent: Consent,
     },
 }
 
@@ -217,7 +221,8 @@ impl ApiCommands {
                 copy_collections(&self.client, &self.output, source, &what).await
             }
             ImportCommand::Hmailserver(arguments) => self.import_hmailserver(arguments).await,
-            ImportCommand::Forget { account } => {
+            ImportCommand::Forget { account, consent } => {
+                consent.require(&format!("the records of what {account} has imported"))?;
                 self.change(
                     &requests::forget_imports(&account),
                     &format!("The next import copies all mail that {account} lacks."),

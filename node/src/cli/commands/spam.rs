@@ -21,6 +21,7 @@ use sterna_storage_types::Address;
 
 use super::owner::Owner;
 use crate::cli::api_commands::ApiCommands;
+use crate::cli::consent::Consent;
 use crate::cli::output::{Column, columns};
 
 /// `sterna spam`
@@ -43,6 +44,9 @@ pub enum SpamCommand {
         /// An account or a domain
         #[arg(value_name = "ADDRESS|DOMAIN")]
         owner: Owner,
+        /// Confirmation.
+        #[command(flatten)]
+        consent: Consent,
     },
     /// Show why a message is junk for an account or not, and the words that weigh most
     Explain(ExplainArgs),
@@ -117,7 +121,8 @@ impl ApiCommands {
         match command {
             SpamCommand::Learn { owner } => self.spam_status(owner, true).await,
             SpamCommand::Status { owner } => self.spam_status(owner, false).await,
-            SpamCommand::Forget { owner } => {
+            SpamCommand::Forget { owner, consent } => {
+                consent.require("what the spam filter has learned")?;
                 let request = match &owner {
                     Owner::Account(address) => requests::forget_account_spam(address),
                     Owner::Domain(name) => requests::forget_domain_spam(name),

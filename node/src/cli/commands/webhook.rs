@@ -5,6 +5,7 @@ use sterna_node_api::client::requests;
 use sterna_node_api::{NewWebhookView, WebhookChange, WebhookView};
 
 use crate::cli::api_commands::ApiCommands;
+use crate::cli::consent::Consent;
 use crate::cli::output::{Column, columns, shown};
 
 /// `sterna webhook`
@@ -46,6 +47,9 @@ pub enum WebhookCommand {
     Delete {
         /// Id of the webhook
         id: String,
+        /// Confirmation.
+        #[command(flatten)]
+        consent: Consent,
     },
 }
 
@@ -94,7 +98,8 @@ impl ApiCommands {
                     None => self.changed("The receiver has accepted the event.", &result),
                 }
             }
-            WebhookCommand::Delete { id } => {
+            WebhookCommand::Delete { id, consent } => {
+                consent.require(&format!("the webhook {id} with its secret and backlog"))?;
                 self.change(&requests::delete_webhook(&id), "The webhook is deleted.").await
             }
         }

@@ -47,7 +47,7 @@ pub(crate) fn measure(context: &mut BenchContext<'_>) -> Result<()> {
     let voter = join(&leader, &options);
     add(&leader, 2);
     record(context, "metadata-disk", received_octets(&voter) as f64 / DELIVERED as f64);
-    leader.cli(&["cluster", "remove", "2"]);
+    leader.cli(&["cluster", "remove", "--yes", "2"]);
     drop(voter);
 
     let for_million = 1_000_000 / scale / DELIVERED + 1;
