@@ -88,10 +88,9 @@ fn deleted_domain_is_foreign_and_admits_no_login() {
     cli(&server, "domain delete other.test --with-accounts");
     // The domain may be at another provider now.
     mail::submit(&server, "ann", &["eve@other.test"], "Subject: moved\r\n\r\nText\r\n");
-    wait_for("an attempt to send it out", || {
-        let queue = api.get("/queue").to_string();
-        (queue.contains("DNS") || queue.contains("MX")).then_some(())
-    });
+    let queue = || api.get("/queue")["items"][0]["recipients"][0]["last_failure"]["status"].clone();
+    let status = wait_for("an attempt to send it out", || queue().as_str().map(str::to_owned));
+    assert!(status.starts_with("4.4."), "{status}");
     cli(&server, "domain delete example.test --with-accounts");
     run(&mut server.command(&["domain", "show", DOMAIN])).failed();
     assert_eq!(api.get("/domains")["items"], json!([]));

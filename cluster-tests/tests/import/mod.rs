@@ -4,6 +4,7 @@ mod account_files;
 mod accounts;
 mod both_ways;
 mod domain_move;
+mod expiry;
 mod exports;
 mod faulty_source;
 mod folder_contents;

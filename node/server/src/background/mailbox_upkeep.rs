@@ -226,7 +226,7 @@ async fn expire(stores: &Stores, domain: &Domain, account: &Account, expiry: Exp
         {
             continue;
         }
-        expired += stores.mail.expire(account.id, mailbox.id, before).await?;
+        expired += stores.mail.expire(account.id, mailbox.id, before, limit.is_none()).await?;
     }
     Ok(expired)
 }

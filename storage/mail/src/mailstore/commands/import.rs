@@ -83,7 +83,7 @@ impl MailStore {
         let now = Timestamp::now();
         self.commit_exactly_once(&[mailbox], async |tx| {
             let domain = self.domain(tx, mailbox.account).await?;
-            let edit = MailboxEdit::begin(tx, mailbox).await?;
+            let edit = MailboxEdit::begin_import(tx, mailbox).await?;
             let headroom = QuotaHeadroom::read(tx, mailbox.account, domain, limits).await?;
             let mut batch = ImportBatch { edit, headroom, now };
             let mut outcomes = Vec::with_capacity(messages.len());

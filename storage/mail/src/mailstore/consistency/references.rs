@@ -130,6 +130,7 @@ async fn derive(
         body,
         // Rules for the age of mail count from now.
         added: Some(mail.now().await?),
+        is_spared: false,
     };
     Ok((message, stored.is_some()))
 }

@@ -61,6 +61,8 @@ pub(in crate::mailstore) struct StoredMessage {
     pub(in crate::mailstore) body: BodyId,
     // `save_date` by the store clock. Sterna 1.0 ignores it, and drops it when it rewrites the record.
     pub(in crate::mailstore) added: Option<Timestamp>,
+    // Whether an import has put it into Junk or Trash, or below them. Stored only with `added`.
+    pub(in crate::mailstore) is_spared: bool,
 }
 
 pub(in crate::mailstore) fn put_flags(out: &mut Vec<u8>, flags: &StoredFlags) {
@@ -90,6 +92,7 @@ impl StoredMessage {
             prefix_octets: message.local_header.len() as u32,
             body: message.body.id(),
             added: None,
+            is_spared: false,
         }
     }
 
@@ -110,6 +113,7 @@ impl StoredMessage {
         out.extend_from_slice(&self.body.0);
         if let Some(added) = self.added {
             varint::put_signed(out, added.as_millis().wrapping_sub(self.save_date.as_millis()));
+            out.extend(self.is_spared.then_some(1_u8));
         }
     }
 
@@ -132,6 +136,7 @@ impl StoredMessage {
             } else {
                 Some(Timestamp::from_millis(saved.wrapping_add(from.signed()?)))
             },
+            is_spared: !from.is_empty() && from.u8()? == 1,
         })
     }
 
@@ -277,6 +282,7 @@ mod tests {
             prefix_octets: numbers.4,
             body: BodyId(body),
             added: numbers.5.map(Timestamp::from_millis),
+            is_spared: numbers.5.is_some_and(|added| added % 2 == 0),
         })
     }
 

@@ -222,7 +222,7 @@ async fn index_and_log_follow_random_changes() {
         for mailbox in fixture.store.mailboxes(ACCOUNT).await.expect("lists") {
             let end = Timestamp::from_millis(i64::MAX);
             let time = crate::mailstore::ExpiryTime { wall: end, store: end };
-            fixture.store.expire(ACCOUNT, mailbox.id, time).await.expect("expires");
+            fixture.store.expire(ACCOUNT, mailbox.id, time, false).await.expect("expires");
         }
         fixture.index().await;
         // Only the head, the cursors and the log are left.

@@ -11,14 +11,14 @@ use sterna_storage_types::{DomainId, Error, Flags, Keyword, MailboxKey, ModSeq, 
 
 use super::expunged::retain_expunged;
 use crate::account_objects::account_changed;
-use crate::mailstore::Counters;
+use crate::mailstore::{Counters, SpecialUse};
 use crate::mailstore::email_records::schedule::{EMAIL_INDEX_DUE_CHANGES, schedule};
 use crate::mailstore::quota::{add_domain_usage, add_usage};
 use crate::mailstore::records::change_log::{self, CHANGE_LOG, RangeChange};
 use crate::mailstore::records::deferred_task::DeferredTask;
 use crate::mailstore::records::flag_ranges::KEYWORD_TABLES;
 use crate::mailstore::records::keywords::{KeywordTable, StoredFlags};
-use crate::mailstore::records::mailbox::{
+use crate::mailstore::records::mailbox::{MAILBOXES, find, 
     CountersRecord, MAIL_ACCOUNTS, MAILBOX_COUNTERS, MailAccountRecord, UidReservation,
 };
 use crate::mailstore::records::message::{ExpungedMessage, MESSAGES, SUMMARIES, StoredMessage};
@@ -101,6 +101,8 @@ pub(in crate::mailstore) struct MailboxEdit {
     now: Timestamp,
     touched: bool,
     has_own_changes: bool,
+    // The value of `is_spared` for new messages.
+    spares: bool,
 }
 
 impl MailboxEdit {
@@ -129,7 +131,23 @@ impl MailboxEdit {
             now: tx.now().await?,
             touched: false,
             has_own_changes: false,
+            spares: false,
         })
+    }
+
+    /// Like [`Self::begin`], for an import. The former server may have kept Junk and Trash for ever, so what it adds in
+    /// or below them is spared by their usual expiry.
+    pub(in crate::mailstore) async fn begin_import(tx: &mut Transaction, mailbox: MailboxKey) -> Result<Self> {
+        tx.read_ahead(|| [MAILBOXES.key(mailbox), MAILBOX_COUNTERS.key(mailbox)]);
+        let mut edit = Self::begin(tx, mailbox).await?;
+        let Some(own) = MAILBOXES.at(mailbox).get_snapshot(tx).await? else { return Ok(edit) };
+        let is_bin = |special_use: Option<SpecialUse>| matches!(special_use, Some(SpecialUse::Junk | SpecialUse::Trash));
+        edit.spares = is_bin(own.special_use);
+        for superior in own.name.superiors().collect::<Vec<_>>() {
+            let found = find(tx, mailbox.account, &superior).await?;
+            edit.spares |= found.is_some_and(|(_, record)| is_bin(record.special_use));
+        }
+        Ok(edit)
     }
 
     pub(in crate::mailstore) fn modseq(&self) -> ModSeq {
@@ -174,6 +192,7 @@ impl MailboxEdit {
         let uid = self.next_uid()?;
         message.modseq = self.modseq.0;
         message.added = Some(self.now);
+        message.is_spared = self.spares;
         MESSAGES.at(self.mailbox, uid.get()).set(tx, &message);
         tx.set(SUMMARIES.key(self.mailbox, uid.get()), summary);
         self.counters.uid_next = uid.get() + 1;

@@ -90,7 +90,7 @@ impl Copies {
         let (edit, _) = match self.edits.entry(mailbox) {
             Entry::Occupied(entry) => entry.into_mut(),
             Entry::Vacant(entry) => {
-                let edit = MailboxEdit::begin(tx, key).await?;
+                let edit = MailboxEdit::begin_import(tx, key).await?;
                 let before = edit.counters;
                 entry.insert((edit, before))
             }

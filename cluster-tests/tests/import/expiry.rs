@@ -1,0 +1,59 @@
+//! Imported mail does not expire unasked.
+
+use std::fs;
+use std::time::Duration;
+
+use sterna_cluster_tests::fake_clock::FakeClock;
+use sterna_cluster_tests::host::wait_for;
+use sterna_cluster_tests::server::{DOMAIN, Options, TestServer, address};
+use sterna_cluster_tests::{needs, require, store_clock};
+
+use crate::support::mail;
+
+const MONTH_SECONDS: u32 = 32 * 86_400;
+const FOLDERS: [&str; 3] = ["Junk", "Trash", "Trash/Contracts"];
+
+fn counts(server: &TestServer) -> [usize; 3] {
+    let mut session = mail::log_in(server, "ann");
+    FOLDERS.map(|folder| {
+        mail::command(&mut session, &format!("EXAMINE {folder}"));
+        mail::command(&mut session, "SEARCH ALL").concat().split(' ').count() - 2
+    })
+}
+
+#[test]
+fn imported_trash_expires_only_by_age_limit() {
+    require!(needs::faketime());
+    let clock = FakeClock::default();
+    let options = Options { environment: clock.environment(), ..Options::default() };
+    let mut server = TestServer::start_with(&["ann"], &options);
+    let maildir = tempfile::tempdir().expect("a temporary folder");
+    for folder in ["", ".Junk", ".Trash", ".Trash.Contracts"] {
+        let cur = maildir.path().join(folder).join("cur");
+        fs::create_dir_all(&cur).expect("created");
+        fs::write(cur.join("1700000000.a:2,S"), format!("Subject: in {folder}\n\nText\n")).expect("written");
+    }
+    server.cli(&["import", "maildir", &address("ann"), maildir.path().to_str().expect("UTF-8")]);
+    // The user deletes an imported message.
+    let mut session = mail::log_in(&server, "ann");
+    mail::command(&mut session, "SELECT INBOX");
+    mail::command(&mut session, "MOVE 1 Trash");
+    drop(session);
+    assert_eq!(counts(&server), [1, 2, 1]);
+
+    server.shorten_intervals("upkeep=1");
+    let reach_month = |server: &mut TestServer, month: u8| {
+        server.stop();
+        store_clock::advance(server, Duration::from_secs(MONTH_SECONDS.into()));
+        clock.set(i64::from(month) * i64::from(MONTH_SECONDS));
+        server.run();
+        wait_for("the expiry", || {
+            server.log().matches("with an age limit deleted").nth(usize::from(month) - 1).map(drop)
+        });
+    };
+    reach_month(&mut server, 1);
+    assert_eq!(counts(&server), [1, 1, 1]);
+    server.cli(&["domain", "set", DOMAIN, "--age-limit", "\\Trash=30"]);
+    reach_month(&mut server, 2);
+    assert_eq!(counts(&server), [1, 0, 0]);
+}
