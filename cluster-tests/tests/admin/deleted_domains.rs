@@ -55,7 +55,8 @@ fn undeleted_domain_has_all_but_what_was_taken() {
     assert!(!cli(&server, "domain list").contains(DOMAIN));
     assert!(cli(&server, "domain list --deleted").contains(DOMAIN));
     for recipient in [ann.as_str(), "ann@alias.test", "sales@other.test"] {
-        let reply = mail::send_text(server.port(Service::Mx), recipient, "meanwhile", "Text").expect_err("refused");
+        let reply =
+            mail::send_text(server.port(Service::Mx), recipient, "meanwhile", "Text").expect_err("refused");
         assert!(reply.contains("550"), "{recipient}: {reply}");
     }
     for name in [DOMAIN, "alias.test"] {

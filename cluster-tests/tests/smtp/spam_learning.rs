@@ -285,7 +285,9 @@ fn one_user_cannot_poison_the_domain() {
     assert!(await_reason(&server, STRANGER, "new", &body(OFFERS), "classifier").is_junk);
     assert!(!send(&server, STRANGER, &["new"], &body(OFFICE)).filed(&server, "new").is_junk);
 
-    ["bob", "eve"].into_iter().for_each(|account| drop(server.cli(&["spam", "forget", "--yes", &address(account)])));
+    ["bob", "eve"]
+        .into_iter()
+        .for_each(|account| drop(server.cli(&["spam", "forget", "--yes", &address(account)])));
     assert!(!await_reason(&server, STRANGER, "new", &body(OFFERS), "Status: No").is_junk);
 }
 

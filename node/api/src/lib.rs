@@ -134,8 +134,8 @@ pub use device::{BrowserSessionView, ClientSetupView, CredentialView, RecentLogi
 pub use dkim::{DkimKeyView, DkimKeysView, DkimState};
 pub use dns_advice::{AdviceAction, DnsStage, RecordAdvice};
 pub use domain::{
-    AlgorithmView, AliasDomainQuery, AliasDomainView, DeleteDomainQuery, DeletedDomainView, DeletedView, DkimView, DnsQuery,
-    DnsRecord, DomainChange, DomainSummaryView, DomainView, NewDkimView, NewDomainView,
+    AlgorithmView, AliasDomainQuery, AliasDomainView, DeleteDomainQuery, DeletedDomainView, DeletedView,
+    DkimView, DnsQuery, DnsRecord, DomainChange, DomainSummaryView, DomainView, NewDkimView, NewDomainView,
 };
 pub use domain_move::{
     DomainMoveView, MOVE_REQUEST_ACCOUNTS, MasterUserView, MicrosoftApplicationView, MoveCredentialsChange,

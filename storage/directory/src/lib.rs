@@ -95,8 +95,8 @@ pub use groups::group::NewGroup;
 pub use groups::group_members::GROUP_MEMBERS_BATCH;
 pub use groups::group_members::{GroupMember, MemberCursor, MemberToken};
 pub use lifecycle::deletion::{ACCOUNT_RETENTION, RestorableAccount};
-pub use lifecycle::erasures::Erasure;
 pub use lifecycle::domain_deletion::RestorableDomain;
+pub use lifecycle::erasures::Erasure;
 pub use link_edits::{LinkEdit, interim_address};
 pub use linked::{LinkKind, Linked};
 pub use links::{LINK_ID_OCTETS, SCIM_SOURCE, SourceAge};
@@ -109,9 +109,10 @@ pub use model::logo::{LOGO_OCTETS, Logo};
 pub use model::setting::{ChangedBy, Flags, Items, NeedsMailAccess, Setting, SettingError};
 pub use model::{
     Account, Alias, AliasDomain, DEFAULT_QUARANTINE_DAYS, DeletedAccount, DkimAlgorithm, DkimKey, DkimOrigin,
-    Domain, DomainDeletion, DomainPolicy, DomainRelay, DomainScripts, ExternalIdentity, FailureAction, FilterScript,
-    FilterScriptEntry, ListedAction, MailGroup, Maker, MaybeStale, Page, PasswordOrigin, PauseScope, Review,
-    ScramKeys, ScramVerifier, ScriptOwner, ScriptStage, Settings, StsMode, TemporaryPassword,
+    Domain, DomainDeletion, DomainPolicy, DomainRelay, DomainScripts, ExternalIdentity, FailureAction,
+    FilterScript, FilterScriptEntry, ListedAction, MailGroup, Maker, MaybeStale, Page, PasswordOrigin,
+    PauseScope, Review, ScramKeys, ScramVerifier, ScriptOwner, ScriptStage, Settings, StsMode,
+    TemporaryPassword,
 };
 pub use model::{
     AddressGroup, AdminRole, GroupSenders, LimitedGrant, LimitedRole, RoleParts, SendAs, SendersOrigin,

@@ -140,7 +140,9 @@ impl RecipientResolver {
             }
             Resolution::NotLocal { is_current } => Ok(RecipientLookup::Remote { mailbox, is_current }),
             Resolution::Unknown => match mailbox.domain() {
-                MailDomain::Name(name) if self.directory.is_deleted_domain(name).await.map_err(lookup_failed)? => {
+                MailDomain::Name(name)
+                    if self.directory.is_deleted_domain(name).await.map_err(lookup_failed)? =>
+                {
                     Ok(RecipientLookup::Remote { mailbox: mailbox.clone(), is_current: true })
                 }
                 _ => Err(storage_reply::NO_SUCH_USER),

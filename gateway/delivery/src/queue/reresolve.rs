@@ -143,7 +143,9 @@ impl Worker {
                 Some(group) => Ok(NextStep::Distribute(Box::new(group))),
                 None => Ok(NextStep::Deliver),
             },
-            Resolution::Unknown if directory.is_deleted_domain(address.domain()).await? => Ok(NextStep::Deliver),
+            Resolution::Unknown if directory.is_deleted_domain(address.domain()).await? => {
+                Ok(NextStep::Deliver)
+            }
             Resolution::Unknown => Ok(NextStep::Defer(no_such_user())),
             Resolution::Deliver { accounts, forwards, groups, .. }
                 if accounts.is_empty() && forwards.iter().eq([&address]) =>

@@ -17,7 +17,12 @@ const COLUMNS: &[Column<DeletedDomainView>] = columns![
 ];
 
 impl ApiCommands {
-    pub(super) async fn delete_domain(&self, name: &DomainName, with_accounts: bool, yes: bool) -> anyhow::Result<()> {
+    pub(super) async fn delete_domain(
+        &self,
+        name: &DomainName,
+        with_accounts: bool,
+        yes: bool,
+    ) -> anyhow::Result<()> {
         let parts = if with_accounts { "all its accounts and their mail" } else { "its aliases and keys" };
         if !yes && io::stdin().is_terminal() && !confirm(&format!("Delete {name} with {parts}? [y/N] "))? {
             return Ok(self.output.say("Nothing is deleted.")?);

@@ -218,11 +218,15 @@ impl ApiCommands {
                 new.quota_octets = new.quota_octets.filter(|octets| *octets > 0);
                 self.add_domain(&new, recipients.as_deref()).await
             }
-            DomainCommand::List { deleted: false } => self.show_all(&requests::domains(), DOMAIN_COLUMNS).await,
+            DomainCommand::List { deleted: false } => {
+                self.show_all(&requests::domains(), DOMAIN_COLUMNS).await
+            }
             DomainCommand::List { deleted: true } => self.deleted_domains().await,
             DomainCommand::Show { name } => self.show(&requests::domain(&name)).await,
             DomainCommand::Set(changes) => self.change_domain(changes).await,
-            DomainCommand::Delete { name, with_accounts, yes } => self.delete_domain(&name, with_accounts, yes).await,
+            DomainCommand::Delete { name, with_accounts, yes } => {
+                self.delete_domain(&name, with_accounts, yes).await
+            }
             DomainCommand::Undelete { name } => self.undelete_domain(&name).await,
             DomainCommand::Purge { name, consent } => self.purge_domain(&name, &consent).await,
             DomainCommand::SetLogo { name, file } => self.set_logo(&name, &file).await,

@@ -362,7 +362,11 @@ pub(crate) async fn domain_in(tx: &mut Transaction, name: &DomainName) -> Result
 }
 
 /// Changes the default domain if it is `old`. Returns whether it was.
-pub(crate) async fn replace_default(tx: &mut Transaction, old: Option<DomainId>, new: Option<DomainId>) -> Result<bool> {
+pub(crate) async fn replace_default(
+    tx: &mut Transaction,
+    old: Option<DomainId>,
+    new: Option<DomainId>,
+) -> Result<bool> {
     let mut settings = settings_in(tx).await?;
     let is_old = settings.default_domain == old;
     if is_old {
@@ -376,7 +380,8 @@ pub(crate) async fn replace_default(tx: &mut Transaction, old: Option<DomainId>,
 pub(crate) async fn check_no_accounts(tx: &mut Transaction, id: DomainId, name: &DomainName) -> Result<()> {
     let one = RangeOptions { limit: Some(1), ..RangeOptions::default() };
     if tx.range(DOMAIN_ACCOUNTS.of(id).range(), one).next().await?.is_some() {
-        let text = format!("domain {name} still has accounts: delete them first, or together with the domain");
+        let text =
+            format!("domain {name} still has accounts: delete them first, or together with the domain");
         return Err(Error::Invalid(text.into()));
     }
     Ok(())

@@ -3,9 +3,9 @@
 
 use sterna_storage_types::{DomainId, DomainName, Error, Result, Timestamp, boxed};
 
-use crate::domains::domain::{check_no_accounts, check_not_deleted, domain_in, replace_default};
-use crate::change_log;
 use super::deletion::ACCOUNT_RETENTION;
+use crate::change_log;
+use crate::domains::domain::{check_no_accounts, check_not_deleted, domain_in, replace_default};
 use crate::model::{Domain, DomainDeletion, Page};
 use crate::records::CacheKey;
 use crate::store::Directory;
@@ -89,7 +89,11 @@ impl Directory {
     }
 
     /// Lists the deleted domains that are not yet purged, oldest first. `after` is the `next` of the previous page.
-    pub async fn restorable_domains(&self, after: Option<&str>, limit: usize) -> Result<Page<RestorableDomain>> {
+    pub async fn restorable_domains(
+        &self,
+        after: Option<&str>,
+        limit: usize,
+    ) -> Result<Page<RestorableDomain>> {
         let invalid = |_| Error::Invalid("after: not a cursor of this list".into());
         let after = after.map(|id| id.parse().map(DomainId).map_err(invalid)).transpose()?;
         let now = self.shared.database.now().await?;

@@ -22,8 +22,8 @@ pub use language_tag::LanguageTag;
 pub use role::{AdminRole, LimitedGrant, LimitedRole, RoleParts};
 pub use types::{
     Addressee, Alias, AliasDomain, ConfigOrigin, ConfigRevision, DeletedAccount, DigestLanguage,
-    DkimAlgorithm, DkimKey, DkimOrigin, DomainDeletion, DomainPolicy, DomainRelay, DomainScripts, ExternalIdentity,
-    FailureAction, FilterScript, FilterScriptEntry, InactiveKey, InactiveState, ListedAction, MailGroup,
-    Maker, MaybeStale, Page, PasswordOrigin, PauseScope, QuarantineDigest, Review, ScramKeys, ScramVerifier,
-    ScriptOwner, ScriptStage, Settings, StsMode, TemporaryPassword, Tenths,
+    DkimAlgorithm, DkimKey, DkimOrigin, DomainDeletion, DomainPolicy, DomainRelay, DomainScripts,
+    ExternalIdentity, FailureAction, FilterScript, FilterScriptEntry, InactiveKey, InactiveState,
+    ListedAction, MailGroup, Maker, MaybeStale, Page, PasswordOrigin, PauseScope, QuarantineDigest, Review,
+    ScramKeys, ScramVerifier, ScriptOwner, ScriptStage, Settings, StsMode, TemporaryPassword, Tenths,
 };

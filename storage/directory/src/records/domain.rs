@@ -7,8 +7,9 @@ use sterna_storage_types::{Address, DomainId, DomainName, Secret, Timestamp};
 
 use crate::mail_rule::MailRule;
 use crate::model::{
-    DEFAULT_QUARANTINE_DAYS, DigestLanguage, DkimAlgorithm, DkimKey, DkimOrigin, Domain, DomainDeletion, DomainRelay,
-    FailureAction, InactiveKey, InactiveState, LanguageTag, ListedAction, QuarantineDigest, StsMode, Tenths,
+    DEFAULT_QUARANTINE_DAYS, DigestLanguage, DkimAlgorithm, DkimKey, DkimOrigin, Domain, DomainDeletion,
+    DomainRelay, FailureAction, InactiveKey, InactiveState, LanguageTag, ListedAction, QuarantineDigest,
+    StsMode, Tenths,
 };
 
 /// Octets that the fields after `dkim_origins` take in a [`DomainRecord`].

@@ -3,10 +3,7 @@
 use std::sync::Arc;
 
 use axum::Json;
-use sterna_node_api::{
-    DomainChange, DomainView, NewDomainView, Page, SearchQuery,
-    WithPropagation,
-};
+use sterna_node_api::{DomainChange, DomainView, NewDomainView, Page, SearchQuery, WithPropagation};
 use sterna_node_operations::domain_rules::DomainRules;
 use sterna_storage_directory::{AdminRole, Domain};
 use sterna_storage_types::DomainName;

@@ -62,7 +62,13 @@ type Batch<'a> = (Vec<Uid>, Option<MessageCursor<'a>>);
 impl MailStore {
     /// Removes the messages that were added to a mailbox before `time`. Returns how many were removed. With
     /// `spares_imported`, those stay that an import has put into Junk or Trash, or below them.
-    pub async fn expire(&self, account: AccountId, mailbox: MailboxId, time: ExpiryTime, spares_imported: bool) -> Result<usize> {
+    pub async fn expire(
+        &self,
+        account: AccountId,
+        mailbox: MailboxId,
+        time: ExpiryTime,
+        spares_imported: bool,
+    ) -> Result<usize> {
         let mailbox = MailboxKey { account, mailbox };
         // UID order is also the order of the save dates, so the first message is the oldest.
         let all = MESSAGES.of(mailbox).between(1, u32::MAX);
@@ -75,7 +81,8 @@ impl MailStore {
         let counters = load::read_counters(&mut self.inner.db.begin(), mailbox).await?;
         let all = UidSet::all();
         let cursor = MessageCursor::new(mailbox, &all, counters.uid_next - 1);
-        let expired = self.expunge_all(cursor, ExpungeFilter::SavedBefore { time, spares_imported }, None).await?;
+        let expired =
+            self.expunge_all(cursor, ExpungeFilter::SavedBefore { time, spares_imported }, None).await?;
         Ok(expired.map_or(0, |uids| uids.len() as usize))
     }
 
@@ -156,7 +163,9 @@ impl MailStore {
         let gone = ExpungeInfo { at: tx.now().await?, moved: false };
         for (uid, message) in messages {
             let (is_last, stays) = match filter {
-                ExpungeFilter::Marked => (edit.counters.deleted == 0, !message.flags.system.contains(SystemFlag::Deleted)),
+                ExpungeFilter::Marked => {
+                    (edit.counters.deleted == 0, !message.flags.system.contains(SystemFlag::Deleted))
+                }
                 ExpungeFilter::SavedBefore { time, spares_imported } => {
                     (!time.is_after(&message), spares_imported && message.is_spared)
                 }

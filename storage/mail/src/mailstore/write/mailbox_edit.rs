@@ -11,20 +11,20 @@ use sterna_storage_types::{DomainId, Error, Flags, Keyword, MailboxKey, ModSeq, 
 
 use super::expunged::retain_expunged;
 use crate::account_objects::account_changed;
-use crate::mailstore::{Counters, SpecialUse};
 use crate::mailstore::email_records::schedule::{EMAIL_INDEX_DUE_CHANGES, schedule};
 use crate::mailstore::quota::{add_domain_usage, add_usage};
 use crate::mailstore::records::change_log::{self, CHANGE_LOG, RangeChange};
 use crate::mailstore::records::deferred_task::DeferredTask;
 use crate::mailstore::records::flag_ranges::KEYWORD_TABLES;
 use crate::mailstore::records::keywords::{KeywordTable, StoredFlags};
-use crate::mailstore::records::mailbox::{MAILBOXES, find, 
-    CountersRecord, MAIL_ACCOUNTS, MAILBOX_COUNTERS, MailAccountRecord, UidReservation,
+use crate::mailstore::records::mailbox::{
+    CountersRecord, MAIL_ACCOUNTS, MAILBOX_COUNTERS, MAILBOXES, MailAccountRecord, UidReservation, find,
 };
 use crate::mailstore::records::message::{ExpungedMessage, MESSAGES, SUMMARIES, StoredMessage};
 use crate::mailstore::records::snooze::{is_time_keyword, schedule_review};
 use crate::mailstore::search_index::schedule::schedule_after_commit;
 use crate::mailstore::snapshots::commit_delta::CommitDelta;
+use crate::mailstore::{Counters, SpecialUse};
 
 /// Number of commits to a mailbox between two checks of whether its change log must be trimmed.
 const CHANGE_LOG_CHECK_COMMITS: u64 = 1024;
@@ -137,11 +137,16 @@ impl MailboxEdit {
 
     /// Like [`Self::begin`], for an import. The former server may have kept Junk and Trash for ever, so what it adds in
     /// or below them is spared by their usual expiry.
-    pub(in crate::mailstore) async fn begin_import(tx: &mut Transaction, mailbox: MailboxKey) -> Result<Self> {
+    pub(in crate::mailstore) async fn begin_import(
+        tx: &mut Transaction,
+        mailbox: MailboxKey,
+    ) -> Result<Self> {
         tx.read_ahead(|| [MAILBOXES.key(mailbox), MAILBOX_COUNTERS.key(mailbox)]);
         let mut edit = Self::begin(tx, mailbox).await?;
         let Some(own) = MAILBOXES.at(mailbox).get_snapshot(tx).await? else { return Ok(edit) };
-        let is_bin = |special_use: Option<SpecialUse>| matches!(special_use, Some(SpecialUse::Junk | SpecialUse::Trash));
+        let is_bin = |special_use: Option<SpecialUse>| {
+            matches!(special_use, Some(SpecialUse::Junk | SpecialUse::Trash))
+        };
         edit.spares = is_bin(own.special_use);
         for superior in own.name.superiors().collect::<Vec<_>>() {
             let found = find(tx, mailbox.account, &superior).await?;
