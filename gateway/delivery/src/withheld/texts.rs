@@ -146,6 +146,7 @@ pub(super) fn requests(
 pub(super) fn unseen(language: Language, all: &[&UnseenMail]) -> Notice {
     let mut junk = Vec::new();
     let mut failed = Vec::new();
+    let mut restored = Vec::new();
     let mut other = Vec::new();
     let mut quarantined = Vec::new();
     for UnseenMail { to, held, .. } in all.iter().copied() {
@@ -155,6 +156,7 @@ pub(super) fn unseen(language: Language, all: &[&UnseenMail]) -> Notice {
                 let lines = match cause {
                     Cause::Junk => &mut junk,
                     Cause::Failure => &mut failed,
+                    Cause::Restored => &mut restored,
                     Cause::Other => &mut other,
                 };
                 lines.push(format!("  {id}  <{}>  {to}", without_links(sender)).trim_end().to_owned());
@@ -176,6 +178,7 @@ pub(super) fn unseen(language: Language, all: &[&UnseenMail]) -> Notice {
     for (heading, lines) in [
         (language.translate("These messages cannot be delivered, and their senders are not told:"), failed),
         (language.translate("This junk is not passed on, and will be deleted unless it is released:"), junk),
+        (language.translate("A restore has put these messages on hold, because they may have been sent already:"), restored),
         (language.translate("These messages are on hold in the queue:"), other),
         (
             language.translate("These accounts get no digest, and have new messages in quarantine:"),

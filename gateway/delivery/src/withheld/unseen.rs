@@ -8,6 +8,7 @@ use sterna_storage_mail::mailstore::DueDigest;
 use sterna_storage_mail::queue::Queue;
 use sterna_storage_types::{DomainId, Error, QueueId, Result};
 
+use super::restored::RESTORED;
 use crate::deliver::envelope::Envelope;
 use crate::deliver::forwarding;
 use crate::deliver::rule_actions::{REFUSED, is_in_company};
@@ -41,6 +42,8 @@ pub(super) enum Cause {
     Junk,
     /// Its delivery has failed, and the sender gets no DSN.
     Failure,
+    /// A restore has brought it back.
+    Restored,
     /// Any other reason, such as a command or crashes.
     Other,
 }
@@ -68,16 +71,20 @@ pub(super) async fn on_hold(
         let mut cause = Cause::Other;
         let waiting = envelope.recipients.iter().enumerate().filter(|(_, one)| !one.is_final());
         for (at, recipient) in waiting.take(EXAMINED_RECIPIENTS) {
-            if forwarding::was_held(recipient) {
+            let is_restored = recipient.last_failure.as_ref().is_some_and(|last| last.text == RESTORED);
+            let failure = recipient.last_failure.as_ref().filter(|_| !is_restored);
+            if is_restored || matches!(cause, Cause::Restored) {
+                cause = Cause::Restored;
+            } else if forwarding::was_held(recipient) {
                 cause = Cause::Junk;
-            } else if envelope.holds_on_failure && recipient.last_failure.is_some() {
+            } else if envelope.holds_on_failure && failure.is_some() {
                 cause = if envelope.is_junk(envelope.body_domain) { Cause::Junk } else { Cause::Failure };
             }
             let forwarder = forwarders.get(&at).copied();
             let group = envelope.groups.as_ref().and_then(|groups| groups.passed.last());
             let named = forwarder.unwrap_or(&recipient.address);
             // Another company must not learn of mail that a rule has kept from it, or that waits with its sender.
-            let named = match (&recipient.last_failure, envelope.submitter_domain) {
+            let named = match (failure, envelope.submitter_domain) {
                 (Some(failure), _) if failure.text == REFUSED && forwarder.is_none() && group.is_some() => {
                     group.cloned()
                 }

@@ -8,7 +8,7 @@
 //! entries that cannot be read, entries that may be committed late, the index of due times, and the wait for
 //! the next due entry. The module also stores the counts of recipients, the holds of the hourly limit, and the ids of the entries
 //! that were in the queue after a data loss. `former` takes over the entries of a former primary region.
-//! `node_settings` stores what each process reports about its settings.
+//! `node_settings` stores what each process reports about its settings. `restored` holds entries after a restore.
 
 mod all_tables;
 mod claim;
@@ -26,6 +26,7 @@ mod hourly_limit;
 mod known_ids;
 mod late_entries;
 mod node_settings;
+mod restored;
 mod sent;
 mod store;
 mod submitted;
@@ -46,5 +47,6 @@ pub use former::{FormerEntry, entry_ids};
 pub use heartbeat::{HEARTBEATS, data_format as heartbeat_format};
 pub use hourly_limit::{HourlyCount, ScriptCount};
 pub use node_settings::{NodeSettings, RunningNodes};
+pub use restored::hold_restored;
 pub use sent::{RecipientCounter, RecipientLimit, SentRecipients};
 pub use store::{Counts, Queue, QueueConfig};

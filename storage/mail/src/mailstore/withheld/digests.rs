@@ -99,6 +99,15 @@ impl MailStore {
         self.inner.db.run_idempotent(renew).await
     }
 
+    /// Lets the administrators' next digest go out without a pause.
+    pub async fn resume_administrators_digest(&self) -> Result<()> {
+        let resume = async |tx: &mut Transaction| {
+            let now = tx.now().await?;
+            idempotency::renew_marker(tx, pause(None), now).await
+        };
+        self.inner.db.run_idempotent(resume).await
+    }
+
     /// Records that the account knows of these messages. It stays due if further mail has arrived meanwhile.
     pub async fn end_digest(&self, due: &DueDigest, announced: &[QueueId]) -> Result<()> {
         let account = due.account;
