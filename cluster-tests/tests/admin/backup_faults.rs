@@ -18,7 +18,7 @@ use crate::support::mail;
 
 const YEAR_SECONDS: i64 = 365 * 86_400;
 
-fn options(folder: &Path) -> Options {
+pub(super) fn options(folder: &Path) -> Options {
     let settings = format!(
         "[backup]\nstore = \"folder\"\nfolder = {folder:?}\ninterval_seconds = 0\n\
          [bodies]\nsegment_age_seconds = 1\n"
@@ -459,7 +459,9 @@ fn newcomer_gets_old_mail_only_on_request() {
     server.cli(&["account", "delete", &ann, "--yes"]);
     server.cli(&["account", "purge", &ann, "--yes"]);
     server.add_account("ann");
-    let restore = |more: &[&str]| run(server.command(&["backup", "restore", "--account", &ann]).args(more));
+    let restore = |more: &[&str]| {
+        run(server.command(&["backup", "restore", "--skip-erasures", "--account", &ann]).args(more))
+    };
     for more in [&[][..], &["--into", "Restored"], &["--folder", "INBOX"]] {
         assert!(restore(more).failed().stderr.contains("--to ADDRESS"));
     }

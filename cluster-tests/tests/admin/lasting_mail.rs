@@ -117,7 +117,10 @@ fn restored_mail_outlasts_key_of_deleted_domain() {
     server.cli(&["domain", "delete", "--yes", DOMAIN, "--with-accounts"]);
     server.cli(&["domain", "purge", "--yes", DOMAIN]);
     server.cli(&["domain", "add", DOMAIN]);
-    assert_eq!(json(&server, &["backup", "restore", "--account", &address("ann")])["restored"], 3);
+    assert_eq!(
+        json(&server, &["backup", "restore", "--skip-erasures", "--account", &address("ann")])["restored"],
+        3
+    );
     pass_key_retention(&mut server);
     wait_for_log(&server, KEY_DESTROYED);
     assert_sound(&mut server);
@@ -303,8 +306,9 @@ fn restore_of_account_holds_its_backup() {
     let server = start_with_deleted_mail(&s3, folder.path());
     s3.plan().next(RequestKind::Put, Fault::Slow(Duration::from_secs(5)));
     std::thread::scope(|scope| {
-        let restore =
-            scope.spawn(|| run(&mut server.command(&["backup", "restore", "--account", &address("ann")])));
+        let restore = scope.spawn(|| {
+            run(&mut server.command(&["backup", "restore", "--skip-erasures", "--account", &address("ann")]))
+        });
         wait_for("the first write of the restore", || (s3.plan().left() == 0).then_some(()));
         back_up(&server);
         restore.join().expect("no panic").succeeded();

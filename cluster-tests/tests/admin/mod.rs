@@ -3,6 +3,7 @@
 mod account_list;
 mod account_search;
 mod acme;
+mod after_backup;
 mod background_work;
 mod backup_faults;
 mod certificates;

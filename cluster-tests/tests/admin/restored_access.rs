@@ -45,7 +45,7 @@ fn delete(server: &TestServer, account: &str) {
 }
 
 fn restore(server: &TestServer, account: &str) -> Value {
-    json(server, &["backup", "restore", "--account", &address(account)])
+    json(server, &["backup", "restore", "--skip-erasures", "--account", &address(account)])
 }
 
 /// Sends a SCIM request that must succeed.
@@ -250,7 +250,7 @@ fn restored_account_regains_sender_lists_and_model() {
         (moved, json!(["bore.test", "later.test"])),
         (stays.as_str(), json!([])),
     ] {
-        server.cli(&["backup", "restore", "--account", own]);
+        server.cli(&["backup", "restore", "--skip-erasures", "--account", own]);
         let lists = api.get(&format!("/accounts/{own}/senders"));
         assert_eq!(lists, json!({ "allowed": ["kept.test"], "blocked": blocked }), "{own}");
     }

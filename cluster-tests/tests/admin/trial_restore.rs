@@ -158,7 +158,10 @@ fn trial_copy_leaves_original_and_others_alone() {
     for command in ["delete", "purge"] {
         copy.cli(&["account", command, &address("ann"), "--yes"]);
     }
-    assert_eq!(json(&copy, &["backup", "restore", "--account", &address("ann")])["restored"], 1);
+    assert_eq!(
+        json(&copy, &["backup", "restore", "--skip-erasures", "--account", &address("ann")])["restored"],
+        1
+    );
     copy.stop();
 
     assert_eq!(outside.accept().expect_err("no connection").kind(), ErrorKind::WouldBlock);

@@ -86,6 +86,8 @@ const UNFILLED: &[(Filled, &str, &[&str])] = &[
     (Filled::Sometimes, "a scrub of copies has to be planned", &["BACKUP_SCRUB", "STANDBY_SCRUB"]),
     (Filled::Sometimes, "a scrub of backups has to begin", &["BACKUP_SCRUB_LEASE"]),
     (Filled::Sometimes, "a cluster has to back up many objects", &["BACKUP_TASKS", "BACKUP_TASKS_REVISION"]),
+    (Filled::Sometimes, "a single server has to make a backup", &["BACKUP_GENERATION"]),
+    (Filled::Sometimes, "it exists only until the backup target has the change", &["UNLISTED_ACCOUNTS"]),
     (Filled::Sometimes, "a move has to fail", &["MOVE_PROBLEM"]),
     (
         Filled::Sometimes,

@@ -248,7 +248,7 @@ impl Trial {
         self.main.cli(&format!("account delete {EVA} --yes"));
         self.main.cli(&format!("account purge {EVA} --yes"));
         self.await_following();
-        self.main.cli(&format!("backup restore --account {EVA}"));
+        self.main.cli(&format!("backup restore --account {EVA} --skip-erasures"));
         let view = self.surroundings.as_client(&self.main.server, "look");
         self.broken.extend(self.entered.compare(&view, Operation::Restore, &[]));
     }

@@ -123,7 +123,7 @@ fn recalled_invitation_leaves_calendar_and_stays_away() {
             .failed();
     }
     for user in [bob, cid] {
-        server.cli(&["backup", "restore", "--account", &user.address]);
+        server.cli(&["backup", "restore", "--skip-erasures", "--account", &user.address]);
     }
     assert_eq!(titles(), ["", "Plans", ""]);
     assert_eq!(title(cid, "phish"), None);

@@ -104,7 +104,7 @@ fn restore_follows_partial_recall_for_each_account() {
     for (account, expected) in [(moved, "spared"), (users[0].address.as_str(), "kept-out")] {
         server.cli(&["account", "delete", account, "--yes"]);
         server.cli(&["account", "purge", account, "--yes"]);
-        server.cli(&["backup", "restore", "--account", account]);
+        server.cli(&["backup", "restore", "--skip-erasures", "--account", account]);
         let user = DavClient::new(&server, account);
         let found = ["spared", "kept-out"].into_iter().filter(|uid| find(&user, uid).is_some());
         assert_eq!(found.collect::<Vec<_>>(), [expected], "{account}");

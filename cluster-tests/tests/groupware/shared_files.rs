@@ -107,7 +107,7 @@ fn file_outlasts_organizer_and_returns_from_backup() {
     assert!(has_file(&cat));
 
     purge(&cat);
-    server.cli(&["backup", "restore", "--account", &bob.address]);
+    server.cli(&["backup", "restore", "--skip-erasures", "--account", &bob.address]);
     let folder = tempfile::tempdir().expect("a temporary folder");
     server.cli(&["export", &bob.address, folder.path().to_str().expect("UTF-8")]);
     assert!(has_text(folder.path(), &file));
@@ -118,7 +118,7 @@ fn file_outlasts_organizer_and_returns_from_backup() {
     fs::remove_dir_all(server.data()).expect("removed");
     fs::create_dir(server.data()).expect("created");
     fs::write(key_file, key).expect("written");
-    server.cli(&["backup", "restore", "--all", "--ignore-running"]);
+    server.cli(&["backup", "restore", "--all", "--ignore-running", "--skip-erasures"]);
     server.run();
     assert!(has_file(&ann) && has_file(&cat));
     assert_eq!(find(&cat, "plan").expect("a copy").etag, saved.etag);

@@ -733,7 +733,7 @@ fn purge_and_restore(server: &TestServer, accounts: &[&str]) {
     for account in accounts.iter().map(|name| address(name)) {
         server.cli(&["account", "delete", &account, "--yes"]);
         server.cli(&["account", "purge", &account, "--yes"]);
-        server.cli(&["backup", "restore", "--account", &account]);
+        server.cli(&["backup", "restore", "--skip-erasures", "--account", &account]);
     }
 }
 

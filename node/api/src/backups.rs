@@ -131,6 +131,10 @@ pub struct RestoreQuery {
     /// Restore below this mailbox, such as `Restored`. All messages are then restored, not only missing ones.
     #[arg(long, value_name = "MAILBOX")]
     pub into: Option<String>,
+    /// Also restore what was erased by a purge, to undo a mistake.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    #[arg(skip)]
+    pub skip_erasures: bool,
 }
 
 /// Result of a restore.
@@ -157,6 +161,9 @@ pub struct RestoredView {
     /// What that account had in the backup and has not got back, in English; absent if there is nothing.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub left_out: Vec<String>,
+    /// The account's legal holds, and an erasure that was undone, in English; absent if there is nothing.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub holds_and_erasures: Vec<String>,
     /// Why the messages that the account still had could not all be checked for damage; absent if they were.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub check_failure: Option<String>,

@@ -14,10 +14,10 @@ use super::files::ClusterFolder;
 use super::region_files::{PausedCopies, Promotion, Stage};
 use super::witness::client::WitnessClient;
 
-/// The node's role has changed, or it rebuilds a damaged replica. The process shuts down, and then starts again by itself.
+/// The node's role has changed, or it has found its data damaged or old. The process shuts down, and then starts again by itself.
 #[derive(Debug, Clone, Copy, thiserror::Error)]
 #[error("{0}")]
-pub struct Restart(pub(crate) &'static str);
+pub struct Restart(pub &'static str);
 
 /// The topology as the primary region has confirmed it.
 #[derive(Clone)]

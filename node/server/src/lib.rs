@@ -18,6 +18,7 @@ mod mail_delivery;
 mod monitoring;
 pub mod node;
 mod noted_losses;
+mod old_copy;
 pub(crate) mod open_files;
 pub mod recovery;
 pub mod salvage;

@@ -42,8 +42,8 @@ use super::judge::{judge, judge_settings};
 use super::listeners::{self, BoundListener};
 use super::monitoring::MonitoringPorts;
 use super::{
-    core_dumps, formerly_held, logins, mail_delivery, open_files, recovery, service_manager, services,
-    tls_files,
+    core_dumps, formerly_held, logins, mail_delivery, old_copy, open_files, recovery, service_manager,
+    services, tls_files,
 };
 use crate::{background, groupware};
 
@@ -89,6 +89,8 @@ struct Workers {
     sharing: WorkSharing,
     tasks: TaskTracker,
     stop: CancellationToken,
+    /// Cancelled if the data folder of a single server turns out to be an old copy.
+    outdated: CancellationToken,
 }
 
 #[boxed]
@@ -161,6 +163,9 @@ impl Node {
             tokio::select! {
                 () = self.signals.end.recv() => break Ok(()),
                 reason = &mut broken => break Err(reason),
+                () = self.workers.outdated.cancelled() => {
+                    break Err(anyhow::Error::new(Restart("the data folder is an old copy")));
+                }
                 _ = self.signals.hangup.recv() => self.reload_files().await,
             }
         };
@@ -391,6 +396,8 @@ impl NodeStart {
         }
         self.sessions.readiness.set_startup_phase("opening the stores");
         recovery::protect_unmerged(config, &stores).await.context("recovering after a promotion")?;
+        let backups = backup_service(live, &stores, self.cluster.as_ref());
+        old_copy::check(&backups, &stores).await.context("recovering an old copy of the data folder")?;
         recovery::note_losses(config, &stores).await?;
         recovery::end_sessions(config, &stores).await.context("ending the browser sessions")?;
         recovery::skip_lost_ids(&stores).await.context("recovering after data loss")?;
@@ -480,6 +487,10 @@ impl Workers {
         let sharing = background::share(config, context, is_backup);
         tasks.spawn(sharing.clone().run(stop.clone()));
         sharing.spawn(background::workers(config, context, &sharing, is_backup), &tasks, &stop);
+        let outdated = CancellationToken::new();
+        if let Some(backups) = context.backups.clone().filter(BackupService::has_generation) {
+            sharing.spawn(vec![old_copy::worker(backups, stores.clone(), outdated.clone())], &tasks, &stop);
+        }
         // The remaining tasks do not work in rounds: they follow heartbeats, other nodes and the store's state.
         stores.queue.spawn_heartbeat(&tasks, stop.clone());
         let moving = background::take_part_in_move(context.clone(), is_backup);
@@ -502,7 +513,7 @@ impl Workers {
             let watching = context.readiness.clone().watch(stores.mail_db.clone());
             tasks.spawn(stop.clone().run_until_cancelled_owned(watching));
         }
-        Self { sharing, tasks, stop }
+        Self { sharing, tasks, stop, outdated }
     }
 
     async fn shutdown(self) {

@@ -8,7 +8,7 @@ use rand::Rng;
 use rand::seq::{IndexedRandom, IteratorRandom};
 use serde_json::{Value, json};
 
-use super::model::{Account, Claim, Move, Server, State, password_of};
+use super::model::{Account, Claim, Model, Move, Server, State, password_of};
 use super::operator::{Backup, Operator, elements};
 use crate::faults::Mode;
 use crate::installation::{Node, Place, Replica, is_body};
@@ -16,8 +16,12 @@ use crate::installation::{Node, Place, Replica, is_body};
 const DAY_MS: i64 = 24 * 60 * 60 * 1_000;
 /// Covers a few rounds of each worker that deletes, with the intervals of these seeds.
 const CLEANUP_TIME: Duration = Duration::from_secs(3);
-pub(super) const RESTORE_ALL: &str = "sterna backup restore --all --cluster-key /etc/sterna/cluster.key";
-const RESTORE: &str = "POST /backups/restore?account={account}&at={at}";
+/// Time after which the backup target lists a change of the legal holds.
+const LISTING_TIME: Duration = Duration::from_secs(40);
+/// The model goes back to the time of the backup, so it has the accounts that were erased since.
+pub(super) const RESTORE_ALL: &str =
+    "sterna backup restore --all --skip-erasures --cluster-key /etc/sterna/cluster.key";
+const RESTORE: &str = "POST /backups/restore?account={account}&at={at}&skip_erasures=true";
 /// Requests that read, repair or drop what is derived from mail. None of them may change a claim.
 const CHECKS: [&str; 9] = [
     "POST /bodies/verify?read=true",
@@ -195,9 +199,15 @@ impl Operator {
         if newest.model.moving != Move::None || self.model.has_lost_bodies {
             return Ok(());
         }
+        // Nor would the legal holds.
+        let held = |model: &Model| Vec::from_iter(model.live().filter(|it| it.is_held).map(|it| it.id));
+        if held(&newest.model) != held(&self.model) {
+            return Ok(());
+        }
         self.await_calm().await?;
         let it = self.it.clone();
         let node = &it.nodes[0];
+        it.world.sleep(LISTING_TIME).await;
         it.hold(node);
         self.prepare_restore(node)?;
         it.buckets[0].destroy();

@@ -88,7 +88,9 @@ impl Strike {
             ("segments" | "bodies", Place::BACKUP) => "backup's object",
             ("backups" | "points", Place::BACKUP) => "backup's manifest",
             ("metadata", Place::BACKUP) => "backup's layer or list",
-            ("spare", Place::BACKUP) if !key.contains("losses") => "backup's spare",
+            ("spare", Place::BACKUP) if !key.contains("losses") && !key.contains("accounts") => {
+                "backup's spare"
+            }
             ("segments" | "bodies", Place::Folder) => FileKind::Object.name(),
             ("segments" | "bodies", _) if !is_original => "standby's copy",
             ("segments", _) => "segment",

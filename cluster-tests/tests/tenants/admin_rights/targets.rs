@@ -95,7 +95,7 @@ fn targets_follow_deleted_and_restored_account() {
 
     delete();
     purge();
-    server.cli(&["backup", "restore", "--account", ANN]);
+    server.cli(&["backup", "restore", "--skip-erasures", "--account", ANN]);
     assert_all_lead_to(&token, ANN);
     assert!(sends_as(&server, "ann", PAYROLL) && copies_to_ann());
 }
@@ -178,7 +178,7 @@ fn dormant_forwards_reach_no_newcomer() {
     token.ok("POST", &list, &json!({ "id": token.get(&list)["items"][0]["id"], "confirm": true }));
     server.cli(&["account", "undelete", &closed]);
     for account in [&purged, &scripted] {
-        server.cli(&["backup", "restore", "--account", account]);
+        server.cli(&["backup", "restore", "--skip-erasures", "--account", account]);
     }
     for name in ["paused", "closed", "purged"] {
         assert_eq!(recipients(&token, name), json!([address("anna")]), "{name}");

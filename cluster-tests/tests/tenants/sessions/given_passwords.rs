@@ -178,7 +178,7 @@ fn restore_returns_nothing_of_given_password() {
         if name == "undeleted" {
             server.cli(&["account", "undelete", &account]);
         }
-        server.cli(&["backup", "restore", "--account", &account]);
+        server.cli(&["backup", "restore", "--skip-erasures", "--account", &account]);
         let phone = admin.ok("POST", &at(name, "/app-passwords"), &json!({ "name": "Phone" }));
         access.jmap = JmapClient::log_in_with(&server, &account, &text(&phone["password"])).expect("a login");
         assert_eq!(access.remaining(&server), [""; 0], "{name}");
@@ -209,7 +209,7 @@ fn restore_omits_bcc_that_user_has_ended() {
         if is_purged {
             server.cli(&["account", "purge", &account, "--yes"]);
         }
-        server.cli(&["backup", "restore", "--account", &account]);
+        server.cli(&["backup", "restore", "--skip-erasures", "--account", &account]);
         let identities = json!(all(&log_in(name), "Identity")).to_string();
         assert!(identities.contains("Regards"), "{identities}");
         identities.contains("help@")

@@ -178,7 +178,12 @@ pub(super) fn unseen(language: Language, all: &[&UnseenMail]) -> Notice {
     for (heading, lines) in [
         (language.translate("These messages cannot be delivered, and their senders are not told:"), failed),
         (language.translate("This junk is not passed on, and will be deleted unless it is released:"), junk),
-        (language.translate("A restore has put these messages on hold, because they may have been sent already:"), restored),
+        (
+            language.translate(
+                "A restore has put these messages on hold, because they may have been sent already:",
+            ),
+            restored,
+        ),
         (language.translate("These messages are on hold in the queue:"), other),
         (
             language.translate("These accounts get no digest, and have new messages in quarantine:"),

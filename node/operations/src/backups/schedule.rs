@@ -16,6 +16,8 @@ use super::service::{BackupService, PointOutcome, is_interval_over};
 const BACKUP_CHECK_INTERVAL: Duration = Duration::from_secs(30);
 /// How often a voter checks whether a frontend has asked for a backup.
 const REQUEST_CHECK_INTERVAL: Duration = Duration::from_secs(1);
+/// How often a node checks for legal holds and erasures that the backup target does not list yet.
+const LISTING_INTERVAL: Duration = Duration::from_secs(5);
 /// How often each node checks whether a scrub of the backups is due.
 const SCRUB_CHECK_INTERVAL: Duration = Duration::from_secs(60);
 /// How long a node takes no task of another node after one has failed. Otherwise a watch wakes it.
@@ -90,6 +92,7 @@ pub fn workers(backups: BackupService) -> Vec<Worker> {
             },
         )
         .on_failure(FailureLog::Debug("cannot note a data loss in the backup target, will be retried")),
+        listing_worker(backups.clone()),
         Worker::calling(
             "backup_scrub",
             SCRUB_CHECK_INTERVAL,
@@ -113,6 +116,23 @@ pub fn workers(backups: BackupService) -> Vec<Worker> {
         .on_failure(FailureLog::Debug("serving a request for a backup failed")),
     ];
     workers.into_iter().chain(tasks).chain([former]).collect()
+}
+
+/// Returns the worker that lists legal holds and erasures in the target.
+fn listing_worker(backups: BackupService) -> Worker {
+    Worker::calling("backup_listing", LISTING_INTERVAL, backups, |backups, shards| {
+        Box::pin(async move {
+            if shards.owned().contains(Shard::of_job("backup listing")) {
+                backups.list_changes().await?;
+            }
+            Ok(Outcome::CAUGHT_UP)
+        })
+    })
+    .on_duty(Duty::Upkeep)
+    .retrying_after(BACKUP_CHECK_INTERVAL)
+    // Meaning: a restore would miss the latest legal holds and erasures.
+    // Remedy: see `error`. All nodes need the same `[backup]`.
+    .on_failure(FailureLog::Warn("cannot list holds and erasures in the backup target, will retry"))
 }
 
 /// Copies and verifies objects for other nodes.

@@ -14,8 +14,8 @@ use sterna_storage_kv::{Watch, data_loss, in_background};
 use sterna_storage_transfer::ALL_TABLES;
 use sterna_storage_transfer::backup::{
     AccountRestore, BackupLease, BackupProgress, BackupRequest, BackupRun, BackupScrub, BackupScrubConfig,
-    BackupSource, BackupState, BackupSummary, BackupTarget, BackupTaskWorker, BackupVerification,
-    RestoreSelection, RestoreTotals,
+    BackupSource, BackupState, BackupSummary, BackupTarget, BackupTaskWorker, BackupVerification, Erasures,
+    ListedAccounts, RestoreSelection, RestoreTotals,
 };
 use sterna_storage_transfer::migrate::InstallationDatabases;
 use sterna_storage_types::{ClusterKey, Error, Result, Timestamp, boxed};
@@ -221,7 +221,13 @@ impl BackupService {
         };
         let outcome = lease.hold(Box::pin(in_background(work))).await;
         match &outcome {
-            Ok(Some(summary)) => tracing::info!(?summary, "backup complete"),
+            Ok(Some(summary)) => {
+                tracing::info!(?summary, "backup complete");
+                // From now on, a copy of the data folder from before this backup must count as old.
+                if let Err(error) = self.raise_generation().await {
+                    tracing::debug!(%error, "cannot raise the generation in the backup target, will be retried");
+                }
+            }
             Ok(None) => {}
             Err(error) => {
                 // Meaning: the bucket or folder for [backups](docs/operate/backup.md) is unavailable or full,
@@ -274,6 +280,39 @@ impl BackupService {
             *noted = losses;
         }
         Ok(())
+    }
+
+    /// See [`BackupTarget::raise_generation`]. Does nothing except on a single server with backups of its own.
+    pub async fn raise_generation(&self) -> Result<Option<u16>> {
+        if !self.has_generation() {
+            return Ok(None);
+        }
+        self.target().await?.raise_generation(&self.0.stores.mail_db).await
+    }
+
+    /// Returns whether this is a single server with backups of its own.
+    pub fn has_generation(&self) -> bool {
+        self.0.single_node && self.is_configured() && !self.settings().is_read_only
+    }
+
+    async fn listed_accounts(&self) -> Result<ListedAccounts<'_>> {
+        let Stores { directory, mail, .. } = &self.0.stores;
+        Ok(ListedAccounts { target: self.target().await?, directory, mail })
+    }
+
+    /// Lists new holds and erasures in the target.
+    pub(super) async fn list_changes(&self) -> Result<()> {
+        let Stores { mail, mail_db, .. } = &self.0.stores;
+        if self.settings().is_read_only || mail.unlisted_changes(None).await?.is_empty() {
+            return Ok(());
+        }
+        self.listed_accounts().await?.list_changes(mail_db).await
+    }
+
+    /// Applies the holds that the target lists after a data loss, and withdraws the erasures that the loss has undone.
+    /// Returns the lines that name them.
+    pub async fn follow_listed(&self) -> Result<Vec<String>> {
+        self.listed_accounts().await?.apply_all(Erasures::Skipped).await
     }
 
     pub(super) fn source(&self) -> BackupSource {

@@ -5,6 +5,7 @@ use std::path::Path;
 use std::{fs, io};
 
 use anyhow::{Context, bail};
+use sterna_gateway_delivery::withheld::hold_outgoing;
 use sterna_node_config::{Config, MetadataEngine, body_storage, cluster_key, trial};
 use sterna_node_groupware::record_restore;
 use sterna_node_operations::backups::open_newest_target;
@@ -13,7 +14,7 @@ use sterna_storage_bodies::{Bucket, UncopiedObjects};
 use sterna_storage_directory::end_restored_sessions;
 use sterna_storage_kv::data_loss::record_data_losses;
 use sterna_storage_transfer::backup::{
-    BackupContents, BackupSummary, BackupTarget, MetadataHealth, ObjectRestore,
+    BackupContents, BackupSummary, BackupTarget, Erasures, ListedAccounts, MetadataHealth, ObjectRestore,
 };
 use sterna_storage_transfer::migrate::{InstallationDatabases, MetadataMigration, ResumePoint};
 use sterna_storage_transfer::standby::copy_owner;
@@ -42,6 +43,16 @@ pub struct RestoreOptions {
     pub skips_unreadable: bool,
     /// Whether to leave the bodies to the running nodes. Ignored if metadata is left out: its repair reads them.
     pub serves_early: bool,
+    /// Whether to keep the accounts that were erased after the backup.
+    pub skips_erasures: bool,
+}
+
+/// What a restore has done about the time after its backup.
+pub struct CaughtUp {
+    /// A line for each account that is under a legal hold, or was erased.
+    pub holds_and_erasures: Vec<String>,
+    /// The number of outgoing messages that are put on hold.
+    pub held_outgoing: u64,
 }
 
 /// Result of a restore.
@@ -54,6 +65,8 @@ pub struct RestoredInstallation {
     pub has_used_spare: bool,
     /// What could not be restored.
     pub lost: LostMail,
+    /// What was done about the time after the backup.
+    pub caught_up: CaughtUp,
     /// The number of objects that the running nodes must copy; `None` if the bodies are restored.
     pub deferred_objects: Option<u64>,
     /// Whether a later restore will know of this one.
@@ -78,6 +91,7 @@ struct Restore<'a> {
 /// The result of [`Restore::fill`].
 struct Filled {
     lost: LostMail,
+    caught_up: CaughtUp,
     deferred_objects: Option<u64>,
     /// Whether the target has counted the restore.
     is_counted: bool,
@@ -193,12 +207,13 @@ async fn restore_from(
         let restore = Restore { target, backup: &backup, bodies, owner, config, options };
         let restored = restore.fill(&installation.databases(), progress).await;
         installation.close().await;
-        let Filled { lost, deferred_objects, is_counted } = restored?;
+        let Filled { lost, caught_up, deferred_objects, is_counted } = restored?;
         Ok(RestoredInstallation {
             summary: backup.summary,
             is_point: backup.is_point,
             has_used_spare: backup.has_used_spare(),
             lost,
+            caught_up,
             deferred_objects,
             is_counted,
             uses_standby_bodies,
@@ -271,13 +286,28 @@ fn refuse_writer(place: &Bucket, writer: Option<String>) -> anyhow::Result<()> {
 }
 
 impl Restore<'_> {
+    /// Applies the holds and erasures that the target lists, and holds the outgoing mail. A trial copy sends none.
+    async fn catch_up(&self, databases: &InstallationDatabases) -> Result<CaughtUp, Error> {
+        let (mail, directory) = self.backup.stores_in(databases).await?;
+        let erasures = match self.options.skips_erasures {
+            true => Erasures::Skipped,
+            false => Erasures::RepeatedAfter(self.backup.summary.at),
+        };
+        let listed = ListedAccounts { target: self.target, directory: &directory, mail: &mail };
+        let holds_and_erasures = listed.apply_all(erasures).await?;
+        let held_outgoing =
+            if self.config.is_trial { 0 } else { hold_outgoing(&databases.mail, &mail).await? };
+        Ok(CaughtUp { holds_and_erasures, held_outgoing })
+    }
+
     /// Copies bodies and metadata.
     async fn fill(
-        self,
+        &self,
         databases: &InstallationDatabases,
         progress: &(dyn Fn(u64) + Send + Sync),
     ) -> anyhow::Result<Filled> {
-        let Self { target, backup, bodies, owner, config, options } = self;
+        let Self { target, backup, owner, config, options, .. } = *self;
+        let bodies = self.bodies.clone();
         let skips_unreadable = options.skips_unreadable;
         let is_trial = config.is_trial;
         let begun = MetadataMigration::begin(Some(backup.databases.clone()), databases.clone()).await;
@@ -324,6 +354,7 @@ impl Restore<'_> {
                 }
             }
         }
+        let caught_up = Box::pin(self.catch_up(databases)).await.map_err(into_anyhow)?;
         let losses = target.losses_since(&databases.mail).await.map_err(into_anyhow)?.saturating_add(1);
         record_data_losses(&databases.mail, losses).await?;
         if !databases.mail.same_engine(&databases.config) {
@@ -333,6 +364,6 @@ impl Restore<'_> {
         end_restored_sessions(&databases.config).await?;
         let is_counted = is_trial || target.note_restore(&databases.mail).await.unwrap_or(false);
         mover.activate_target(true).await.map_err(into_anyhow)?;
-        Ok(Filled { lost, deferred_objects, is_counted })
+        Ok(Filled { lost, caught_up, deferred_objects, is_counted })
     }
 }

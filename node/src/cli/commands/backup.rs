@@ -12,7 +12,7 @@ use sterna_node_api::{
 };
 use sterna_node_config::{Config, cluster_key, data_folder, trial};
 use sterna_node_server::migrate::{
-    LostMail, RestoreOptions, RestoredInstallation, begin_trial, restore_all as restore_all_mail,
+    CaughtUp, LostMail, RestoreOptions, RestoredInstallation, begin_trial, restore_all as restore_all_mail,
 };
 use sterna_storage_types::{ClusterKey, Timestamp};
 
@@ -61,6 +61,9 @@ pub struct BackupRestoreArgs {
     /// the backup until they have
     #[arg(long, conflicts_with_all = ["account", "trial"])]
     pub serve_early: bool,
+    /// Also restore the accounts that were erased by a purge, to undo a mistake
+    #[arg(long)]
+    pub skip_erasures: bool,
     /// File with the recovery code, for --all; `-` reads it from standard input. Default: the key on this machine
     #[arg(long, value_name = "FILE", requires = "all")]
     pub cluster_key: Option<PathBuf>,
@@ -185,6 +188,7 @@ pub(in crate::cli) async fn restore_all(
         ignores_running: wanted.ignore_running,
         skips_unreadable: wanted.skip_unreadable,
         serves_early: wanted.serve_early,
+        skips_erasures: wanted.skip_erasures,
     };
     let restored = Box::pin(restore_all_mail(config, options, &progress)).await?;
     std::fs::write(note, text)?;
@@ -223,6 +227,7 @@ fn report_restore(
         "used_spare": restored.has_used_spare,
         "lost_messages": restored.lost.messages,
         "lost_pieces": restored.lost.gaps,
+        "held_outgoing": restored.caught_up.held_outgoing,
     });
     if let Some(objects) = restored.deferred_objects {
         value["remaining_objects"] = objects.into();
@@ -230,6 +235,7 @@ fn report_restore(
     output.value(&value)?;
     let moment = restored.summary.at.as_millis();
     output.say(format!("Restored from {}", source_name(moment, restored.is_point)))?;
+    report_catching_up(output, &restored.caught_up)?;
     warn_if_earlier(output, moment, wanted_ms)?;
     if !restored.summary.is_exact {
         warn_of_inexact(output, &source_name(moment, restored.is_point))?;
@@ -264,6 +270,18 @@ fn report_restore(
              needs the backup until `sterna backup list` shows the end."
         ))?),
         None => conclude(output, &restored.lost),
+    }
+}
+
+/// Names the holds and erasures that a complete restore has applied, and the outgoing mail that waits.
+fn report_catching_up(output: &Output, caught_up: &CaughtUp) -> std::io::Result<()> {
+    caught_up.holds_and_erasures.iter().try_for_each(|line| output.warn(line))?;
+    match caught_up.held_outgoing {
+        0 => Ok(()),
+        count => output.warn(format!(
+            "{count} outgoing messages are on hold, because they may have been sent since. Check them, and send them \
+             with `sterna queue release --state held --error restored`."
+        )),
     }
 }
 
@@ -363,6 +381,7 @@ impl ApiCommands {
     async fn restore(&self, wanted: BackupRestoreArgs) -> anyhow::Result<()> {
         let mut query = wanted.query.context("name the account to restore")?;
         query.at = wanted.at.map(|at| at.as_millis());
+        query.skip_erasures = wanted.skip_erasures;
         let report = self.follow(&requests::restore(&query), "messages").await?;
         let source = source_name(report.at, report.restore_point);
         warn_if_earlier(&self.output, report.at, query.at)?;
@@ -379,6 +398,7 @@ impl ApiCommands {
         if let Some(error) = &report.check_failure {
             self.output.warn(format!("Messages that count as present may be damaged: {error}"))?;
         }
+        report.holds_and_erasures.iter().try_for_each(|line| self.output.warn(line))?;
         let unreadable = report.mailboxes.iter().map(|mailbox| mailbox.unreadable).sum();
         if self.output.json {
             self.output.value(&report)?;

@@ -7,6 +7,7 @@ pub(crate) mod domain_deletion;
 pub(crate) mod domain_moves;
 pub(crate) mod erasures;
 pub(crate) mod last_access;
+pub(crate) mod lines;
 pub(crate) mod recreate;
 pub(crate) mod rename;
 pub(crate) mod targets;

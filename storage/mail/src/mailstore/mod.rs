@@ -117,7 +117,7 @@ pub use message::{KEYWORDS_PER_MESSAGE, SUMMARY_OCTETS, max_stored_octets};
 pub(crate) use quota::ACTIVITY_MARKS;
 pub use quota::{Quota, Usage};
 pub use records::counters::Counters;
-pub use records::hold::{HoldSummary, LegalHold, LegalHolds};
+pub use records::hold::{HoldSummary, LegalHold, LegalHolds, UnlistedChange};
 pub use records::invitation::INVITATION_NOTES;
 pub use records::message::internal_date;
 pub use recovery::AccountAfterLoss;

@@ -52,7 +52,7 @@ impl BackupTarget {
         Ok(true)
     }
 
-    async fn noted_losses(&self) -> Result<u64> {
+    pub(super) async fn noted_losses(&self) -> Result<u64> {
         let spares = format!("{SPARE}/{LOSSES}");
         let mut names = self.names(LOSSES).await?;
         names.extend(self.names(&spares).await?);

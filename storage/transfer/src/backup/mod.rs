@@ -16,7 +16,7 @@
 //! `engine`, `contents` and `newest_state` (open a backup like a database),
 //! `foreign_message`, `missing`, `copied_tables`, `restored_settings`, `damaged_bodies` and `restore` (accounts),
 //! `restore_copier`, `restore_objects`, `shared_restore`, `gaps`, `damage` and `losses` (a whole installation);
-//! `state`, `lease` and `request` (shared by the nodes).
+//! `listed_accounts` and `generation` (what has happened after a backup); `state`, `lease` and `request` (shared by the nodes).
 
 mod affected;
 mod backlog;
@@ -36,6 +36,7 @@ pub(crate) mod foreign_message;
 #[cfg(any(test, fuzzing, feature = "testing"))]
 pub(crate) mod fuzzing;
 mod gaps;
+mod generation;
 mod holds;
 mod inventory;
 mod keep_rule;
@@ -44,6 +45,7 @@ mod known_objects;
 mod lacked_objects;
 mod layers;
 mod lease;
+mod listed_accounts;
 mod losses;
 mod marker_repair;
 mod metadata_copier;
@@ -90,6 +92,7 @@ pub use damage::MetadataHealth;
 pub(crate) use findings::Findings;
 pub use keep_rule::KeepRule;
 pub use lease::BackupLease;
+pub use listed_accounts::{Erasures, ListedAccounts};
 pub(crate) use newest_state::BackedUpState;
 pub(crate) use recorded_copier::{ADOPTED, CopyOutcome, RecordedCopier};
 pub(crate) use records::CopiedObject;

@@ -24,6 +24,7 @@ use super::contents::BackupContents;
 use super::copied_tables::copy_account;
 use super::damaged_bodies::{check_all, rewrite_from};
 use super::foreign_message::{self, MessageBatch, ensure_mailbox, has_text, hash, is_damage};
+use super::listed_accounts::ListedAccounts;
 use super::missing::{CopiesByText, MessageCopy, Unmatched, match_bodies};
 use super::restored_bodies::{RESTORE_AHEAD_OCTETS, RestoredBodies};
 use super::restored_settings::SettingsRestore;
@@ -53,6 +54,8 @@ pub struct RestoreSelection {
     /// If set, the messages go into mailboxes below this mailbox. A message is then restored even if the
     /// account still has it in another mailbox.
     pub into: Option<MailboxName>,
+    /// Whether the account is restored even if it was erased.
+    pub skips_erasure: bool,
 }
 
 /// Result of the restore for one mailbox.
@@ -83,6 +86,8 @@ pub struct RestoreTotals {
     pub is_script_inactive: bool,
     /// What that account had in the backup and has not got back, apart from messages.
     pub left_out: Vec<String>,
+    /// Names the account's legal holds, and an erasure that does not apply.
+    pub holds_and_erasures: Vec<String>,
     /// Why not all messages that the account still had were checked for damage.
     pub check_failure: Option<String>,
     /// The result for each mailbox.
@@ -157,6 +162,9 @@ impl AccountRestore<'_> {
     pub async fn run(&self, selection: &RestoreSelection) -> Result<RestoreTotals> {
         let (old, own) = self.accounts(&selection.address).await?;
         let other = self.other_recipient(selection, own.as_deref()).await?;
+        let listed =
+            ListedAccounts { target: &self.backup.target, directory: self.directory, mail: self.mail };
+        let admission = listed.admit(&self.backup.directory, &old, selection.skips_erasure).await?;
         let is_own = other.is_none();
         let found = other.or(own);
         let mut totals = RestoreTotals { is_account_new: found.is_none(), ..RestoreTotals::default() };
@@ -164,6 +172,7 @@ impl AccountRestore<'_> {
             Some(account) => account,
             None => self.create_account(&old).await?,
         };
+        totals.holds_and_erasures = listed.follow(admission, is_own.then_some(&*account)).await?;
         if totals.is_account_new {
             totals.is_suspended = !account.enabled;
             totals.is_password_removed = old.password_hash.is_some() && account.password_hash.is_none();

@@ -50,6 +50,12 @@ tables! {
         database: Mail, stripe: Subspace, owner: Installation,
         ..presets::OF_NODES
     }
+    /// How often a single server has raised its generation.
+    pub(crate) BACKUP_GENERATION: u64 {
+        key: [b"kg"],
+        database: Mail, stripe: Subspace, owner: Installation,
+        ..presets::INTERNAL
+    }
     /// An object that this standby has copied.
     pub(crate) STANDBY_OBJECTS: CopiedObject {
         key: [b"ko", object: ObjectName],

@@ -11,6 +11,8 @@
 //! | `tasks/NUMBER` | objects that another node may copy or verify, and its receipt |
 //! | `holds/NAME` | empty marker: a restore is reading a backup; see `holds` |
 //! | `losses/NUMBER` | empty marker: the installation has had so many restores and other data losses |
+//! | `accounts/ID` | the legal holds and the erasure of an account; see `listed_accounts` |
+//! | `node-ID-0` | the generation of a single server's data; see `generation` |
 //! | `damaged/OBJECT` | empty marker: a verification has found that this object is damaged |
 //! | `spare/OBJECT` | second copy of a manifest, of metadata or of a count of losses. Sterna 1.0 ignores it |
 
@@ -76,7 +78,7 @@ pub struct BackupTarget {
     pub(super) objects: Arc<ObjectClient>,
     pub(super) bucket: Bucket,
     pub(super) cluster_key: ClusterKey,
-    key: BackupKey,
+    pub(super) key: BackupKey,
     pub(super) is_read_only: bool,
     /// If set, a spare stands in for an unreadable object, and this notes that. Backups and verifications must see
     /// the damage instead.

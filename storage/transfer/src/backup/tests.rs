@@ -61,7 +61,14 @@ fn named(text: &str) -> MailboxName {
 }
 
 fn selection(text: &str) -> RestoreSelection {
-    RestoreSelection { address: address(text), to: None, folder: None, filter: None, into: None }
+    RestoreSelection {
+        address: address(text),
+        to: None,
+        folder: None,
+        filter: None,
+        into: None,
+        skips_erasure: true,
+    }
 }
 
 impl Installation {

@@ -139,9 +139,10 @@ function askToRestore(backups, address) {
       field(t('Only this Message-ID'), h('input', { name: 'message_id' }))),
     field(t('Restore below this folder'), h('input', { name: 'into' }), t('Then all messages are restored, not only the missing ones.')),
     field(t('Give the mail to'), h('input', { name: 'to', inputmode: 'email' }), t('An account of the same domain. Needed if another account has taken the address.')),
+    checkbox(t('Restore the account even if it was erased'), 'skip_erasures', false),
   ];
-  const submit = async (/** @type {FormValues} */ { account, at, folder, message_id: id, into, to }) => {
-    const query = { account, at: Number(at), folder, message_id: id, into, to };
+  const submit = async (/** @type {FormValues} */ { account, at, folder, message_id: id, into, to, skip_erasures: skips }) => {
+    const query = { account, at: Number(at), folder, message_id: id, into, to, skip_erasures: Boolean(skips) };
     showRestored(await withProgress(t('Restore'), (report, signal) => follow('POST /backups/restore', { query, signal }, report)));
   };
   dialog({ title: t('Restore from a backup'), content, submit, label: t('Restore') });
@@ -164,6 +165,7 @@ function showRestored(result) {
     result.account_suspended && h('p', {}, t('The account is suspended. Before you enable it, check that its user may still use it.')),
     result.password_removed && h('p', {}, t('The account has no password, because the one in the backup was changed or removed since.')),
     result.script_inactive && h('p', {}, t('The mail filter is inactive, because it may have been withdrawn since the backup.')),
+    result.holds_and_erasures && h('ul', { lang: 'en' }, result.holds_and_erasures.map((line) => h('li', {}, line))),
     result.left_out && h('p', {}, t('Not restored:')),
     result.left_out && h('ul', { lang: 'en' }, result.left_out.map((what) => h('li', {}, what))),
     table(columns, mailboxes, t('Restored')),

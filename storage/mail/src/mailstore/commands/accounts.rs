@@ -9,6 +9,7 @@ use super::push::set_indexed;
 use crate::mailstore::email_records::schedule;
 use crate::mailstore::quota::{USED_OCTETS, move_domain_usage};
 use crate::mailstore::records::deferred_task::DeferredTask;
+use crate::mailstore::records::hold::LegalHolds;
 use crate::mailstore::records::mailbox::{
     MAIL_ACCOUNTS, MAILBOX_COUNTERS, MAILBOX_NAMES, MAILBOXES, MailAccountRecord, SUBSCRIPTIONS, read_account,
 };
@@ -75,6 +76,12 @@ impl MailStore {
             }
             tx.clear_range(MAILBOX_NAMES.prefix().sharing(account));
             set_indexed(tx, account, false).await?;
+            // A damaged record of released holds must not block the purge.
+            let holds = match LegalHolds::read(tx, account).await {
+                Err(Error::Corrupt(_)) => LegalHolds::default(),
+                holds => holds?,
+            };
+            holds.mark_unlisted(tx, account);
             tx.set(DeferredTask::Erase { account }.key(), Bytes::new());
             Ok(mailboxes)
         };

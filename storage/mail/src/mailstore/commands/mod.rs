@@ -22,6 +22,7 @@ pub(crate) mod import;
 mod inferior_acls;
 pub(crate) mod known_states;
 pub(in crate::mailstore) mod list_messages;
+mod listed_holds;
 pub(crate) mod logins;
 pub(crate) mod mailboxes;
 pub(in crate::mailstore) mod maildrop_lock;

@@ -24,6 +24,25 @@ tables! {
         export: Reported("no file format has holds"),
         ..presets::INTERNAL
     }
+    /// The accounts with a change of their holds, or a purge, that the backup target does not list yet.
+    pub(in crate::mailstore) UNLISTED_ACCOUNTS: UnlistedChange {
+        key: [b"ka", account: AccountId],
+        database: Mail, stripe: Subspace, owner: Installation,
+        ..presets::INTERNAL
+    }
+}
+
+/// A change that the backup target has yet to list.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct UnlistedChange {
+    /// A random number that distinguishes it from the next change.
+    token: u64,
+    /// The account's holds. A purge clears their own record.
+    pub holds: Vec<LegalHold>,
+}
+
+impl Record for UnlistedChange {
+    const VERSION: u8 = 1;
 }
 
 /// Size of an account's record of holds, in octets: about 1,000 holds.
@@ -96,9 +115,33 @@ impl LegalHolds {
             self.list.remove(oldest);
         }
         NAMED_HOLDS.at(account).set(tx, self);
+        self.mark_unlisted(tx, account);
         match self.summary() {
             Some(summary) => LEGAL_HOLDS.at(account).set(tx, &summary),
             None => LEGAL_HOLDS.at(account).clear(tx),
+        }
+    }
+
+    /// Has the backup target list the account with these holds.
+    pub(in crate::mailstore) fn mark_unlisted(&self, tx: &mut Transaction, account: AccountId) {
+        UNLISTED_ACCOUNTS
+            .at(account)
+            .set(tx, &UnlistedChange { token: rand::random(), holds: self.list.clone() });
+    }
+
+    /// Adds the holds and releases of another record of the same account.
+    pub fn absorb(&mut self, other: &[LegalHold]) {
+        for hold in other {
+            match self.list.iter().position(|known| known.name == hold.name && known.since == hold.since) {
+                Some(at) if self.list[at].release.is_none() => {
+                    self.list[at].release.clone_from(&hold.release)
+                }
+                Some(_) => {}
+                None => {
+                    let at = self.list.partition_point(|known| known.since <= hold.since);
+                    self.list.insert(at, hold.clone());
+                }
+            }
         }
     }
 

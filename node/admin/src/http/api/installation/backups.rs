@@ -105,11 +105,17 @@ pub(crate) async fn restore(
     query: ApiQuery<RestoreQuery>,
 ) -> ApiResult<Naming<Lines<RestoredView>>> {
     let backups = service(&state)?;
-    let RestoreQuery { account, to, folder, message_id, at, into } = query.0;
+    let RestoreQuery { account, to, folder, message_id, at, into, skip_erasures } = query.0;
     let name = |text: Option<String>| text.map(|text| text.parse::<MailboxName>()).transpose();
     let filter = message_id.map(|wanted| -> HeaderFilter { Arc::new(move |text| has_id(text, &wanted)) });
-    let selection =
-        RestoreSelection { address: account.clone(), to, folder: name(folder)?, filter, into: name(into)? };
+    let selection = RestoreSelection {
+        address: account.clone(),
+        to,
+        folder: name(folder)?,
+        filter,
+        into: name(into)?,
+        skips_erasure: skip_erasures,
+    };
     let at = at.map(Timestamp::from_millis);
     let response = progress_response(async move |progress| {
         let (reached, seen) = watch::channel(0);
@@ -189,6 +195,7 @@ fn restored(outcome: RestoreOutcome) -> RestoredView {
         password_removed: totals.is_password_removed,
         script_inactive: totals.is_script_inactive,
         left_out: totals.left_out,
+        holds_and_erasures: totals.holds_and_erasures,
         check_failure: totals.check_failure,
         objects_restored: totals.groupware.restored,
         objects_failed: totals.groupware.failed,

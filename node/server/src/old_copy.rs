@@ -1,0 +1,101 @@
+//! Notices that a single server runs on an old copy of its data folder, by the generation in its backup target. That
+//! counts as a data loss, so `recovery` skips the numbers that clients may have seen.
+
+use std::time::Duration;
+
+use sterna_gateway_delivery::withheld::hold_outgoing;
+use sterna_node_cluster::stores::Stores;
+use sterna_node_operations::backups::BackupService;
+use sterna_storage_kv::data_loss::record_data_losses;
+use sterna_storage_kv::shards::{FailureLog, Outcome, Shards, Work, Worker};
+use sterna_storage_types::{Error, Result, boxed};
+use tokio::time::timeout;
+use tokio_util::sync::CancellationToken;
+
+/// How long a single server waits for its backup target when it starts or stops.
+///
+/// Past the limit: the server goes on, and checks later whether its data folder is an old copy.
+const TARGET_TIMEOUT: Duration = Duration::from_secs(5);
+/// How long the first start after a data loss reads the legal holds in a target that has answered.
+const HOLDS_TIMEOUT: Duration = Duration::from_secs(60);
+/// How often the generation is raised. A snapshot of a running server counts as old after this time, or after a stop.
+const GENERATION_INTERVAL: Duration = Duration::from_secs(60);
+
+fn timed_out<T>() -> Result<T> {
+    Err(Error::Unavailable("the backup target does not answer".into()))
+}
+
+/// Records a data loss if the store is an old copy. After any loss, applies the legal holds that the target lists. Must
+/// precede the other steps of the recovery.
+#[boxed]
+pub(crate) async fn check(backups: &BackupService, stores: &Stores) -> Result<()> {
+    if !backups.has_generation() {
+        return Ok(());
+    }
+    match timeout(TARGET_TIMEOUT, backups.raise_generation()).await.unwrap_or_else(|_| timed_out()) {
+        Ok(None) => {}
+        Ok(Some(losses)) => {
+            let held = hold_outgoing(&stores.mail_db, &stores.mail).await?;
+            // Meaning: a snapshot or copy was put back. Later mail is missing, and `held` outgoing messages are on hold.
+            // Remedy: see [copies of the data folder](docs/operate/backup.md#copies-of-the-data-folder).
+            tracing::warn!(held, "the data folder is older than the backup target shows");
+            record_loss(stores, losses).await?;
+            if let Err(error) =
+                timeout(TARGET_TIMEOUT, backups.raise_generation()).await.unwrap_or_else(|_| timed_out())
+            {
+                tracing::debug!(%error, "cannot raise the generation in the backup target, will be retried");
+            }
+        }
+        Err(error) => {
+            // Meaning: the server starts without this check.
+            // Remedy: see `error`.
+            tracing::warn!(%error, "backup target unavailable, will check later whether the data folder is an old copy");
+            return Ok(());
+        }
+    }
+    if stores.mail.has_lost_ids().await? {
+        match timeout(HOLDS_TIMEOUT, backups.follow_listed()).await.unwrap_or_else(|_| timed_out()) {
+            Ok(lines) => lines.iter().for_each(|what| tracing::info!(%what, "listed in the backup target")),
+            // Meaning: legal holds that have begun in the lost time are missing.
+            // Remedy: see `error`, and set them again.
+            Err(error) => tracing::warn!(%error, "cannot apply the legal holds in the backup target"),
+        }
+    }
+    Ok(())
+}
+
+/// Ends the browser sessions, which the lost commits may have ended, and records the loss.
+async fn record_loss(stores: &Stores, losses: u16) -> Result<()> {
+    stores.directory.end_recovered_sessions().await?;
+    record_data_losses(&stores.mail_db, losses).await
+}
+
+/// Returns the worker that raises the generation. It cancels `outdated` once it has recorded a loss: the server must
+/// then start again.
+pub(crate) fn worker(backups: BackupService, stores: Stores, outdated: CancellationToken) -> Worker {
+    Worker::new("backup_generation", GENERATION_INTERVAL, Box::new(Raising { backups, stores, outdated }))
+        .waiting_first()
+        .with_shutdown_timeout(TARGET_TIMEOUT)
+        .on_failure(FailureLog::Debug("cannot raise the generation in the backup target, will be retried"))
+}
+
+struct Raising {
+    backups: BackupService,
+    stores: Stores,
+    outdated: CancellationToken,
+}
+
+#[boxed]
+impl Work for Raising {
+    async fn round(&mut self, _shards: &Shards) -> Result<Outcome> {
+        self.last_round().await.map(|()| Outcome::CAUGHT_UP)
+    }
+
+    async fn last_round(&mut self) -> Result<()> {
+        if let Some(losses) = self.backups.raise_generation().await? {
+            record_loss(&self.stores, losses).await?;
+            self.outdated.cancel();
+        }
+        Ok(())
+    }
+}
