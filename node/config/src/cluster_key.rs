@@ -1,10 +1,12 @@
 //! Loads and saves the cluster key, which protects the keys of all message bodies.
 
+use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use rustix::fs::Access;
 use sterna_storage_kv::durable_fs;
 use sterna_storage_kv::spare_copy::{SparedFile, resembles};
 use sterna_storage_types::{ClusterKey, Secret};
@@ -27,12 +29,11 @@ pub const OUTSIDE: &str = "/etc/sterna/key/cluster.key";
 /// Returns the file that the functions of this module use for `path`. If the process cannot write to [`OUTSIDE`], a
 /// new key replaces the link.
 fn resolve(path: &Path) -> PathBuf {
-    let is_linked = fs::read_link(path).is_ok_and(|target| target == Path::new(OUTSIDE));
-    if is_linked && may_write_outside() { OUTSIDE.into() } else { path.to_owned() }
-}
-
-fn may_write_outside() -> bool {
-    rustix::fs::access(durable_fs::parent(Path::new(OUTSIDE)), rustix::fs::Access::WRITE_OK).is_ok()
+    let is_writable = |file: &Path| rustix::fs::access(durable_fs::parent(file), Access::WRITE_OK).is_ok();
+    match fs::read_link(path) {
+        Ok(target) if target == Path::new(OUTSIDE) && is_writable(&target) => target,
+        _ => path.to_owned(),
+    }
 }
 
 /// Makes `path` a link to [`OUTSIDE`], which need not exist yet.
@@ -43,11 +44,14 @@ pub fn link_outside(path: &Path) -> io::Result<()> {
 
 /// Returns whether [`OUTSIDE`] is a place for the key of a restored installation. Without a `given` key, it must have one.
 pub fn fits_outside(given: Option<&ClusterKey>) -> bool {
-    may_write_outside()
-        && match load(Path::new(OUTSIDE)) {
-            Ok(kept) => given.is_none_or(|given| given.continues(&kept) || kept.continues(given)),
-            Err(error) => given.is_some() && error.kind() == io::ErrorKind::NotFound,
-        }
+    let file = Path::new(OUTSIDE);
+    // The server could not read a file that root has saved.
+    let user = rustix::process::geteuid().as_raw();
+    let may_save = fs::metadata(durable_fs::parent(file)).is_ok_and(|folder| folder.uid() == user);
+    match load(file) {
+        Ok(kept) => given.is_none_or(|given| kept.continues(given) || may_save && given.continues(&kept)),
+        Err(error) => may_save && given.is_some() && error.kind() == io::ErrorKind::NotFound,
+    }
 }
 
 /// Encodes the key in the format of its file, which is also the recovery code.
