@@ -20,6 +20,8 @@ pub struct RestorableDomain {
     pub expires: Timestamp,
     /// Whether its time is over, or its purge has begun.
     pub is_due: bool,
+    /// Its state, which differs after an undelete and another deletion.
+    pub deletion: DomainDeletion,
 }
 
 #[boxed]
@@ -103,7 +105,7 @@ impl Directory {
             let Some(Domain { name, deletion: Some(deletion), .. }) = domain else { return Ok(None) };
             let expires = Timestamp::now().plus(deletion.due.since(now));
             let is_due = deletion.is_purging || deletion.due <= now;
-            Ok(Some((id.0.to_string(), RestorableDomain { name, expires, is_due })))
+            Ok(Some((id.0.to_string(), RestorableDomain { name, expires, is_due, deletion })))
         })
         .await
     }

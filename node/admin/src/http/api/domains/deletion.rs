@@ -7,7 +7,7 @@ use axum::Json;
 use sterna_node_api::{
     DeleteDomainQuery, DeletedDomainView, DeletedView, DomainView, Page, PageQuery, WithPropagation,
 };
-use sterna_storage_directory::{Domain, Precondition, Revised as _};
+use sterna_storage_directory::{Domain, DomainDeletion, Precondition, Revised as _};
 use sterna_storage_kv::shards::{Duty, Outcome, Shard, Shards, Worker};
 use sterna_storage_types::{DomainName, Error, Result};
 
@@ -72,7 +72,7 @@ pub(crate) async fn restore(
 /// Purges a deleted domain. Reports progress, because the domain may have many accounts.
 pub(crate) async fn purge(state: Context, name: ApiPath<DomainName>) -> ApiResult<Lines<Deleted>> {
     let state = state.0;
-    let domain = begin_purge(&state, &name).await?;
+    let domain = begin_purge(&state, &name, None).await?;
     Ok(progress_response(async move |progress| {
         let accounts = finish_purge(&state, &domain, Some(&*progress)).await?;
         Ok(reply(&state, accounts).await)
@@ -96,7 +96,7 @@ async fn round(state: &ApiState, shards: &Shards) -> Result<Outcome> {
     while shards.owned().contains(Shard::of_job("domain_purges")) {
         let page = state.directory.restorable_domains(after.as_deref(), ADMIN_PAGE_ITEMS).await?;
         for due in page.items.into_iter().filter(|domain| domain.is_due) {
-            let purged = match begin_purge(state, &due.name).await {
+            let purged = match begin_purge(state, &due.name, Some(due.deletion)).await {
                 Ok(domain) => finish_purge(state, &domain, None).await,
                 Err(error) => Err(error),
             };
@@ -131,9 +131,14 @@ async fn check_none_held(state: &ApiState, name: &DomainName) -> Result<u64> {
     }
 }
 
-/// Returns a deleted domain, which can then no longer be restored.
-async fn begin_purge(state: &ApiState, name: &DomainName) -> Result<Arc<Domain>> {
-    let found = state.directory.domain(name).await?.filter(|domain| domain.deletion.is_some());
+/// Returns a deleted domain, which can then no longer be restored. Fails if its state is not `expected`.
+async fn begin_purge(
+    state: &ApiState,
+    name: &DomainName,
+    expected: Option<DomainDeletion>,
+) -> Result<Arc<Domain>> {
+    let is_meant = |deletion: DomainDeletion| expected.is_none_or(|expected| expected == deletion);
+    let found = state.directory.domain(name).await?.filter(|domain| domain.deletion.is_some_and(is_meant));
     let domain = found.ok_or_else(|| Error::NotFound(format!("deleted domain {name}").into()))?;
     check_none_held(state, name).await?;
     state.directory.begin_domain_purge(&domain).await?;
