@@ -38,7 +38,7 @@ impl<'a> Server<'a> {
             format!("[server]\nhost_name = \"mx.example.test\"\ndata = {:?}\n", disk.path().join("data")),
             format!("[smtp]\n{}", nowhere(&["mx", "submission", "submissions"])),
             format!("[imap]\n{}[pop3]\n{}", nowhere(&["imap", "imaps"]), nowhere(&["pop3", "pop3s"])),
-            "[managesieve]\nlisten = []\n".to_owned(),
+            "[managesieve]\nlisten = []\n[backup]\nstore = \"none\"\n".to_owned(),
             format!("[http]\nlisten = [\"127.0.0.1:{port}\"]\n"),
         ];
         fs::write(folder.path().join("sterna.toml"), text.concat()).expect("a writable folder");

@@ -167,7 +167,7 @@ impl Installation {
                      keep_monthly = 0\n",
                     30 + points
                 );
-            } else {
+            } else if shape.administration.is_none() {
                 text += "point_interval_seconds = 0\n";
             }
         } else {
