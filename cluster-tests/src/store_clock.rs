@@ -17,3 +17,10 @@ pub fn advance(server: &TestServer, by: Duration) {
         database.close().await;
     });
 }
+
+/// Stops a server, lets these days pass, and starts it again.
+pub fn pass_days(server: &mut TestServer, days: u64) {
+    server.stop();
+    advance(server, Duration::from_hours(24 * days));
+    server.run();
+}

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use sterna_cluster_tests::host::{wait_for, wait_within};
 use sterna_cluster_tests::server::{Options, Service, TestServer, address};
-use sterna_cluster_tests::store_clock;
+use sterna_cluster_tests::store_clock::pass_days;
 use sterna_storage_kv::lsm::salvage::files_with;
 
 use crate::support::mail;
@@ -14,12 +14,6 @@ const SUBJECT: &str = "Quinceharvest";
 const WORD: &str = "medlarjelly";
 /// An idle server writes every few seconds, and each step of a rewrite waits for a write.
 const TIMEOUT: Duration = Duration::from_secs(120);
-
-fn pass_days(server: &mut TestServer, days: u32) {
-    server.stop();
-    store_clock::advance(server, days * DAY);
-    server.run();
-}
 
 #[test]
 fn no_file_keeps_mail_of_purged_account() {

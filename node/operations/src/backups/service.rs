@@ -13,9 +13,9 @@ use sterna_storage_kv::shards::ShardSet;
 use sterna_storage_kv::{Watch, data_loss, in_background};
 use sterna_storage_transfer::ALL_TABLES;
 use sterna_storage_transfer::backup::{
-    AccountRestore, BackupLease, BackupProgress, BackupRequest, BackupRun, BackupScrub, BackupScrubConfig,
-    BackupSource, BackupState, BackupSummary, BackupTarget, BackupTaskWorker, BackupVerification, Erasures,
-    ListedAccounts, RestoreSelection, RestoreTotals,
+    AccountRestore, BACKUP_DAYS_BESIDE_BODIES, BackupLease, BackupProgress, BackupRequest, BackupRun,
+    BackupScrub, BackupScrubConfig, BackupSource, BackupState, BackupSummary, BackupTarget, BackupTaskWorker,
+    BackupVerification, Erasures, ListedAccounts, RestoreSelection, RestoreTotals,
 };
 use sterna_storage_transfer::migrate::InstallationDatabases;
 use sterna_storage_types::{ClusterKey, Error, Result, Timestamp, boxed};
@@ -355,7 +355,11 @@ impl BackupService {
 
     /// Returns how long a backup stays at most, or `None` without automatic backups, which make it expire.
     pub fn longest_retention(&self) -> Option<Duration> {
-        Some(self.settings().keep_rule().longest(self.interval()?))
+        let interval = self.interval()?;
+        Some(match self.settings().store {
+            BackupStore::Bodies => Duration::from_hours(24) * BACKUP_DAYS_BESIDE_BODIES + interval,
+            _ => self.settings().keep_rule().longest(interval),
+        })
     }
 
     /// Returns the times of all restore points, oldest first.

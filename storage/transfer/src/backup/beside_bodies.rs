@@ -16,7 +16,7 @@ const FOLDER: &str = "metadata-backups";
 /// Days (UTC) with backups beside the bodies. Each day's first backup reads all metadata, so no value is older.
 ///
 /// Past the limit: the backup is deleted, unless it is the newest.
-const BACKUP_DAYS_BESIDE_BODIES: u32 = 7;
+pub const BACKUP_DAYS_BESIDE_BODIES: u32 = 7;
 
 impl BesideBodies {
     /// Returns whether a backup has reached its age. A date far in the future is as wrong as one in the past.

@@ -87,6 +87,7 @@ mod tests;
 mod unfinished;
 mod verify;
 
+pub use beside_bodies::BACKUP_DAYS_BESIDE_BODIES;
 pub use contents::BackupContents;
 pub use damage::MetadataHealth;
 pub(crate) use findings::Findings;
