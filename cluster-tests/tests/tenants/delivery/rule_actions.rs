@@ -187,20 +187,33 @@ fn junk_is_copied_only_within_company() {
         "quarantine header Subject: casino".to_owned(),
     ];
     set_rules(server, DOMAIN, &rules.each_ref().map(String::as_str));
-    server.cli(&["spam", "block", &bob, "x@away.test"]);
     for (to, subject) in [(&ann, "offer"), (&bob, "news"), (&ann, "casino")] {
         customers.deliver("x@away.test", to, subject);
         mail::wait_for_empty_queue(server);
     }
     let accounts = ["ann", "bob", "audit"];
-    assert_eq!(accounts.map(|account| flags(server, account, "Junk").len()), [1, 0, 2]);
-    assert_eq!(accounts.map(|account| mail::count(server, account)), [0; 3]);
+    assert_eq!(accounts.map(|account| flags(server, account, "Junk").len()), [1, 0, 1]);
+    assert_eq!(accounts.map(|account| mail::count(server, account)), [0, 0, 1]);
     for held in json(server, &["quarantine", "list"]).as_array().expect("a list") {
         server.cli(&["quarantine", "release", held["id"].as_str().expect("an id")]);
     }
-    assert_eq!(accounts.map(|account| mail::count(server, account)), [1, 0, 1]);
+    assert_eq!(accounts.map(|account| mail::count(server, account)), [1, 0, 2]);
     assert_eq!(customers.reached(), 0);
     assert_eq!(ApiCaller::token(server).get(&format!("/accounts/{EVE}"))["messages"], 0);
+}
+
+#[test]
+fn blocked_sender_does_not_decide_about_copy() {
+    require!(needs::program("smtp-sink"));
+    let customers = Customers::start(&["ann", "audit"], "");
+    let server = &customers.server;
+    let [ann, audit] = ["ann", "audit"].map(address);
+    set_rules(server, DOMAIN, &[&format!("incoming copy {audit}"), &format!("incoming copy {FRIEND}")]);
+    server.cli(&["spam", "block", &ann, "x@away.test"]);
+    customers.deliver("x@away.test", &ann, "news");
+    mail::wait_for_empty_queue(server);
+    assert_eq!(["ann", "audit"].map(|account| flags(server, account, "Junk").len()), [1, 0]);
+    assert_eq!((mail::count(server, "audit"), customers.reached()), (1, 1));
 }
 
 #[test]

@@ -7,7 +7,7 @@ use sterna_gateway_message::{authors, encoded_word, header, references};
 use sterna_storage_auxiliary::spam::Mark;
 use sterna_storage_types::{Address, QueueId};
 
-use crate::domain_names::is_same_or_below;
+use crate::domain_names::are_related;
 
 /// Maximum number of messages that are taken from each of In-Reply-To and References.
 const REFERENCES: usize = 50;
@@ -111,9 +111,7 @@ impl Sender {
             if let (Some(confirmed), Some(author)) =
                 (confirmed.and_then(|name| name.rsplit('@').next()), &sender.author)
             {
-                let domain = author.domain().as_str();
-                sender.is_authenticated |=
-                    is_same_or_below(confirmed, domain) || is_same_or_below(domain, confirmed);
+                sender.is_authenticated |= are_related(confirmed, author.domain().as_str());
             }
         }
         if !sender.is_authenticated && has_failed_dmarc(section, 1) {

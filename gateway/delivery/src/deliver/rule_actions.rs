@@ -9,7 +9,7 @@ use sterna_gateway_checks::{Leg, RuleMatch};
 use sterna_gateway_message::header;
 use sterna_gateway_smtp::codec::SmtpAddress;
 use sterna_storage_directory::{Directory, Domain, Resolution, RuleAction, RuleDirection};
-use sterna_storage_types::{Address, DomainId, OperationId, QueueId, Result, Timestamp, boxed};
+use sterna_storage_types::{AccountId, Address, DomainId, OperationId, QueueId, Result, Timestamp, boxed};
 
 use super::envelope::{DeliveryTarget, Envelope, LOCAL_PROTOCOL, Origin, Recipient, RuleCopy};
 use super::failure::RecipientFailure;
@@ -37,6 +37,10 @@ pub(super) struct Actions<'a> {
 /// Returns whether a rule has made the message, which a group may have distributed since.
 pub(super) fn is_copy(envelope: &Envelope) -> bool {
     envelope.added_header.lines().any(|line| line.starts_with(MARK_FIELD))
+}
+
+fn has_blocked(envelope: &Envelope, account: AccountId) -> bool {
+    envelope.account_verdict(account).is_some_and(|own| own.verdict.reason == "blocked-sender")
 }
 
 /// Returns whether an address is in the company of a domain.
@@ -89,8 +93,9 @@ impl Actions<'_> {
             && !self.takes_junk(target, domain.id).await?
         {
             recipients.retain(|(_, leg)| match leg.account.filter(|_| leg.domain == Some(domain.id)) {
-                Some(account) => !envelope.is_junk_for(account, domain.id),
-                None => !envelope.is_junk(domain.id),
+                // A user must not escape the rule by blocking the sender.
+                Some(account) if !has_blocked(envelope, account) => !envelope.is_junk_for(account, domain.id),
+                _ => !envelope.is_junk(domain.id),
             });
         }
         let mut shown = Vec::new();
@@ -269,7 +274,7 @@ impl RuleCopy {
             // A bounce of the copy could match the rule again, and so on.
             sender: copy.sender.clone().filter(|_| message.sender.is_some()),
             added_header: header + &message.judged_header_in(self.domain),
-            // A colleague's mail is junk only for the account that has blocked it, and so not for the target.
+            // The verdicts of the recipients' accounts do not count for the target.
             verdict: message.verdict_for(self.domain).filter(|_| message.is_junk(self.domain)).cloned(),
             origin: Origin { account: None, peer, ..message.origin.clone() },
             routes: Some(routes),

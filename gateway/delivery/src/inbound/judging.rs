@@ -98,6 +98,7 @@ impl PendingMessage {
         let id = self.id.to_string();
         let domains = recipient_domains(transaction);
         let mut accounts = recipient_accounts(transaction);
+        add_rule_targets(directory, &domains, &mut accounts).await?;
         let addressed = accounts.len();
         if judge.runs(arrival, Check::Learned) {
             let members = teams::judged_members(directory, transaction, &accounts).await;
@@ -197,6 +198,24 @@ fn recipient_accounts(transaction: &Transaction<Admission>) -> Vec<(DomainId, Op
     found.sort_unstable();
     found.dedup();
     found
+}
+
+/// Adds an entry without an account for each domain whose rules copy or redirect mail. The domain then gets a verdict of
+/// its own, so that no recipient's lists or training decide about the target's copy.
+async fn add_rule_targets(
+    directory: &Directory,
+    domains: &[DomainId],
+    accounts: &mut Vec<(DomainId, Option<AccountId>)>,
+) -> Result<(), Error> {
+    for id in domains {
+        if let Some(domain) = directory.domain_by_id(*id).await?
+            && domain.rules.iter().any(|rule| rule.target.is_some() && !rule.is_trial)
+            && let Err(at) = accounts.binary_search(&(*id, None))
+        {
+            accounts.insert(at, (*id, None));
+        }
+    }
+    Ok(())
 }
 
 fn addressees(transaction: &Transaction<Admission>) -> Addressees {
