@@ -50,10 +50,17 @@ pub struct Leg {
     pub domain: Option<DomainId>,
     /// Its account, if the message is stored here.
     pub account: Option<AccountId>,
-    /// The domain whose alias, forward, group or script passes the message to it.
+    /// The domain whose alias or forward passes the message to it.
     pub passer: Option<DomainId>,
-    /// Whether a group or a script has added it.
-    pub is_added: bool,
+    /// The domain whose group or script has added it, or that alias or forward.
+    pub adder: Option<DomainId>,
+}
+
+impl Leg {
+    /// Returns the address that a group or a script has added, if the recipient is an account or is behind it.
+    pub fn added_forwarder(&self) -> Option<&Address> {
+        self.adder.and(self.passer).and(self.addresses.iter().rev().nth(1))
+    }
 }
 
 /// What the checks on arrival have found about a message with [`Arrival::Accepted`].

@@ -114,7 +114,7 @@ pub(super) async fn apply(
             domain: leg.domain,
             account: leg.account,
             rulers: rulers(directory, message.sending_domain, scope.guarded, leg).await?,
-            is_added: leg.is_added,
+            is_added: leg.adder.is_some(),
             is_checked: leg.domain.is_some_and(|id| message.is_checked_in(id)),
             // A domain holds the programs that it gets from the users of `sendmail`.
             bars_executables: holds_executables
@@ -160,12 +160,13 @@ async fn rulers(
     let all = leg.addresses.as_slice();
     let (before, last) = all.split_at(all.len().saturating_sub(1));
     // Each hop has its sender and its receiver. The sender does not see where its receiver forwards to.
-    let hops = match leg.passer {
-        Some(_) if leg.is_added => vec![(leg.passer, last, leg.domain, all)],
-        Some(_) if leg.passer != leg.domain => {
-            vec![(sending, before, leg.passer, before), (leg.passer, last, leg.domain, all)]
-        }
-        _ => vec![(sending, all, leg.domain, all)],
+    let passer = leg.passer.filter(|_| leg.passer != leg.domain && leg.passer != leg.adder);
+    let added = &before[before.len().saturating_sub(1)..];
+    let hops = match (leg.adder, passer) {
+        (None, None) => vec![(sending, all, leg.domain, all)],
+        (None, Some(_)) => vec![(sending, before, passer, before), (passer, last, leg.domain, all)],
+        (Some(_), None) => vec![(leg.adder, last, leg.domain, all)],
+        (Some(_), Some(_)) => vec![(leg.adder, added, passer, before), (passer, last, leg.domain, all)],
     };
     let mut found = Vec::new();
     for (from, sent_to, to, received_as) in hops {
@@ -274,7 +275,8 @@ impl Case {
                     || rule.target.is_some()
                     || (is_outgoing && rule.action == RuleAction::Refuse);
                 // The group or the account that has added the recipient has met the other rules.
-                let is_new = is_outgoing || !(way.is_added && way.is_checked) || rule.tests_recipient();
+                let is_new =
+                    !(ruler.gives_verdict && way.is_added && way.is_checked) || rule.tests_recipient();
                 if is_due && is_new && !is_stopped {
                     note(&ruler.domain, *at);
                     is_stopped = rule.is_final();

@@ -6,7 +6,7 @@ use sterna_cluster_tests::host::wait_for;
 use sterna_cluster_tests::server::{DOMAIN, TestServer, address};
 use sterna_cluster_tests::{needs, require};
 
-use super::customers::{Customers, EVE, outsiders};
+use super::customers::{Customers, EVE};
 use crate::support::mail;
 
 fn activate(server: &TestServer, account: &str, script: &str) {
@@ -194,28 +194,40 @@ fn own_archive_names_redirects_of_queued_scripts() {
 #[test]
 fn journal_names_large_group_as_unexpanded() {
     let server = TestServer::start(&["ann", "archive", "bob"]);
-    add_group(&server, "news", &outsiders(5001));
-    // The group refuses the message, so that the test need not wait for its members.
-    server.cli(&["group", "set", &address("news"), "--senders", "named"]);
+    // All members lead to one account, so that the delivery is cheap.
+    let members: Vec<String> = (0..5001).map(|number| address(&format!("bob+{number}"))).collect();
+    add_group(&server, "news", &members);
     activate(&server, "bob", &format!("redirect \"{}\"; keep;", address("ann")));
-    server.cli(&["domain", "add", "other.test"]);
-    server.cli(&[
-        "group",
-        "add",
-        "outer@other.test",
-        "--owner",
-        &address("bob"),
-        "--member",
-        &address("news"),
-    ]);
-    server.open_group("outer@other.test");
-    for domain in [DOMAIN, "other.test"] {
-        server.cli(&["domain", "set", domain, "--company", "acme", "--journal", &address("archive")]);
-    }
-    mail::submit(&server, "ann", &["outer@other.test", &address("bob")], "Subject: news\r\n\r\nHello.\r\n");
+    server.cli(&["domain", "set", DOMAIN, "--journal", &address("archive")]);
+    mail::submit(&server, "ann", &[&address("news"), &address("bob")], "Subject: news\r\n\r\nHello.\r\n");
     let copy = mail::wait_for_messages(&server, "archive", 1).remove(0);
     assert_eq!(named(&copy, "X-Envelope-Unexpanded"), [address("news")]);
     assert_eq!(named(&copy, "X-Envelope-Final-To"), ["ann", "bob"].map(address));
+}
+
+#[test]
+fn journal_omits_members_of_refusing_group() {
+    let server = TestServer::start(&["ann", "archive", "bob", "cy", "dora"]);
+    let [board, inner, team] = ["board", "inner", "team"].map(address);
+    add_group(&server, "board", &[address("cy")]);
+    add_group(&server, "inner", &[address("dora")]);
+    add_group(&server, "team", std::slice::from_ref(&inner));
+    for group in [&board, &inner] {
+        server.cli(&["group", "set", group, "--senders", "named"]);
+    }
+    let outer = "outer@other.test";
+    server.cli(&["domain", "add", "other.test"]);
+    server.cli(&["group", "add", outer, "--owner", &address("bob"), "--member", &format!("{board},{inner}")]);
+    server.open_group(outer);
+    for domain in [DOMAIN, "other.test"] {
+        server.cli(&["domain", "set", domain, "--company", "acme", "--journal", &address("archive")]);
+    }
+    // Only a group of its own domain passes mail to a restricted group.
+    mail::submit(&server, "ann", &[outer, &team], "Subject: news\r\n\r\nHello.\r\n");
+    mail::wait_for_empty_queue(&server);
+    assert_eq!(["cy", "dora"].map(|account| mail::count(&server, account)), [0, 1]);
+    let copies = mail::messages(&server, "archive").concat();
+    assert_eq!(named(&copies, "X-Envelope-Final-To"), [address("dora")]);
 }
 
 #[test]

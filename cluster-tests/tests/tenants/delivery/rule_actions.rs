@@ -236,13 +236,70 @@ fn foreign_group_passes_no_junk_through_forwarders() {
     assert!(!customers.sink.messages().concat().contains("offer"));
     assert!(customers.reached() >= 2);
 
-    // Ann's list does not take the message from Eve.
+    // Ann's list does not take the message from Eve, but holds for Ann.
     let [ann, desk] = ["ann", "desk"].map(address);
     server.cli(&["account", "set", &ann, "--forward", "eve@away.test", "--no-copy"]);
     server.cli(&["spam", "block", &ann, "x@away.test"]);
     customers.add_group(&desk, &[ann, EVE.to_owned()], &[]);
     send(server, "x@away.test", &[&desk], "From: x@away.test\r\nSubject: shared\r\n\r\nHello.\r\n");
     wait_for("the forward", || customers.sink.messages().concat().contains("Subject: shared").then_some(()));
+    wait_for("Ann's junk", || (flags(server, "ann", "Junk").len() == 1).then_some(()));
+
+    // It is junk for both.
+    let before = stored().expect("a number");
+    send(server, "x@away.test", &[&desk], "From: x@away.test\r\nSubject: offer\r\n\r\nHello.\r\n");
+    wait_for("Eve's junk", || (stored() == Some(before + 1)).then_some(()));
+    wait_for("Ann's junk", || (flags(server, "ann", "Junk").len() == 2).then_some(()));
+    assert!(!customers.sink.messages().concat().contains("offer"));
+}
+
+#[test]
+fn forwarders_rules_apply_behind_foreign_group() {
+    require!(needs::program("smtp-sink"));
+    let customers = Customers::start(&["ann", "audit", "bob", "cid"], "");
+    let server = &customers.server;
+    let [ann, audit, bob, cid, team, both] = ["ann", "audit", "bob", "cid", "team", "both"].map(address);
+    let home = "home@away.test";
+    server.cli(&["account", "set", EVE, "--forward", home, "--no-copy"]);
+    customers.add_group(&team, &[EVE.to_owned()], &[]);
+    customers.add_group(&both, &[EVE.to_owned(), home.to_owned()], &[]);
+    put_script(server, &bob, &format!("redirect \"{EVE}\";"));
+    set_rules(server, DOMAIN, &[&format!("outgoing copy {audit} header Subject: plain")]);
+    let copy = format!("outgoing copy {cid} header Subject: plain");
+    set_rules(server, "other.test", &["outgoing refuse header Subject: secret", &copy]);
+    let deliver = |to: &str, subject: &str| {
+        customers.submit(&ann, &[to], subject);
+        mail::wait_for_empty_queue(server);
+        customers.sink.messages().concat().matches(&format!("Subject: {subject}")).count()
+    };
+    // A member that is not behind the rule gets the message, and gets it once.
+    assert_eq!([&team, &bob, &both].map(|to| deliver(to, "secret")), [0, 0, 1]);
+    assert_eq!(deliver(&both, "other"), 1);
+    let eve = ApiCaller::token(server).get(&format!("/accounts/{EVE}"));
+    assert!(eve["messages"].as_u64() >= Some(3), "the account keeps what it may not forward: {eve}");
+
+    assert_eq!([&team, &bob].map(|to| deliver(to, "plain")), [1, 2]);
+    for (reader, named, hidden) in [("cid", home, EVE), ("audit", EVE, home)] {
+        for copy in mail::wait_for_messages(server, reader, 2) {
+            let names = |address: &str| copy.contains(&format!("X-Rule-Recipient: <{address}>"));
+            assert!(names(named) && !names(hidden), "{copy}");
+        }
+    }
+}
+
+#[test]
+fn only_own_archive_names_stopped_recipient() {
+    require!(needs::program("smtp-sink"));
+    let customers = Customers::start(&["ann", "archive", "audit"], "");
+    let server = &customers.server;
+    server.cli(&["domain", "set", DOMAIN, "--journal", &address("archive")]);
+    server.cli(&["domain", "set", "other.test", "--journal", "archive@away.test"]);
+    set_rules(server, DOMAIN, &[&format!("outgoing redirect {}", address("audit"))]);
+    customers.submit(&address("ann"), &[EVE], "review");
+    mail::wait_for_empty_queue(server);
+    let copy = mail::wait_for_messages(server, "archive", 1).concat();
+    assert!(copy.contains(&format!("X-Envelope-To: <{EVE}>")), "{copy}");
+    assert_eq!(customers.reached(), 0);
 }
 
 #[test]

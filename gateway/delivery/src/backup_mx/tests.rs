@@ -191,7 +191,7 @@ async fn repeated_hand_over_adds_archive_copy_once() {
     let [archive, postmaster] = ["all@far.test", "postmaster@us.test"].map(|one| one.parse().expect("valid"));
     let recipients = vec!["x@us.test".parse().expect("valid")];
     let archives = [(archive, postmaster)].into();
-    let journal = Some(Box::new(Journal { archives, recipients, redirects: Vec::new() }));
+    let journal = Some(Box::new(Journal { archives, recipients, ..Journal::default() }));
     let id = QueueId::new(Timestamp::from_secs(1_800_000_000));
     let held = mx.store().put(id, &Envelope { journal, ..envelope() }, &"one".into()).await.expect("held");
     for _ in 0..2 {

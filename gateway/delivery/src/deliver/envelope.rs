@@ -186,8 +186,8 @@ pub struct RuleCopy {
     pub target: Address,
     /// Identifies the domain, the target and the Message-ID.
     pub mark: String,
-    /// Positions of the first recipients for which the rule has matched.
-    pub recipients: Vec<u32>,
+    /// The first recipients for which the rule has matched, as the domain knows them.
+    pub recipients: Vec<SmtpAddress>,
 }
 
 /// Whose address the sender of a submitted message is.
@@ -232,6 +232,9 @@ pub struct Journal {
     /// are not stored, because the scripts of mail that is stored with its journal run after the copies are made.
     #[serde(skip)]
     pub redirects: Vec<(DomainId, Address)>,
+    /// The addresses that rules have taken out of `recipients`, each with the rule's domain. They are not stored either.
+    #[serde(skip)]
+    pub stopped: Vec<(DomainId, SmtpAddress)>,
 }
 
 impl Origin {
@@ -451,6 +454,14 @@ impl Envelope {
             rule_copies: Vec::new(),
             hourly: None,
             is_over_limit: false,
+        }
+    }
+
+    /// Returns the route of the recipient at this position.
+    pub(crate) fn route(&self, at: usize) -> Route {
+        match &self.routes {
+            Some(routes) => routes.of(at).clone(),
+            None => Route::from_client(DeliveryPath::Unstated, self.origin.account),
         }
     }
 

@@ -45,6 +45,27 @@ pub struct JournalCopy {
     pub envelope: Envelope,
 }
 
+/// Where a group or scripts pass a queued message on to.
+#[derive(Default)]
+pub(crate) struct Targets<'a> {
+    /// The members, each with the domain of its group.
+    pub(crate) members: BTreeSet<(DomainId, Address)>,
+    /// The targets of redirects, each with the domain of the script's account.
+    pub(crate) redirects: BTreeSet<(DomainId, Address)>,
+    /// The members of other companies whose own rules have stopped their forwards, as in [`Journal::stopped`].
+    pub(crate) stopped: Vec<(DomainId, SmtpAddress)>,
+    /// The envelopes with which the message goes there.
+    pub(crate) envelopes: Vec<&'a Envelope>,
+}
+
+/// A message of which archives get copies.
+struct Copied<'a> {
+    message: &'a Envelope,
+    /// As in [`Targets`].
+    envelopes: &'a [&'a Envelope],
+    journal: &'a Journal,
+}
+
 impl JournalCopy {
     /// Returns the copy's queue entry, which shares the body of the message's entry.
     pub(crate) fn entry(&self, message: &Entry) -> Result<Entry> {
@@ -82,31 +103,27 @@ impl Journal {
             }
         }
         Ok((leads_on || !archives.is_empty()).then(|| {
-            Box::new(Self { archives, recipients: recipients.cloned().collect(), redirects: Vec::new() })
+            Box::new(Self { archives, recipients: recipients.cloned().collect(), ..Self::default() })
         }))
     }
 
-    /// Follows the `given` recipients and the redirects through the customer's domains that have this archive. The copy
+    /// Follows the recipients in `reach` and the redirects through the customer's domains that have this archive. The copy
     /// must not name the members and forwards in other domains. Without a `deadline`, all stay unexpanded.
-    async fn reach(
+    async fn follow(
         &self,
         directory: &Directory,
         customer: &Customer,
-        given: &[SmtpAddress],
+        reach: &mut Reach<'_>,
         deadline: Option<Instant>,
-    ) -> Result<Reach> {
+    ) -> Result<()> {
         let archive = &customer.archive;
         let has_archive = |domain: &Domain| customer.follows(domain);
-        let mut reach = Reach::default();
-        for address in given.iter().filter_map(SmtpAddress::address) {
-            reach.add(address);
-        }
         for (domain, target) in &self.redirects {
             if directory.domain_by_id(*domain).await?.is_some_and(|domain| has_archive(&domain)) {
                 reach.add(target.clone());
             }
         }
-        let Some(deadline) = deadline else { return Ok(reach) };
+        let Some(deadline) = deadline else { return Ok(()) };
         let follow = reach.follow(directory, &has_archive, JOURNAL_MEMBERS);
         let followed = tokio::time::timeout_at(deadline, follow).await;
         let too_slow = |_| Err(Error::Unavailable("the directory answers too slowly".into()));
@@ -115,7 +132,7 @@ impl Journal {
             // Remedy: see `error`. The trace has the recipients.
             tracing::warn!(%archive, %error, "cannot list the final recipients for an archive");
         }
-        Ok(reach)
+        Ok(())
     }
 }
 
@@ -137,12 +154,14 @@ pub async fn take_copies(
     for (domain, target) in &journal.redirects {
         entrances.add(directory, Some(*domain), target).await?;
     }
-    if journal.archives.is_empty() && entrances.is_empty() {
+    if journal.archives.is_empty() && journal.stopped.is_empty() && entrances.is_empty() {
         return Ok(Vec::new());
     }
     let participants =
-        Participants::find(directory, message.origin.account, &journal.recipients, entrances).await?;
-    make_copies(directory, message, &journal, &participants, now).await
+        Participants::find(directory, message.origin.account, &journal, entrances).await?;
+    let message = &*message;
+    let envelopes = [message];
+    make_copies(directory, Copied { message, envelopes: &envelopes, journal: &journal }, &participants, now).await
 }
 
 /// Makes the scripts that run next note the targets of their redirects, which can be in a domain that has an archive.
@@ -158,17 +177,16 @@ pub(crate) fn take_redirects(message: &mut Envelope) -> BTreeSet<(DomainId, Addr
     redirects
 }
 
-/// Returns the copies for the archives of further customers that a queued message reaches through `members` of a group
-/// or through `redirects`, each with the domain that passes the message on. The archive of a domain that redirects it
-/// gets a copy too, because its earlier one could not name those targets.
+/// Returns the copies for the archives of further customers that a queued message reaches through `targets`. The archive
+/// of a domain that redirects it gets a copy too, because its earlier one could not name those targets.
 #[boxed]
 pub(crate) async fn copies_for_targets(
     directory: &Directory,
     message: &Envelope,
-    members: &BTreeSet<(DomainId, Address)>,
-    redirects: &BTreeSet<(DomainId, Address)>,
+    targets: Targets<'_>,
     now: Timestamp,
 ) -> Result<Vec<JournalCopy>> {
+    let Targets { members, redirects, stopped, envelopes } = targets;
     // What this server writes is not copied. Two archives that are groups could otherwise copy a message for ever.
     // Mail from quarantine has no protocol either, but it has a peer.
     let is_written_here = message.origin.protocol.is_empty() && message.origin.peer.is_none();
@@ -176,25 +194,25 @@ pub(crate) async fn copies_for_targets(
         return Ok(Vec::new());
     }
     let mut entrances = Entrances::default();
-    for (domain, target) in members.union(redirects) {
+    for (domain, target) in members.union(&redirects) {
         entrances.add(directory, Some(*domain), target).await?;
     }
-    let mut participants = Participants::find(directory, None, &[], entrances).await?;
+    let journal = Journal { redirects: redirects.iter().cloned().collect(), stopped, ..Journal::default() };
+    let mut participants = Participants::find(directory, None, &journal, entrances).await?;
     for domain in redirects.iter().map(|(domain, _)| *domain).collect::<BTreeSet<_>>() {
         participants.redirecting.extend(directory.domain_by_id(domain).await?);
     }
-    let journal = Journal { redirects: redirects.iter().cloned().collect(), ..Journal::default() };
-    make_copies(directory, message, &journal, &participants, now).await
+    make_copies(directory, Copied { message, envelopes: &envelopes, journal: &journal }, &participants, now).await
 }
 
 #[boxed]
 async fn make_copies(
     directory: &Directory,
-    message: &Envelope,
-    journal: &Journal,
+    copied: Copied<'_>,
     participants: &Participants<'_>,
     now: Timestamp,
 ) -> Result<Vec<JournalCopy>> {
+    let Copied { message, envelopes, journal } = copied;
     let mut copies = Vec::new();
     let mut octets = 0;
     let mut deadlines = BTreeMap::new();
@@ -205,7 +223,9 @@ async fn make_copies(
         let deadline = (octets < JOURNAL_COMMIT_OCTETS).then_some(deadline);
         let (to, routes) = recipients(directory, archive, postmaster, now).await?;
         let given = participants.known_to(customer);
-        let reach = Box::pin(journal.reach(directory, customer, &given, deadline)).await?;
+        let mut reach = Reach::of_message(envelopes);
+        given.iter().filter_map(SmtpAddress::address).for_each(|address| reach.add(address));
+        Box::pin(journal.follow(directory, customer, &mut reach, deadline)).await?;
         for header in headers(message.logged_sender(), &given, &reach) {
             octets += header.len() + message.added_header.len();
             copies.push(JournalCopy {
@@ -269,7 +289,7 @@ pub(crate) fn without_final_recipients(added_header: &str) -> String {
 
 /// Returns the header fields that record the envelope. The fields are split into parts of limited length.
 /// Each part names the sender, and goes into a separate copy of the message.
-fn headers(sender: String, recipients: &[SmtpAddress], reach: &Reach) -> Vec<String> {
+fn headers(sender: String, recipients: &[SmtpAddress], reach: &Reach<'_>) -> Vec<String> {
     let from = format!("X-Envelope-From: <{sender}>\r\n");
     let mut parts = vec![from.clone()];
     let given = recipients.iter().map(|recipient| format!("X-Envelope-To: <{recipient}>\r\n"));

@@ -8,6 +8,8 @@ use sterna_gateway_smtp::codec::SmtpAddress;
 use sterna_storage_directory::{Crossing, Directory, Domain};
 use sterna_storage_types::{AccountId, Address, DomainId, Result, boxed};
 
+use super::envelope::Journal;
+
 /// A domain that has an archive, together with the other domains of its company.
 pub(super) struct Customer {
     /// The recipient of its copies.
@@ -66,7 +68,7 @@ impl Entrances {
 pub(super) struct Participants<'a> {
     /// The domain of the account that has submitted it.
     sender: Option<Arc<Domain>>,
-    /// The addresses given in RCPT, each with its domain if that is local.
+    /// The addresses given in RCPT, each with its domain if that is local, or with that of the rule that has stopped it.
     recipients: Vec<(&'a SmtpAddress, Option<Arc<Domain>>)>,
     entrances: Entrances,
     /// The domains whose scripts have redirected it in the queue.
@@ -74,11 +76,11 @@ pub(super) struct Participants<'a> {
 }
 
 impl<'a> Participants<'a> {
-    /// Looks up the domains of the submitting account and of the addresses given in RCPT.
+    /// Looks up the domains of the submitting account and of the journal's addresses.
     pub(super) async fn find(
         directory: &Directory,
         submitter: Option<AccountId>,
-        given: &'a [SmtpAddress],
+        journal: &'a Journal,
         entrances: Entrances,
     ) -> Result<Self> {
         let mut sender = None;
@@ -88,12 +90,15 @@ impl<'a> Participants<'a> {
             sender = directory.domain_by_id(account.domain).await?;
         }
         let mut recipients = Vec::new();
-        for recipient in given {
+        for recipient in &journal.recipients {
             let domain = match recipient.address() {
                 Some(address) => or_nothing(directory.receiving_domain(address.domain()).await)?,
                 None => None,
             };
             recipients.push((recipient, domain));
+        }
+        for (domain, recipient) in &journal.stopped {
+            recipients.extend(directory.domain_by_id(*domain).await?.map(|domain| (recipient, Some(domain))));
         }
         Ok(Self { sender, recipients, entrances, redirecting: Vec::new() })
     }
@@ -134,10 +139,11 @@ impl<'a> Participants<'a> {
         let has_sent = self.sender.as_deref().is_some_and(|domain| customer.has(domain));
         let mut known = Vec::new();
         for (recipient, domain) in &self.recipients {
-            if has_sent
-                || domain.as_deref().is_some_and(|domain| customer.has(domain))
-                || recipient.address().is_some_and(|address| address.domain() == customer.postmaster.domain())
-            {
+            let is_own = match domain {
+                Some(domain) => customer.has(domain),
+                None => recipient.address().is_some_and(|one| one.domain() == customer.postmaster.domain()),
+            };
+            if has_sent || is_own {
                 known.push(SmtpAddress::clone(recipient));
             }
         }

@@ -1,5 +1,5 @@
-//! Keeps junk from leaving through an alias or a forwarding account that a group or a script has added. On arrival,
-//! its domain and its account have not seen the message (invariant I15).
+//! Judges the recipients that a group or a script has added, and the aliases and forwarding accounts on their way. On
+//! arrival, the domains and accounts of these have not seen the message (invariant I15).
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -19,7 +19,7 @@ use super::ruling::{Ruling, local_domain};
 pub(crate) struct Added<'a> {
     pub(crate) id: QueueId,
     /// The domain of the group or script.
-    pub(crate) passer: DomainId,
+    pub(crate) adder: DomainId,
     pub(crate) octets: &'a Bytes,
     pub(crate) original: Original<'a>,
     /// The position of each recipient, with the member or the target of the redirect that has led to it.
@@ -37,13 +37,19 @@ struct Forwarder {
     account: Option<Arc<Account>>,
 }
 
-/// Judges the message for the forwarders. Junk goes to an account in place of its targets, and is put on hold for
-/// those of an alias. Call it before the recipients themselves are judged.
+/// Judges the message for the forwarders, and then for the recipients.
 #[boxed]
-pub(crate) async fn restrict(ruling: Ruling<'_>, added: Added<'_>, envelope: &mut Envelope) -> Result<()> {
-    let Added { id, passer, octets, original, recipients } = added;
+pub(crate) async fn judge(ruling: Ruling<'_>, added: Added<'_>, envelope: &mut Envelope) -> Result<()> {
+    restrict(ruling, &added, envelope).await?;
+    let octets = added.octets.clone();
+    ruling.apply_to_added(added.id, envelope, &added.recipients, async move { Ok((octets, ())) }).await
+}
+
+/// Gives junk to an account in place of its targets, and puts it on hold for those of an alias.
+async fn restrict(ruling: Ruling<'_>, added: &Added<'_>, envelope: &mut Envelope) -> Result<()> {
+    let Added { id, adder, octets, original, .. } = *added;
     let mut forwarders = Vec::new();
-    for same in recipients.chunk_by(|one, other| one.1 == other.1) {
+    for same in added.recipients.chunk_by(|one, other| one.1 == other.1) {
         forwarders.extend(forwarders_of(ruling.directory, envelope, same).await?);
     }
     if forwarders.is_empty() {
@@ -58,8 +64,8 @@ pub(crate) async fn restrict(ruling: Ruling<'_>, added: Added<'_>, envelope: &mu
             .collect(),
         domain: Some(one.domain),
         account: one.account.as_ref().map(|account| account.id),
-        passer: Some(passer),
-        is_added: true,
+        passer: None,
+        adder: Some(adder),
     };
     ruling.add_verdicts(envelope, octets, forwarders.iter().map(leg).collect()).await?;
     let accounts = forwarders.iter().filter_map(|one| Some((one.account.as_ref()?.id, one.domain))).collect();

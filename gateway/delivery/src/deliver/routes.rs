@@ -127,6 +127,11 @@ impl Routes {
         found.map_or(&self.usual, |(route, _)| route)
     }
 
+    /// Returns each route once.
+    pub(super) fn all(&self) -> Vec<&Route> {
+        self.others.iter().map(|(route, _)| route).chain([&self.usual]).collect()
+    }
+
     /// Returns the routes other than the usual one, by the positions of their recipients.
     pub(super) fn others(&self) -> HashMap<usize, &Route> {
         let mut others = HashMap::new();

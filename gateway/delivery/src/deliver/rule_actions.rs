@@ -57,16 +57,17 @@ pub(crate) async fn is_in_company(
 }
 
 /// Returns the address by which a domain knows a recipient. It must not learn where another company forwards to.
-async fn known_as<'e>(
+async fn known_as(
     directory: &Directory,
-    envelope: &'e Envelope,
-    at: usize,
+    envelope: &Envelope,
+    (at, leg): (usize, &Leg),
     domain: DomainId,
-) -> Result<&'e SmtpAddress> {
-    let address = &envelope.recipients[at].address;
-    let Some(forwarder) = envelope.forwarded_by(at) else { return Ok(address) };
-    let is_known = is_in_company(directory, forwarder, domain).await?
-        || is_in_company(directory, address, domain).await?;
+) -> Result<SmtpAddress> {
+    let address = envelope.recipients[at].address.clone();
+    let forwarder = leg.added_forwarder().map(SmtpAddress::from);
+    let Some(forwarder) = forwarder.or_else(|| envelope.forwarded_by(at).cloned()) else { return Ok(address) };
+    let is_known = is_in_company(directory, &forwarder, domain).await?
+        || is_in_company(directory, &address, domain).await?;
     Ok(if is_known { address } else { forwarder })
 }
 
@@ -99,14 +100,14 @@ impl Actions<'_> {
             });
         }
         let mut shown = Vec::new();
-        for (at, _) in recipients.iter().take(TRACE_RECIPIENTS) {
-            shown.push(known_as(self.directory, envelope, *at, domain.id).await?.to_string());
+        for recipient in recipients.iter().take(TRACE_RECIPIENTS) {
+            shown.push(known_as(self.directory, envelope, *recipient, domain.id).await?);
         }
         let mut skipped = None;
         match &rule.target {
             _ if recipients.is_empty() => skipped = Some("judged as junk"),
             _ if rule.is_trial => skipped = Some("trial"),
-            Some(target) if !self.add_copy(envelope, &domain, target, &recipients).await? => {
+            Some(target) if !self.add_copy(envelope, &domain, target, &shown).await? => {
                 skipped = Some("the message has come back from the target");
             }
             Some(_) if rule.action == RuleAction::Copy => {}
@@ -122,6 +123,7 @@ impl Actions<'_> {
         if is_stopped {
             self.keep_from_archives(envelope, domain.id, &recipients).await?;
         }
+        let shown: Vec<String> = shown.iter().map(ToString::to_string).collect();
         // The domain stands in `recipient`, so that only its administrators see the step.
         let step = steps::step("rule_matched").with("recipient", domain.name.to_string());
         let step =
@@ -162,16 +164,17 @@ impl Actions<'_> {
                 None => false,
             };
             if leg.domain.is_some() || is_passed_by_other {
-                unreached.insert(given(*at));
-                journal
-                    .redirects
-                    .retain(|(_, target)| !leg.addresses.ends_with(std::slice::from_ref(target)));
+                let added = leg.added_forwarder();
+                unreached.insert(added.map_or_else(|| given(*at).clone(), SmtpAddress::from));
+                let stopped_at = added.filter(|_| is_passed_by_other).or(leg.addresses.last());
+                journal.redirects.retain(|(_, target)| Some(target) != stopped_at);
             }
         }
         for (at, _) in envelope.recipients.iter().enumerate().filter(|(_, one)| !one.is_final()) {
             unreached.remove(given(at));
         }
-        journal.recipients.retain(|address| !unreached.contains(address));
+        let removed = journal.recipients.extract_if(.., |address| unreached.contains(&*address));
+        journal.stopped.extend(removed.map(|address| (domain, address)));
         // The archives of the remaining recipients are found again when the copies are made.
         for (archive, postmaster) in std::mem::take(&mut journal.archives) {
             if unreached.is_empty() || is_in_company(self.directory, &(&postmaster).into(), domain).await? {
@@ -188,7 +191,7 @@ impl Actions<'_> {
         envelope: &mut Envelope,
         domain: &Domain,
         target: &Address,
-        recipients: &[(usize, &Leg)],
+        recipients: &[SmtpAddress],
     ) -> Result<bool> {
         let section = &self.octets[..header::length(self.octets)];
         let secret = self.directory.mail_secret().await?;
@@ -201,11 +204,10 @@ impl Actions<'_> {
         let has_returned =
             header::fields(section).chain(header::fields(envelope.added_header.as_bytes())).any(is_mark);
         let Some(postmaster) = postmaster_of(domain).filter(|_| !has_returned) else { return Ok(false) };
-        let positions = recipients.iter().take(TRACE_RECIPIENTS).map(|(at, _)| *at as u32);
         match envelope.rule_copies.iter_mut().find(|known| known.mark == mark) {
-            Some(known) => known.recipients.extend(positions),
+            Some(known) => known.recipients.extend_from_slice(recipients),
             None => {
-                let recipients = positions.collect();
+                let recipients = recipients.to_vec();
                 let copy =
                     RuleCopy { domain: domain.id, postmaster, target: target.clone(), mark, recipients };
                 envelope.rule_copies.push(copy);
@@ -218,7 +220,11 @@ impl Actions<'_> {
     /// sender gets a DSN, and the mail of any other is put on hold.
     async fn refuse(&self, envelope: &mut Envelope, at: usize, leg: &Leg, domain: &Domain) -> Result<()> {
         let due = envelope.recipients[at].next_attempt;
-        let forwarder = envelope.forwarded_by(at).filter(|_| !leg.is_added).cloned();
+        let forwarder = match leg.added_forwarder().filter(|_| leg.account.is_none()).map(SmtpAddress::from) {
+            _ if leg.adder.is_none() => envelope.forwarded_by(at).cloned(),
+            Some(added) if is_in_company(self.directory, &added, domain.id).await? => Some(added),
+            _ => None,
+        };
         if let Some(forwarder) = forwarder
             && let Some(address) = forwarder.address()
             && let Resolution::Deliver { accounts, external, .. } = self.directory.resolve(&address).await?
@@ -259,8 +265,7 @@ impl RuleCopy {
         now: Timestamp,
     ) -> Result<JournalCopy> {
         let mut header = format!("{MARK_FIELD}: {}\r\n", self.mark);
-        for at in self.recipients.iter().map(|at| *at as usize).filter(|at| *at < message.recipients.len()) {
-            let recipient = known_as(directory, message, at, self.domain).await?;
+        for recipient in &self.recipients {
             let _ = write!(header, "X-Rule-Recipient: <{recipient}>\r\n");
         }
         let (to, mut routes) = journal::recipients(directory, &self.target, &self.postmaster, now).await?;

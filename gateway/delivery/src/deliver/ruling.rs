@@ -88,10 +88,22 @@ impl Ruling<'_> {
         envelope: &mut Envelope,
         message: impl Future<Output = Result<(Bytes, Memory)>>,
     ) -> Result<()> {
+        self.apply_to_added(id, envelope, &[], message).await
+    }
+
+    /// Like [`Self::apply`]. `added` has positions of recipients in ascending order, each with the member or the target of
+    /// the redirect that has led to it.
+    pub(super) async fn apply_to_added<Memory>(
+        self,
+        id: QueueId,
+        envelope: &mut Envelope,
+        added: &[(usize, SmtpAddress)],
+        message: impl Future<Output = Result<(Bytes, Memory)>>,
+    ) -> Result<()> {
         let count = envelope.recipients.len() as u32;
         let is_due = envelope.checked_domains.is_some() && envelope.ruled < count;
         let Some(judge) = self.deliverer.judge().filter(|_| is_due) else { return Ok(()) };
-        let (positions, legs) = Box::pin(self.due_legs(envelope)).await?;
+        let (positions, legs) = Box::pin(self.due_legs(envelope, added)).await?;
         if !legs.is_empty() {
             let (octets, _memory) = message.await?;
             let actions =
@@ -115,7 +127,7 @@ impl Ruling<'_> {
         };
         let mut due = Vec::new();
         for leg in legs {
-            if self.needs_verdict(envelope, leg.domain).await? || self.has_actions([leg.domain, None]).await?
+            if self.needs_verdict(envelope, leg.domain).await? || self.has_actions(&[leg.domain]).await?
             {
                 due.push((0, leg));
             }
@@ -141,7 +153,7 @@ impl Ruling<'_> {
         target: Option<Address>,
     ) -> Result<bool> {
         let Some(judge) = self.deliverer.judge() else { return Ok(false) };
-        if !self.has_actions([Some(from), self.sending(envelope).await?]).await? {
+        if !self.has_actions(&[Some(from), self.sending(envelope).await?]).await? {
             return Ok(false);
         }
         let domain = local_domain(self.directory, target.as_ref()).await?;
@@ -149,8 +161,8 @@ impl Ruling<'_> {
             addresses: Vec::from_iter(target),
             domain,
             account: None,
-            passer: Some(from),
-            is_added: true,
+            passer: None,
+            adder: Some(from),
         };
         let question = Question {
             legs: &[leg],
@@ -176,8 +188,8 @@ impl Ruling<'_> {
             addresses: vec![target.address.clone()],
             domain: Some(target.domain),
             account: Some(target.id),
-            passer: Some(from),
-            is_added: true,
+            passer: None,
+            adder: Some(from),
         };
         let legs: Vec<Leg> = targets.iter().map(leg).collect();
         let question = Question { legs: &legs, octets: changed, checked: &[], submitter: Some(from) };
@@ -203,9 +215,9 @@ impl Ruling<'_> {
     }
 
     /// Returns whether one of the domains has a rule that is not plain.
-    async fn has_actions(self, domains: [Option<DomainId>; 2]) -> Result<bool> {
+    async fn has_actions(self, domains: &[Option<DomainId>]) -> Result<bool> {
         for id in domains {
-            if self.domain(id).await?.is_some_and(|domain| !domain.rules.iter().all(is_plain)) {
+            if self.domain(*id).await?.is_some_and(|domain| !domain.rules.iter().all(is_plain)) {
                 return Ok(true);
             }
         }
@@ -224,9 +236,9 @@ impl Ruling<'_> {
     }
 
     /// Returns the positions and the legs of the new recipients that any domain has a check for.
-    async fn due_legs(self, envelope: &Envelope) -> Result<(Vec<usize>, Vec<Leg>)> {
+    async fn due_legs(self, envelope: &Envelope, added: &[(usize, SmtpAddress)]) -> Result<(Vec<usize>, Vec<Leg>)> {
         let directory = self.directory;
-        let is_sent_under_rules = self.has_actions([self.sending(envelope).await?, None]).await?;
+        let is_sent_under_rules = self.has_actions(&[self.sending(envelope).await?]).await?;
         let forwarders = envelope.forwarders();
         let unstated = Route::new(DeliveryPath::Unstated);
         let usual = envelope.routes.as_ref().map_or(&unstated, |routes| &routes.usual);
@@ -249,20 +261,26 @@ impl Ruling<'_> {
                 (DeliveryPath::Members, _) => route.group.map(|(_, domain)| domain),
                 _ => None,
             };
-            let passer = adder.or(local_domain(directory, forwarder.as_ref()).await?).or(named);
+            let member = added.binary_search_by_key(&at, |one| one.0).ok().map(|found| &added[found].1);
+            let member = member.filter(|one| **one != recipient.address).and_then(SmtpAddress::address);
+            let passer = match (adder, account) {
+                (None, _) => local_domain(directory, forwarder.as_ref()).await?.or(named),
+                (Some(_), None) => local_domain(directory, member.as_ref()).await?,
+                (Some(_), Some(_)) => named,
+            };
             if !is_sent_under_rules
-                && !self.has_actions([passer, domain]).await?
+                && !self.has_actions(&[adder, passer, domain]).await?
                 && !self.needs_verdict(envelope, domain).await?
             {
                 continue;
             }
             let groups = envelope.groups.iter().flat_map(|groups| &groups.passed).cloned();
-            let mut addresses: Vec<Address> = groups.chain(forwarder).chain(address).collect();
+            let mut addresses: Vec<Address> = groups.chain(forwarder).chain(member).chain(address).collect();
             if let Some(account) = account {
                 addresses.extend(directory.account(account).await?.map(|one| one.address.clone()));
             }
             due.0.push(at);
-            due.1.push(Leg { addresses, domain, account, passer, is_added: adder.is_some() });
+            due.1.push(Leg { addresses, domain, account, passer, adder });
         }
         Ok(due)
     }

@@ -169,7 +169,7 @@ async fn legs(
             domain: domain.filter(|_| passer.is_some() || arrival != Arrival::OwnMachine),
             account: None,
             passer,
-            is_added: false,
+            adder: None,
         };
         let before = legs.len();
         for account in wanted.accounts.iter().chain(&wanted.external.accounts) {

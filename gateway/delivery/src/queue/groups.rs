@@ -31,11 +31,11 @@ use crate::deliver::envelope::{
 };
 use crate::deliver::forwarding;
 use crate::deliver::group_delivery::{GroupDelivery, ListCopy};
-use crate::deliver::journal::{self, JournalCopy};
+use crate::deliver::journal::{self, JournalCopy, Targets};
 use crate::deliver::later_forwards::{self, Added};
 use crate::deliver::routes::Routes;
 use crate::deliver::ruling::Ruling;
-use crate::deliver::{PreparedMessage, RecipientFailure, list_bounces, reserve_queue_id};
+use crate::deliver::{PreparedMessage, RecipientFailure, group_senders, list_bounces, reserve_queue_id};
 use crate::scripts::FollowUp;
 use crate::trace::{origin, steps};
 
@@ -168,17 +168,6 @@ impl Worker {
             if let Some(refusal) = self.group_refusal(envelope, at, group).await? {
                 return Ok(Err(refusal));
             }
-            // Other members of an outer group may get the message, and the sender of junk may be forged.
-            if state.passed.is_empty()
-                && !envelope.is_junk(group.domain)
-                && !self.has_recipient(group).await?
-            {
-                return Ok(Err(RecipientFailure::permanent(
-                    "5.2.4",
-                    "the group has no active members",
-                    None,
-                )));
-            }
         }
         let distribution = Distribution { group, original, addressed: addressed(envelope, group, original) };
         let mut routes = self.member_routes(envelope, at, group).await?;
@@ -190,12 +179,9 @@ impl Worker {
         while after.as_deref() != Some(ALL_MEMBERS) {
             let mut page = self.member_page(envelope, &distribution, after.as_deref()).await?;
             page.served.extend([group_key, own_key].into_iter().filter(|_| after.is_none()));
-            let new = page.recipients.len();
-            let mut members: BTreeSet<_> =
-                page.recipients.iter().map(|(_, member)| (group.domain, member.clone())).collect();
+            let members = page.recipients.iter().map(|(_, member)| (group.domain, member.clone())).collect();
             let entries = self.member_entries(claim, envelope, &mailing, &mut page).await?;
-            members.retain(|(_, member)| !page.stopped.contains(&member.into()));
-            let archived = self.journal_copies(envelope, members, &entries).await?;
+            let archived = self.journal_copies(envelope, members, &page, &entries).await?;
             let mut changed = envelope.clone();
             let progress = &mut changed.groups.get_or_insert_default().progress;
             progress.retain(|(of, _)| *of != position);
@@ -213,28 +199,59 @@ impl Worker {
                 }
                 continue;
             }
-            (*envelope, after, count) = (changed, Some(page.next), count + new);
-            page.restricted.record(self.trace(), claim.entry.id);
+            (*envelope, after, count) = (changed, Some(page.next.clone()), count + page.count);
             archived.iter().for_each(|copy| copy.record(self.trace(), claim.entry.id));
-            for MemberEntry { entry, mut envelope, follow_ups, .. } in entries {
-                envelope.recipients.retain(|one| !page.stopped.contains(&one.address));
-                self.record_member_entry(claim.entry.id, entry.id, &envelope, &origin_terms);
-                self.inner.parts.filter.follow_up(follow_ups).await;
-            }
+            self.finish_page(claim.entry.id, page, entries, &origin_terms).await;
         }
         Ok(Ok(count))
+    }
+
+    /// Returns why the group at this position does not distribute the message, or `None` if it does.
+    async fn group_refusal(
+        &self,
+        envelope: &Envelope,
+        at: usize,
+        group: &AddressGroup,
+    ) -> Result<Option<RecipientFailure>> {
+        let route = envelope.route(at);
+        let refusal = group_senders::failure(&self.inner.parts.directory, envelope, &route, group, false).await?;
+        // Other members of an outer group may get the message, and the sender of junk may be forged.
+        let is_empty = refusal.is_none()
+            && envelope.groups.as_ref().is_none_or(|groups| groups.passed.is_empty())
+            && !envelope.is_junk(group.domain)
+            && !self.has_recipient(group).await?;
+        let empty = || RecipientFailure::permanent("5.2.4", "the group has no active members", None);
+        Ok(refusal.or(is_empty.then(empty)))
+    }
+
+    /// Records the committed entries of a page in the trace, and carries out the follow-ups of their scripts.
+    async fn finish_page(&self, id: QueueId, page: MemberPage, entries: Vec<MemberEntry>, terms: &[Term]) {
+        let MemberPage { restricted, stopped, .. } = page;
+        restricted.record(self.trace(), id);
+        for MemberEntry { entry, mut envelope, follow_ups, .. } in entries {
+            envelope.recipients.retain(|one| !stopped.contains(&one.address));
+            self.record_member_entry(id, entry.id, &envelope, terms);
+            self.inner.parts.filter.follow_up(follow_ups).await;
+        }
     }
 
     /// Returns the copies for the archives that a page's members and their redirects need.
     async fn journal_copies(
         &self,
         envelope: &Envelope,
-        members: BTreeSet<(DomainId, Address)>,
+        mut members: BTreeSet<(DomainId, Address)>,
+        page: &MemberPage,
         entries: &[MemberEntry],
     ) -> Result<Vec<JournalCopy>> {
         let parts = &self.inner.parts;
-        let redirects: BTreeSet<_> = entries.iter().flat_map(|entry| &entry.redirects).cloned().collect();
-        journal::copies_for_targets(&parts.directory, envelope, &members, &redirects, parts.queue.now()).await
+        members.retain(|(_, member)| !page.stopped.contains(&member.into()));
+        let targets = Targets {
+            members,
+            redirects: entries.iter().flat_map(|entry| &entry.redirects).cloned().collect(),
+            stopped: page.stopped_at_home.clone(),
+            envelopes: entries.iter().map(|entry| &entry.envelope).collect(),
+        };
+        journal::copies_for_targets(&parts.directory, envelope, targets, parts.queue.now()).await
     }
 
     /// Takes the recipients out of a page, and returns their queue entries.
@@ -264,25 +281,21 @@ impl Worker {
             let first = mailing.routes.original.unwrap_or(claim.entry.id);
             let keys: Vec<_> =
                 of_members.recipients.iter().map(|one| served::recipient_key(first, one)).collect();
-            // One member's verdict must not take the message from another.
-            let own = members.iter().cloned().enumerate().filter(|(at, _)| !page.shared.contains(&keys[*at]));
             let added = Added {
                 id: claim.entry.id,
-                passer: mailing.group.domain,
+                adder: mailing.group.domain,
                 octets: &mailing.message,
                 original: Original { sender: &original.sender, octets: &mailing.arrived },
-                recipients: own.collect(),
+                recipients: members.into_iter().enumerate().collect(),
             };
             Box::pin(self.judge_for_members(added, &mut of_members)).await?;
-            for (key, one) in keys.iter().zip(&of_members.recipients) {
-                // A later member may still lead to a recipient that has not got this junk.
-                if forwarding::is_held(one) || served::recipient_key(first, one) != *key {
-                    page.served.retain(|known| known != key);
+            page.keep_one_way(&mut of_members, first, &keys);
+            for (domain, member) in of_members.journal.take().map(|one| one.stopped).unwrap_or_default() {
+                page.stopped.insert(member.clone());
+                if !self.inner.parts.directory.are_colleagues(domain, mailing.group.domain).await? {
+                    page.stopped_at_home.push((domain, member));
                 }
             }
-            let reached: HashSet<_> =
-                of_members.journal.take().into_iter().flat_map(|one| one.recipients).collect();
-            page.stopped.extend(members.into_iter().filter(|member| !reached.contains(member)));
             // All entries of a page must fit into one transaction.
             let has_space =
                 entries.iter().map(|one| one.entry.payload.len()).sum::<usize>() < QUEUE_PAYLOAD_OCTETS;
@@ -294,10 +307,9 @@ impl Worker {
     /// Asks the members' domains for their verdicts, and then applies the members' blocked senders.
     async fn judge_for_members(&self, added: Added<'_>, envelope: &mut Envelope) -> Result<()> {
         let parts = &self.inner.parts;
-        let Added { id, octets, original: arrived, .. } = added;
+        let arrived = added.original;
         let ruling = Ruling { deliverer: &parts.deliverer, directory: &parts.directory };
-        later_forwards::restrict(ruling, added, envelope).await?;
-        ruling.apply(id, envelope, async { Ok((octets.clone(), ())) }).await?;
+        later_forwards::judge(ruling, added, envelope).await?;
         blocked_senders::apply(parts.deliverer.blocked_senders().as_ref(), arrived, envelope, 0).await
     }
 

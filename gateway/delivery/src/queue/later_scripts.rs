@@ -9,6 +9,7 @@ use sterna_storage_types::{Address, DomainId, Error, OperationId, Result};
 
 use super::worker::Worker;
 use crate::deliver::envelope::{DeliveryTarget, Envelope};
+use crate::deliver::journal::Targets;
 use crate::deliver::{PreparedMessage, RecipientFailure, journal, submission_status};
 use crate::scripts::FollowUp;
 
@@ -91,7 +92,7 @@ impl Worker {
             return Err(Error::Overloaded("no space or memory for the waiting scripts".into()));
         }
         if !redirects.is_empty() {
-            Box::pin(self.archive_redirects(claim, &message.envelope, &redirects)).await?;
+            Box::pin(self.archive_redirects(claim, &message.envelope, redirects)).await?;
         }
         Ok((message.envelope, follow_ups))
     }
@@ -102,12 +103,12 @@ impl Worker {
         &self,
         claim: &Claim,
         envelope: &Envelope,
-        redirects: &BTreeSet<(DomainId, Address)>,
+        redirects: BTreeSet<(DomainId, Address)>,
     ) -> Result<()> {
         let parts = &self.inner.parts;
         let now = parts.queue.now();
-        let copies =
-            journal::copies_for_targets(&parts.directory, envelope, &BTreeSet::new(), redirects, now).await?;
+        let targets = Targets { redirects, envelopes: vec![envelope], ..Targets::default() };
+        let copies = journal::copies_for_targets(&parts.directory, envelope, targets, now).await?;
         if copies.is_empty() {
             return Ok(());
         }

@@ -5,14 +5,14 @@ use std::sync::Arc;
 
 use sterna_gateway_smtp::codec::SmtpAddress;
 use sterna_storage_directory::{AddressGroup, ExternalForwards, MemberCursor, Resolution};
-use sterna_storage_types::{Address, QueueId, Result};
+use sterna_storage_types::{Address, DomainId, QueueId, Result};
 
 use super::served::{self, ServedKey};
 use super::worker::Worker;
 use crate::deliver::envelope::{DeliveryTarget, Envelope, Recipient};
 use crate::deliver::expand::{self, ResolvedRecipient};
-use crate::deliver::forwarding::{RestrictedForwards, Restriction};
-use crate::deliver::list_bounces;
+use crate::deliver::forwarding::{self, RestrictedForwards, Restriction};
+use crate::deliver::{group_senders, list_bounces};
 
 /// Number of group members that are read at once. It is also the maximum number of recipients in each queue
 /// entry that distributes a message to the members.
@@ -42,12 +42,44 @@ pub(super) struct MemberPage {
     /// Ids of the restricted groups among the recipients that accept whatever this group distributes.
     pub(super) invited: Vec<u64>,
     pub(super) restricted: RestrictedForwards,
-    /// The recipients to which several members lead.
-    pub(super) shared: HashSet<ServedKey>,
+    /// Number of distinct recipients.
+    pub(super) count: usize,
+    /// The recipients that get the message, or for which it is held, each with `true` in the latter case.
+    reached: HashSet<(ServedKey, bool)>,
     /// The members in other companies from which a rule has kept the message.
     pub(super) stopped: HashSet<SmtpAddress>,
+    /// Those of them that a rule of their own company has stopped, with its domain.
+    pub(super) stopped_at_home: Vec<(DomainId, SmtpAddress)>,
     /// The last member of the page, or [`ALL_MEMBERS`].
     pub(super) next: MemberCursor,
+}
+
+impl MemberPage {
+    fn is_group(&self, recipient: &Recipient) -> bool {
+        recipient.target == DeliveryTarget::Remote && self.groups.contains(&recipient.address)
+    }
+
+    /// Keeps one of the ways to each recipient of a judged envelope, and notes the recipients that are served. `keys` are
+    /// those that its recipients had before the judgement.
+    pub(super) fn keep_one_way(&mut self, envelope: &mut Envelope, original: QueueId, keys: &[ServedKey]) {
+        for is_held in [false, true] {
+            for (at, key) in keys.iter().enumerate() {
+                let recipient = &envelope.recipients[at];
+                let is_meant = if is_held { forwarding::is_held(recipient) } else { !recipient.is_final() };
+                if !is_meant || served::recipient_key(original, recipient) != *key {
+                    continue;
+                }
+                if self.reached.contains(&(*key, false)) || !self.reached.insert((*key, is_held)) {
+                    envelope.recipients[at].last_failure = None;
+                    envelope.finish_duplicate(at);
+                } else if !is_held && !self.is_group(recipient) {
+                    // Another group may still send held junk. An inner group is recorded when it distributes the
+                    // message, because it may refuse this route only.
+                    self.served.push(*key);
+                }
+            }
+        }
+    }
 }
 
 impl Worker {
@@ -72,17 +104,9 @@ impl Worker {
             let Some(resolved) = self.resolve_member(group, &member).await? else { continue };
             for inner in &resolved.groups {
                 page.groups.insert(SmtpAddress::from(&inner.address));
-                // A member in another domain may be an alias of somebody else that leads back into this
-                // domain.
-                let is_at_home = inner.domain == group.domain
-                    && parts
-                        .directory
-                        .domain(member.domain())
-                        .await?
-                        .is_some_and(|own| own.id == group.domain);
-                let is_unchecked = envelope.routes.is_none();
                 if inner.is_restricted()
-                    && (is_at_home || is_unchecked || inner.is_named_sender(&group.address))
+                    && (envelope.routes.is_none()
+                        || group_senders::invites(&parts.directory, group, &member, inner).await?)
                 {
                     page.invited.push(inner.id);
                 }
@@ -94,30 +118,41 @@ impl Worker {
         if let Some(restriction) = restriction(envelope, group) {
             page.restricted.restrict(&SmtpAddress::from(&group.address), &mut destinations, restriction);
         }
-        let mut seen = HashSet::new();
+        self.add_recipients(&mut page, distribution, known.into_iter().zip(destinations).collect()).await?;
+        Ok(page)
+    }
+
+    /// Adds the recipients of some members that lack the message. A recipient is added once for each way on which other
+    /// verdicts or rules can apply, so that one member cannot take the message from another.
+    async fn add_recipients(
+        &self,
+        page: &mut MemberPage,
+        distribution: &Distribution<'_>,
+        members: Vec<(Address, ResolvedRecipient)>,
+    ) -> Result<()> {
+        let parts = &self.inner.parts;
+        let mut ways = HashSet::new();
+        let mut keys = HashSet::new();
         let mut tx = parts.database.begin();
-        for (member, resolved) in known.into_iter().zip(destinations) {
+        for (member, resolved) in members {
             for recipient in expand::expand(&[resolved], parts.queue.now()) {
                 let key = served::recipient_key(distribution.original, &recipient);
-                let is_group =
-                    recipient.target == DeliveryTarget::Remote && page.groups.contains(&recipient.address);
-                // A group is recorded when it distributes the message, because it may refuse this route only.
-                page.shared.extend(seen.contains(&key).then_some(key));
-                let is_new = seen.insert(key)
-                    && (is_group
+                let way = match recipient.target {
+                    DeliveryTarget::Local { .. } => member.domain().to_string(),
+                    DeliveryTarget::Remote => member.lookup_key(),
+                };
+                let is_new = ways.insert((key, way))
+                    && (page.is_group(&recipient)
                         || !(distribution.addressed.contains(&key)
                             || served::is_served(&mut tx, key).await?));
-                if !is_new {
-                    continue;
+                if is_new {
+                    keys.insert(key);
+                    page.recipients.push((recipient, member.clone()));
                 }
-                // Junk on hold does not count: a group for which the message is no junk may still send it.
-                if !is_group && !page.restricted.holds(&recipient) {
-                    page.served.push(key);
-                }
-                page.recipients.push((recipient, member.clone()));
             }
         }
-        Ok(page)
+        page.count = keys.len();
+        Ok(())
     }
 
     /// Returns whether a group leads to any recipient, itself or through the groups in it.

@@ -206,7 +206,7 @@ impl MailFilter {
                 let target = redirect.target.as_ref().map(SmtpAddress::from);
                 let first = message.envelope.recipients.len();
                 space.add_recipients(&mut message.envelope, at, redirect, decision.route.clone());
-                self.restrict_forwards(message, domain, first, target).await?;
+                self.judge_redirect(message, domain, first, target).await?;
             }
             space.add_filing(&mut message.envelope, decision.filing);
             if message.envelope.recipients.len() > before {
@@ -216,7 +216,9 @@ impl MailFilter {
                 let lists = self.deliverer.blocked_senders();
                 blocked_senders::apply(lists.as_ref(), original, &mut message.envelope, before).await?;
             }
-            waiting.extend(before..message.envelope.recipients.len());
+            // A rule leaves the scripts of the recipients that it adds to the queue worker.
+            let Envelope { recipients, unfiltered, .. } = &message.envelope;
+            waiting.extend((before..recipients.len()).filter(|at| !unfiltered.contains(&(*at as u32))));
         }
         Ok(round)
     }
@@ -238,12 +240,12 @@ impl MailFilter {
         Ok(is_recalled)
     }
 
-    /// Keeps junk from leaving through `target`, to which a script in the domain `passer` has redirected the message.
-    /// Its recipients begin at the position `first`.
-    async fn restrict_forwards(
+    /// Judges the message for `target`, to which a script in the domain `adder` has redirected it. Its recipients begin at
+    /// the position `first`.
+    async fn judge_redirect(
         &self,
         message: &mut PreparedMessage,
-        passer: DomainId,
+        adder: DomainId,
         first: usize,
         target: Option<SmtpAddress>,
     ) -> Result<()> {
@@ -252,9 +254,9 @@ impl MailFilter {
             (first..envelope.recipients.len()).filter_map(|at| Some((at, target.clone()?))).collect();
         let sender = envelope.sender.clone();
         let original = Original { sender: &sender, octets: &octets[..] };
-        let added = Added { id: *id, passer, octets: &*octets, original, recipients };
+        let added = Added { id: *id, adder, octets: &*octets, original, recipients };
         let ruling = Ruling { deliverer: &self.deliverer, directory: &self.directory };
-        later_forwards::restrict(ruling, added, envelope).await
+        later_forwards::judge(ruling, added, envelope).await
     }
 
     /// Asks the domains of the recipients for their verdicts and marks, which the scripts see.

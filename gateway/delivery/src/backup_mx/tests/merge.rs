@@ -108,7 +108,7 @@ impl Sites {
             journal: Some(Box::new(Journal {
                 archives,
                 recipients: vec![(&self.ann.address).into()],
-                redirects: Vec::new(),
+                ..Journal::default()
             })),
             holds_on_failure: true,
             ..envelope()
