@@ -16,7 +16,7 @@ pub(super) const EVE: &str = "eve@other.test";
 pub(super) struct Customers {
     pub(super) server: TestServer,
     pub(super) sink: Sink,
-    _names: NameServer,
+    pub(super) names: NameServer,
 }
 
 impl Customers {
@@ -35,7 +35,7 @@ impl Customers {
         server.cli(&["domain", "add", "other.test"]);
         let mut add = server.command(&["account", "add", EVE, "--password-stdin"]);
         run_with(&mut add, format!("{PASSWORD}\n").as_bytes()).succeeded();
-        Self { server, sink: Sink::accepting(remote, port), _names: names }
+        Self { server, sink: Sink::accepting(remote, port), names }
     }
 
     /// Submits a message with these header fields, and returns the reply.

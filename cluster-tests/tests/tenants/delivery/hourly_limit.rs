@@ -287,3 +287,48 @@ fn senders_cannot_use_up_limit_of_forward() {
     customers.deliver("x@away.test", &bob, "forwarded");
     assert_eq!(customers.reached(), 3);
 }
+
+#[test]
+fn scripts_count_other_customers_and_members() {
+    require!(needs::program("smtp-sink"));
+    let customers = Customers::start(&["ann", "bob", "cid"], "recipients_per_hour = 4\n");
+    let server = &customers.server;
+    let [bob, cid, news] = ["bob", "cid", "news"].map(address);
+    put_script(server, &bob, REDIRECT);
+    let targets = [1, 2, 3, 1].map(|number| format!("eve+{number}@other.test"));
+    targets.iter().for_each(|target| customers.deliver("x@away.test", &bob, target));
+    assert_eq!(ApiCaller::token(server).get(&format!("/accounts/{EVE}"))["messages"], 3);
+    assert!(customers.subjects("bob").contains(&targets[2]), "the message is kept instead");
+
+    customers.add_group(&news, &outsiders(3), &[]);
+    put_script(server, &cid, REDIRECT);
+    customers.deliver("x@away.test", &cid, &news);
+    assert_eq!((customers.reached(), is_held(server, "cid")), (2, false));
+}
+
+#[test]
+fn replies_to_confirmed_senders_do_not_wait() {
+    require!(needs::program("smtp-sink"));
+    let customers = Customers::start(&["bob"], "recipients_per_hour = 4\n");
+    let bob = address("bob");
+    put_script(&customers.server, &bob, "require \"vacation\"; vacation \"Away.\";");
+    customers.names.add_text("away.test", "v=spf1 ip4:127.0.0.0/8 -all");
+    outsiders(5).iter().for_each(|sender| customers.deliver(sender, &bob, "question"));
+    wait_for("all replies", || (customers.reached() == 5).then_some(()));
+}
+
+#[test]
+fn forwarder_is_not_sender_of_redirected_mail() {
+    require!(needs::program("smtp-sink"));
+    let customers = Customers::start(&["ann", "bob"], "group_recipients_per_day = 1\n");
+    let server = &customers.server;
+    let [bob, team] = ["bob", "team"].map(address);
+    customers.add_group(&team, &outsiders(2), &[]);
+    put_script(server, &bob, &format!("redirect \"{team}\";"));
+    customers.deliver("x@away.test", &bob, "order");
+    server.cli(&["account", "password", &bob, "--generate", "--revoke-all"]);
+    let held = || entries(server).iter().filter(|entry| entry["state"] == "held").count();
+    assert_eq!(held(), 1);
+    let listed = |sender: &str| server.cli(&["queue", "list", "--json", "--sender", sender]).stdout;
+    assert!(listed("x@away.test").contains("m1@away.test") && !listed(&bob).contains("m1@away.test"));
+}

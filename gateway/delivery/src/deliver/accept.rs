@@ -13,14 +13,15 @@ use sterna_gateway_checks::{BlockedSenders, Judge};
 use sterna_gateway_message::rfc3339;
 use sterna_gateway_net::Drain;
 use sterna_gateway_net::budget::{Budget, Payer, Reservation};
+use sterna_gateway_smtp::codec::SmtpAddress;
 use sterna_storage_auxiliary::trace::{Term, TracedSteps};
 use sterna_storage_bodies::{BodyStore, Owner, StagedBody};
 use sterna_storage_directory::Directory;
 use sterna_storage_kv::Database;
 use sterna_storage_mail::mailstore::MailStore;
-use sterna_storage_mail::queue::{Entry, Queue, SentRecipients};
+use sterna_storage_mail::queue::{Entry, Queue, ScriptCount, SentRecipients};
 use sterna_storage_mail::submissions::NewSubmission;
-use sterna_storage_types::{AccountId, Error, Live, QueueId, Result, Timestamp, boxed};
+use sterna_storage_types::{AccountId, Address, Error, Live, QueueId, Result, Timestamp, boxed};
 use tokio::sync::oneshot;
 
 use super::envelope::{DeliveryTarget, Envelope, LOCAL_PROTOCOL, Recipient};
@@ -178,6 +179,24 @@ impl Deliverer {
         let limits = self.limits().of(directory, route).await?;
         Ok(sending_limits::allowed(&mut self.inner.database.begin(), &limits, recipients).await?
             == recipients)
+    }
+
+    /// Counts an address of another company in this system, to which an account's scripts write, against the account's
+    /// hourly limit. Returns `false` if it exceeds the limit. Other addresses do not count here.
+    pub(crate) async fn admit_hosted(&self, directory: &Directory, id: AccountId, to: &Address) -> Result<bool> {
+        let Some(account) = directory.account(id).await? else { return Ok(true) };
+        let Some(max) = self.limits().hourly(account.recipients_per_day) else { return Ok(true) };
+        let Some(domain) = directory.receiving_domain(to.domain()).await? else { return Ok(true) };
+        if directory.are_colleagues(account.domain, domain.id).await? {
+            return Ok(true);
+        }
+        let to = SmtpAddress::from(to);
+        let is_named = sending_limits::are_named(directory, id, &[&to]).await?;
+        let targets = [sending_limits::target(&to)];
+        let count = ScriptCount { account: id, targets: &targets, max };
+        // Each address counts once, however often the scripts run.
+        let allowed = self.inner.database.run_idempotent(async |tx| count.allow_for_others(tx, is_named).await);
+        Ok(allowed.await? > 0)
     }
 
     /// Returns the metadata store.

@@ -32,12 +32,14 @@ pub struct AutomaticMail {
     pub body_domain: DomainId,
     /// When the message was written, by the wall clock.
     pub written: Timestamp,
+    /// See [`Envelope::answers_confirmed`].
+    pub answers_confirmed: bool,
 }
 
 #[boxed]
 impl AutomaticMail {
     /// Queues the message. Sieve scripts do not run on it. Returns `None` if the recipient is an unknown
-    /// address in a domain of this system, or if the route's daily limit is reached.
+    /// address in a domain of this system, or if one of the route's limits is reached.
     pub async fn queue(self, deliverer: &Deliverer, directory: &Directory) -> Result<Option<QueueId>> {
         self.queue_for(deliverer, directory, None).await
     }
@@ -49,12 +51,18 @@ impl AutomaticMail {
         directory: &Directory,
         mailbox: Option<Arc<Account>>,
     ) -> Result<Option<QueueId>> {
-        let Self { route, sender, to, message, signatures, body_domain, written } = self;
+        let Self { route, sender, to, message, signatures, body_domain, written, answers_confirmed } = self;
         let resolved = match to.address() {
             Some(address) => directory.resolve(&address).await?,
             None => Resolution::NotLocal { is_current: true },
         };
         let smtp_utf8 = !to.is_ascii();
+        let is_of_account = matches!(route.path, DeliveryPath::Vacation | DeliveryPath::Notify);
+        let is_hosted = is_of_account && !answers_confirmed && matches!(resolved, Resolution::Deliver { .. });
+        let is_admitted = match route.account.filter(|_| is_hosted).zip(to.address()) {
+            Some((account, to)) => deliverer.admit_hosted(directory, account, &to).await?,
+            None => true,
+        };
         let (wanted, outside) = match resolved {
             Resolution::Unknown => return Ok(None),
             _ if mailbox.is_some() => {
@@ -66,7 +74,9 @@ impl AutomaticMail {
                 external.addresses.len(),
             ),
         };
-        if wanted.accounts.is_empty() && !deliverer.is_within_limits(directory, &route, outside).await? {
+        if !is_admitted
+            || (wanted.accounts.is_empty() && !deliverer.is_within_limits(directory, &route, outside).await?)
+        {
             // Meaning: an account's filters have reached their daily limit, or a group refuses the account.
             // Remedy: look at the account's script.
             tracing::warn!(to = %wanted.address, "sending limit reached, automatic message not sent");
@@ -75,8 +85,8 @@ impl AutomaticMail {
         }
         let wanted = expand::ResolvedRecipient { notify: Some(Notify::NEVER), ..wanted };
         let recipients = expand::expand(&[wanted], deliverer.now());
-        let is_of_account = matches!(route.path, DeliveryPath::Vacation | DeliveryPath::Notify);
         let mut envelope = Envelope {
+            answers_confirmed,
             smtp_utf8,
             added_header: signatures,
             routes: Some(Routes::new(route)),

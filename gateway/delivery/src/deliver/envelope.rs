@@ -173,6 +173,10 @@ pub struct Envelope {
     /// Whether the hourly limit of [`Self::sending_account`] has held the entry. It does not do so again.
     #[serde(default)]
     pub is_over_limit: bool,
+    /// Whether it is an automatic reply to a confirmed sender. A thief cannot choose such a recipient, so the hourly limit
+    /// does not count it.
+    #[serde(default)]
+    pub answers_confirmed: bool,
 }
 
 /// The copy for the target of a domain's rule. This type is stored with queued mail, so it must never change.
@@ -454,6 +458,7 @@ impl Envelope {
             rule_copies: Vec::new(),
             hourly: None,
             is_over_limit: false,
+            answers_confirmed: false,
         }
     }
 
@@ -475,6 +480,11 @@ impl Envelope {
     /// Returns whether the message waits for the time that its sender has chosen.
     pub fn is_scheduled(&self) -> bool {
         self.future_release.as_ref().is_some_and(|release| !release.is_released)
+    }
+
+    /// Returns whether a login, SPF or DMARC confirms the envelope sender.
+    pub(crate) fn is_sender_confirmed(&self) -> bool {
+        self.origin.account.is_some() || self.verdict.as_ref().is_some_and(|one| one.is_sender_confirmed)
     }
 
     /// Returns the account that has sent the message, if there is one.
@@ -847,6 +857,7 @@ mod tests {
             rule_copies: Vec::new(),
             hourly: None,
             is_over_limit: false,
+            answers_confirmed: false,
         }
     }
 

@@ -240,8 +240,7 @@ impl Actions<'_> {
             }
             return Ok(());
         }
-        let is_confirmed = envelope.verdict.as_ref().is_some_and(|verdict| verdict.is_sender_confirmed);
-        envelope.holds_on_failure |= envelope.origin.account.is_none() && !is_confirmed;
+        envelope.holds_on_failure |= !envelope.is_sender_confirmed();
         let step = steps::step("failed").with("recipient", envelope.recipients[at].address.to_string());
         let step = step.with(steps::STOPPED_BY, domain.name.to_string());
         self.trace.record(step.with("status", "5.7.1").with("reply", REFUSED).of(self.id));

@@ -1,10 +1,11 @@
 //! The daily limits of recipients at other systems, for the mail of scripts and groups, and the hourly limit of
 //! an account.
 
+use sterna_gateway_smtp::codec::SmtpAddress;
 use sterna_storage_directory::Directory;
 use sterna_storage_kv::Transaction;
 use sterna_storage_mail::queue::{Queue, RecipientCounter, RecipientLimit};
-use sterna_storage_types::{QueueId, Result, boxed};
+use sterna_storage_types::{AccountId, OperationId, QueueId, Result, boxed};
 
 use super::envelope::Envelope;
 use super::metrics;
@@ -13,6 +14,9 @@ use crate::trace::{Trace, steps};
 
 /// Failure text for a recipient that waits because a daily limit is reached.
 pub const LIMIT_REACHED: &str = "the daily limit of recipients at other systems is reached";
+
+/// Failure text for a recipient to which a script passes on the mail of others.
+pub(crate) const HOURLY_LIMIT_REACHED: &str = "the hourly limit of a mail filter is reached";
 
 /// Settings of the limits.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -77,6 +81,21 @@ pub async fn allowed(tx: &mut Transaction, limits: &[RecipientLimit], wanted: us
         allowed = allowed.min(limit.left(tx).await?);
     }
     Ok(allowed as usize)
+}
+
+/// Returns whether the active scripts of an account and of its domain have all these addresses.
+pub(crate) async fn are_named(directory: &Directory, id: AccountId, addresses: &[&SmtpAddress]) -> Result<bool> {
+    let Some(account) = directory.account(id).await? else { return Ok(false) };
+    let own = directory.active_script(id).await?;
+    let of_domain = directory.domain_scripts(account.domain).await?;
+    let scripts = own.as_deref().into_iter().chain(&of_domain.before).chain(&of_domain.after);
+    let text: String = scripts.map(|script| script.text.to_ascii_lowercase()).collect();
+    Ok(addresses.iter().all(|address| text.contains(&address.to_string().to_ascii_lowercase())))
+}
+
+/// Returns a hash of a script's target that is the same on all nodes.
+pub(crate) fn target(address: &SmtpAddress) -> u64 {
+    u128::from_be_bytes(OperationId::derived(&[address.to_string().as_bytes()]).0) as u64
 }
 
 /// Counts a submitted message against its account's hourly limit. Returns `false` if it puts the entry on hold

@@ -6,20 +6,17 @@ use std::collections::HashSet;
 use std::hash::{DefaultHasher, Hash, Hasher};
 
 use serde::{Deserialize, Serialize};
-use sterna_storage_directory::Directory;
 use sterna_storage_mail::queue::{Claim, RecipientCounter, RecipientLimit, ScriptCount};
 use sterna_storage_types::{AccountId, Error, OperationId, Result};
 
 use super::mailbox_servers::MailboxServers;
 use super::worker::Worker;
 use crate::deliver::envelope::{DeliveryTarget, Envelope};
-use crate::deliver::paths::Counted;
+use crate::deliver::paths::{Counted, DeliveryPath};
 use crate::deliver::routes::Route;
-use crate::deliver::sending_limits::{self, LIMIT_REACHED};
+use crate::deliver::sending_limits::{self, HOURLY_LIMIT_REACHED, LIMIT_REACHED};
 use crate::deliver::{RecipientFailure, metrics};
 
-/// Failure text for a recipient to which a script passes on the mail of others.
-const HOURLY_LIMIT_REACHED: &str = "the hourly limit of a mail filter is reached";
 /// Failure text for a member of a group for which the sender's account pays.
 const POSTER_LIMIT_REACHED: &str = "the daily limit of recipients at other systems is reached; \
     for a newsletter, name its sender with `sterna group set GROUP --add-named-sender ADDRESS`";
@@ -127,19 +124,16 @@ impl Worker {
         let settings = parts.deliverer.limits();
         let mut wanted = Vec::with_capacity(uncounted.len());
         for (route, positions) in uncounted {
-            // An administrator has released this message of the account already.
-            let is_released = envelope.is_over_limit && route.account == envelope.sending_account();
-            let hourly =
-                match route.account.filter(|_| route.path.counted() == Counted::Scripts && !is_released) {
-                    Some(id) => {
-                        let own =
-                            parts.directory.account(id).await?.and_then(|account| account.recipients_per_day);
-                        settings.hourly(own).map(|max| (id, max))
-                    }
-                    None => None,
-                };
+            let hourly = match scripts_account(envelope, route) {
+                Some(id) => {
+                    let own = parts.directory.account(id).await?.and_then(|account| account.recipients_per_day);
+                    settings.hourly(own).map(|max| (id, max))
+                }
+                None => None,
+            };
+            let addresses: Vec<_> = positions.iter().map(|at| &envelope.recipients[*at].address).collect();
             let is_named = match hourly {
-                Some((account, _)) => are_named(&parts.directory, account, envelope, positions).await?,
+                Some((account, _)) => sending_limits::are_named(&parts.directory, account, &addresses).await?,
                 None => false,
             };
             let limits = settings.of(&parts.directory, route).await?;
@@ -165,7 +159,7 @@ impl Worker {
             for Wanted { positions, limits, hourly, is_named } in &wanted {
                 let mut allowed = &positions[..sending_limits::allowed(tx, limits, positions.len()).await?];
                 if let Some((account, max)) = hourly.filter(|_| !allowed.is_empty()) {
-                    let targets: Vec<u64> = allowed.iter().map(|at| target(envelope, *at)).collect();
+                    let targets: Vec<u64> = allowed.iter().map(|at| sending_limits::target(&envelope.recipients[*at].address)).collect();
                     let count = ScriptCount { account, targets: &targets, max };
                     if limits.iter().all(|limit| limit.counter != RecipientCounter::Sender(account)) {
                         allowed = &allowed[..count.allow_for_others(tx, *is_named).await?];
@@ -190,24 +184,15 @@ impl Worker {
     }
 }
 
-/// Returns whether the active scripts of an account and of its domain have the addresses of all these recipients.
-async fn are_named(
-    directory: &Directory,
-    id: AccountId,
-    envelope: &Envelope,
-    positions: &[usize],
-) -> Result<bool> {
-    let Some(account) = directory.account(id).await? else { return Ok(false) };
-    let own = directory.active_script(id).await?;
-    let of_domain = directory.domain_scripts(account.domain).await?;
-    let scripts = own.as_deref().into_iter().chain(&of_domain.before).chain(&of_domain.after);
-    let text: String = scripts.map(|script| script.text.to_ascii_lowercase()).collect();
-    let address = |at: &usize| envelope.recipients[*at].address.to_string().to_ascii_lowercase();
-    Ok(positions.iter().all(|at| text.contains(&address(at))))
-}
-
-/// Returns a hash of a recipient's address that is the same on all nodes.
-fn target(envelope: &Envelope, at: usize) -> u64 {
-    let hash = OperationId::derived(&[envelope.recipients[at].address.to_string().as_bytes()]);
-    u128::from_be_bytes(hash.0) as u64
+/// Returns the account whose scripts send along a route, if its recipients count against that account's hourly limit here.
+fn scripts_account(envelope: &Envelope, route: &Route) -> Option<AccountId> {
+    let id = route.account?;
+    // An administrator has released this message of the account already.
+    let is_released = envelope.is_over_limit && route.account == envelope.sending_account();
+    let is_counted = match route.path {
+        // For the account's own mail, the group has counted its members.
+        DeliveryPath::Members => route.counters().last() == Some(&RecipientCounter::Scripts(id)),
+        path => path.counted() == Counted::Scripts && !envelope.answers_confirmed,
+    };
+    (is_counted && !is_released).then_some(id)
 }

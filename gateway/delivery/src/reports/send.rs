@@ -241,6 +241,7 @@ impl ReportSender {
         };
         let signers = SignerCache::default();
         let mail = AutomaticMail {
+            answers_confirmed: false,
             route: Route::new(DeliveryPath::Report),
             sender: from.parse().ok(),
             to,

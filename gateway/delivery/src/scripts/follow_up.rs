@@ -22,6 +22,7 @@ pub(super) struct Received {
     pub(super) at: Timestamp,
     /// The account that has submitted the message.
     pub(super) submitter: Option<AccountId>,
+    pub(super) is_sender_confirmed: bool,
 }
 
 /// One task, for one recipient.
@@ -52,9 +53,14 @@ pub(super) enum Task {
 
 impl Received {
     pub(super) fn new(envelope: &Envelope, recipient: &Recipient, account: Arc<Account>) -> Self {
-        let sender = envelope.sender.clone();
-        let at = envelope.origin.received;
-        Self { sender, recipient: recipient.address.clone(), account, at, submitter: envelope.origin.account }
+        Self {
+            sender: envelope.sender.clone(),
+            recipient: recipient.address.clone(),
+            account,
+            at: envelope.origin.received,
+            submitter: envelope.origin.account,
+            is_sender_confirmed: envelope.is_sender_confirmed(),
+        }
     }
 }
 

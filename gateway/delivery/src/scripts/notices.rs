@@ -25,13 +25,15 @@ pub struct Notices {
     host: DomainName,
     /// See [`Self::send_to_inbox`].
     mailbox: Option<Arc<Account>>,
+    /// See [`AutomaticMail::answers_confirmed`].
+    pub(super) answers_confirmed: bool,
 }
 
 #[boxed]
 impl Notices {
     /// Creates a sender of notices. `host` is this server's name.
     pub fn new(directory: Directory, deliverer: Deliverer, host: DomainName) -> Self {
-        Self { directory, deliverer, host, mailbox: None }
+        Self { directory, deliverer, host, mailbox: None, answers_confirmed: false }
     }
 
     /// Like [`Self::send`], into the account's own inbox, also if it forwards its mail and keeps no copy.
@@ -137,6 +139,7 @@ impl Notices {
             signatures,
             body_domain,
             written: message.now,
+            answers_confirmed: self.answers_confirmed,
         };
         let queued = mail.queue_for(&self.deliverer, &self.directory, self.mailbox.clone()).await?;
         if let Some(id) = queued {

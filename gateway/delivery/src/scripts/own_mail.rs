@@ -267,7 +267,9 @@ impl MailFilter {
         message: &AutomaticMessage<'_>,
     ) -> Result<()> {
         let route = Route::for_account(path, received.account.id, received.submitter);
-        self.notices().queue(&received.account, route, to, message).await
+        let mut notices = self.notices();
+        notices.answers_confirmed = path == DeliveryPath::Vacation && received.is_sender_confirmed;
+        notices.queue(&received.account, route, to, message).await
     }
 
     pub(super) fn notices(&self) -> Notices {

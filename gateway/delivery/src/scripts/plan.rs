@@ -22,7 +22,7 @@ use crate::deliver::paths::DeliveryPath;
 use crate::deliver::reach::Reach;
 use crate::deliver::routes::Route;
 use crate::deliver::ruling::Ruling;
-use crate::deliver::sending_limits::LIMIT_REACHED;
+use crate::deliver::sending_limits::{HOURLY_LIMIT_REACHED, LIMIT_REACHED};
 use crate::deliver::{Deliverer, PreparedMessage, expand, forwarding, rule_actions};
 use crate::trace::steps::StepBuilder;
 
@@ -382,17 +382,23 @@ impl Plan<'_> {
             self.keep_instead(target.to_string(), rule_actions::REFUSED, edits.len(), decision);
             return Ok(Ok(()));
         }
+        Box::pin(self.add_target(target, edits, decision)).await.map(Ok)
+    }
+
+    /// Adds the recipients behind a target to which the account may redirect, or else keeps the message.
+    async fn add_target(&self, target: SmtpAddress, edits: &[HeaderEdit], decision: &mut Decision) -> Result<()> {
         let resolved = match target.address() {
             Some(address) => self.directory.resolve(&address).await?,
             None => Resolution::NotLocal { is_current: true },
         };
         let shown = target.to_string();
         let named = target.address();
+        let hosted = named.clone().filter(|_| matches!(resolved, Resolution::Deliver { .. }));
         let (wanted, groups, elsewhere) = match resolved {
             Resolution::NotLocal { .. } => (expand::ResolvedRecipient::remote(target), Vec::new(), 1),
             Resolution::Unknown => {
                 self.keep_instead(shown, "the address does not exist", edits.len(), decision);
-                return Ok(Ok(()));
+                return Ok(());
             }
             Resolution::Deliver { accounts, forwards, groups, external, addressees } => (
                 expand::ResolvedRecipient::local(target, accounts, &forwards, addressees),
@@ -402,7 +408,7 @@ impl Plan<'_> {
         };
         if self.are_full(&wanted.accounts).await? {
             self.keep_instead(shown, "the mailbox is full", edits.len(), decision);
-            return Ok(Ok(()));
+            return Ok(());
         }
         let (changes, breaks_signature) =
             Box::pin(self.redirect_edits(edits, &wanted.accounts)).await?.unzip();
@@ -418,13 +424,18 @@ impl Plan<'_> {
         } else if !self.deliverer.is_within_limits(self.directory, &decision.route, elsewhere).await? {
             metrics::sending_limit_reached();
             LIMIT_REACHED.to_owned()
+        } else if let Some(hosted) = &hosted
+            && !self.deliverer.admit_hosted(self.directory, self.account.id, hosted).await?
+        {
+            metrics::sending_limit_reached();
+            HOURLY_LIMIT_REACHED.to_owned()
         } else {
             decision.forwarded_elsewhere = elsewhere;
             decision.redirects.push(new);
-            return Ok(Ok(()));
+            return Ok(());
         };
         self.keep_instead(shown, &obstacle, edits.len(), decision);
-        Ok(Ok(()))
+        Ok(())
     }
 
     /// Returns whether there are accounts, and the message exceeds the quota of each, so that RCPT would refuse it.

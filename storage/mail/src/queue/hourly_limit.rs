@@ -55,7 +55,7 @@ pub struct HourlyCount {
     pub max: u32,
 }
 
-/// The recipients at other systems to which an account's scripts send one message.
+/// The recipients outside its company to which an account's scripts send one message.
 #[derive(Debug, Clone, Copy)]
 pub struct ScriptCount<'a> {
     /// The account.
