@@ -156,7 +156,7 @@ fn scheduled_mail_counts_when_it_leaves() {
 }
 
 #[test]
-fn own_limit_raises_and_group_counts_once() {
+fn own_limit_raises_and_newsletter_passes() {
     require!(needs::program("smtp-sink"));
     let customers = Customers::start(&["ann", "bob"], "");
     let server = &customers.server;
@@ -181,6 +181,30 @@ fn newsletter_reaches_5000_outsiders_by_default() {
     }
     customers.submit(&address("ann"), &[&news], "news");
     assert_eq!((customers.reached(), is_held(server, "ann")), (5000, false));
+}
+
+#[test]
+fn second_newsletter_in_an_hour_is_held() {
+    require!(needs::program("smtp-sink"));
+    let customers = Customers::start(&["ann", "boss"], "recipients_per_hour = 4\n");
+    let server = &customers.server;
+    server.cli(&["account", "role", &address("boss"), "--whole-server"]);
+    let [ann, news] = ["ann", "news"].map(address);
+    customers.add_group(&news, &outsiders(5), &["--list"]);
+    customers.submit(&ann, &[&news], "news");
+    let notice = mail::wait_for_messages(server, "boss", 1).remove(0);
+    assert!(notice.contains(&format!("Subject: A newsletter of {ann} is being sent")), "{notice}");
+    assert_eq!((customers.reached(), is_held(server, "ann")), (5, false));
+
+    submit(server, "ann", "", std::slice::from_ref(&news));
+    let notices = mail::wait_for_messages(server, "boss", 2).concat();
+    assert!(notices.contains(&format!("Subject: The mail of {ann} is on hold")), "{notices}");
+    submit(server, "ann", "", &outsiders(1));
+    wait_for_held(server, 2);
+    assert_eq!(customers.reached(), 5);
+    server.cli(&["queue", "release", "--sender", &ann]);
+    mail::wait_for_empty_queue(server);
+    assert_eq!((customers.reached(), is_held(server, "ann")), (11, false));
 }
 
 #[test]

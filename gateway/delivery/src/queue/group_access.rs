@@ -1,13 +1,16 @@
-//! Applies the table of paths to a recipient that is a group: which route the message has to the members.
+//! Applies the table of paths to a recipient that is a group: which route the message has to the members, and
+//! whose limits they count against.
 
 use sterna_storage_directory::AddressGroup;
-use sterna_storage_mail::queue::RecipientCounter;
-use sterna_storage_types::Result;
+use sterna_storage_mail::queue::{Claim, HourlyCount, RecipientCounter};
+use sterna_storage_types::{Error, OperationId, QueueId, Result};
 
+use super::members::MemberPage;
 use super::worker::Worker;
-use crate::deliver::envelope::Envelope;
+use crate::deliver::envelope::{DeliveryTarget, Envelope};
 use crate::deliver::paths::{DeliveryPath, Right};
 use crate::deliver::routes::Routes;
+use crate::deliver::{rule_actions, sending_limits};
 
 impl Worker {
     /// Returns the routes for the members of the group at this position. The account that writes to the group
@@ -40,5 +43,65 @@ impl Worker {
             routes.authors.clone_from(&own.authors);
         }
         Ok(routes)
+    }
+
+    /// Returns what a page of members counts for against the hourly limit of the account that has submitted the message.
+    /// Another company's group counts only if it has chosen the account, so that an answer to it begins no hold.
+    pub(super) async fn hourly_count(
+        &self,
+        envelope: &Envelope,
+        at: usize,
+        group: &AddressGroup,
+        page: &MemberPage,
+    ) -> Result<Option<HourlyCount>> {
+        let directory = &self.inner.parts.directory;
+        let writer = envelope.route(at).account.filter(|_| !envelope.is_over_limit);
+        let Some(count) = envelope.hourly.filter(|count| writer == Some(count.account)) else { return Ok(None) };
+        let Some(account) = directory.account(count.account).await? else { return Ok(None) };
+        let is_chosen = group.is_owner(&account.address) || group.is_named_sender(&account.address);
+        if !is_chosen && !directory.are_colleagues(account.domain, group.domain).await? {
+            return Ok(None);
+        }
+        let mut remote = 0;
+        for (recipient, _) in &page.recipients {
+            let is_inside = match recipient.target {
+                DeliveryTarget::Local { domain, .. } => directory.are_colleagues(domain, group.domain).await?,
+                DeliveryTarget::Remote => {
+                    rule_actions::is_in_company(directory, &recipient.address, group.domain).await?
+                }
+            };
+            remote += u32::from(!is_inside);
+        }
+        Ok((remote > 0).then_some(HourlyCount { remote, hosted: 0, colleagues: 0, ..count }))
+    }
+
+    /// Counts the result of [`Self::hourly_count`]. Fails with `Invalid` if the limit puts the entry on hold.
+    pub(super) async fn count_members(
+        &self,
+        claim: &Claim,
+        envelope: &mut Envelope,
+        original: QueueId,
+        count: Option<HourlyCount>,
+    ) -> Result<()> {
+        let Some(count) = count else { return Ok(()) };
+        let parts = &self.inner.parts;
+        let id = claim.entry.id;
+        let payload = Envelope { is_over_limit: true, ..envelope.clone() }.payload();
+        let commit = parts.database.run_once(OperationId::random(), async |tx| {
+            // An administrator's hold must stay one.
+            if parts.queue.is_held_in(tx, claim).await? {
+                return Err(Error::Invalid("the message is on hold".into()));
+            }
+            if parts.queue.count_members(tx, id, original, count).await? {
+                return Ok(true);
+            }
+            parts.queue.update_in(tx, claim, &payload).await.map(|()| false)
+        });
+        if commit.await? {
+            return Ok(());
+        }
+        envelope.is_over_limit = true;
+        sending_limits::record_hold(self.trace(), id);
+        Err(Error::Invalid("the message is on hold".into()))
     }
 }

@@ -179,6 +179,8 @@ impl Worker {
         while after.as_deref() != Some(ALL_MEMBERS) {
             let mut page = self.member_page(envelope, &distribution, after.as_deref()).await?;
             page.served.extend([group_key, own_key].into_iter().filter(|_| after.is_none()));
+            let hourly = self.hourly_count(envelope, at, group, &page).await?;
+            Box::pin(self.count_members(claim, envelope, original, hourly)).await?;
             let members = page.recipients.iter().map(|(_, member)| (group.domain, member.clone())).collect();
             let entries = self.member_entries(claim, envelope, &mailing, &mut page).await?;
             let archived = self.journal_copies(envelope, members, &page, &entries).await?;

@@ -10,7 +10,7 @@ use sterna_storage_types::{AccountId, OperationId, QueueId, Result, boxed};
 
 use super::entry::{self, EntryHeader, LIMITED_ENTRIES, LimitHold, QUEUE_ENTRIES};
 use super::sent::{
-    DAY, HOUR, HOURLY_PERIODS, LIMIT_NOTICES, LimitNotice, RecipientCounter, RecipientLimit, SentRecord,
+    DAY, HOUR, HOURLY_PERIODS, LIMIT_NOTICES, LimitCause, LimitNotice, RecipientCounter, RecipientLimit, SentRecord,
 };
 use super::store::Queue;
 
@@ -39,6 +39,8 @@ const COLLEAGUES: u8 = 1;
 const SCRIPTS: u8 = 2;
 /// Has only the time of the last notice about the scripts.
 const SCRIPT_NOTICE: u8 = 3;
+/// Has the time and a hash of the last message to groups that was allowed to exceed the limit.
+const NEWSLETTER: u8 = 4;
 
 /// What a submitted message counts for. This struct is stored with queued mail, so it must never change.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -128,7 +130,7 @@ impl ScriptCount<'_> {
             let last = HOURLY_PERIODS.at(account, SCRIPT_NOTICE).get(tx).await?;
             if last.is_none_or(|last| now.since(last.since) >= DAY) {
                 HOURLY_PERIODS.at(account, SCRIPT_NOTICE).set(tx, &SentRecord::new(now, 0));
-                LIMIT_NOTICES.at(account).set(tx, &LimitNotice { due: now, is_held: false });
+                LIMIT_NOTICES.at(account).set(tx, &LimitNotice { due: now, cause: LimitCause::Scripts });
             }
         }
         Ok(allowed)
@@ -156,7 +158,7 @@ async fn hold(tx: &mut Transaction, id: QueueId, limit: LimitHold, keeps_claim: 
     if !has_hold(tx, account).await? {
         tx.add_read_conflict(LIMITED_ENTRIES.of(account).range());
         let due = tx.now().await?.plus(NOTICE_DELAY);
-        LIMIT_NOTICES.at(account).set(tx, &LimitNotice { due, is_held: true });
+        LIMIT_NOTICES.at(account).set(tx, &LimitNotice { due, cause: LimitCause::Hold });
     }
     let before = entry::head(tx, id).await?;
     let claim = before.claim.filter(|_| keeps_claim);
@@ -220,6 +222,31 @@ impl Queue {
         hold(tx, id, LimitHold { account, submitted: remote, of_scripts: remote }, true).await.map(|()| false)
     }
 
+    /// Counts members to which a group sends the submitted message `original`. One message in an hour may exceed the limit,
+    /// with a notice. Returns `false` if it puts the claimed entry `id` on hold instead, like [`Self::count_or_hold`].
+    pub async fn count_members(
+        &self,
+        tx: &mut Transaction,
+        id: QueueId,
+        original: QueueId,
+        count: HourlyCount,
+    ) -> Result<bool> {
+        let account = count.account;
+        let now = tx.now().await?;
+        let hash = u128::from_be_bytes(OperationId::derived(&[original.0.as_slice()]).0) as u64;
+        let stored = HOURLY_PERIODS.at(account, NEWSLETTER).get(tx).await?;
+        if stored.as_ref().is_some_and(|last| last.targets.contains(&hash)) || self.count_submitted(tx, count).await? {
+            return Ok(true);
+        }
+        if stored.is_some_and(|last| now.since(last.since) < HOUR) || has_hold(tx, account).await? {
+            return hold(tx, id, LimitHold { account, submitted: 0, of_scripts: 0 }, true).await.map(|()| false);
+        }
+        let newsletter = SentRecord { since: now, recipients: 0, targets: vec![hash] };
+        HOURLY_PERIODS.at(account, NEWSLETTER).set(tx, &newsletter);
+        LIMIT_NOTICES.at(account).set(tx, &LimitNotice { due: now, cause: LimitCause::Newsletter });
+        Ok(true)
+    }
+
     /// Ends the count of an account's scripts for the mail of others.
     pub async fn resume_scripts(&self, account: AccountId) -> Result<()> {
         let resume = self.inner.db.run_idempotent(async |tx| {
@@ -248,8 +275,8 @@ impl Queue {
         Ok(accounts)
     }
 
-    /// Returns accounts whose notice is due, each with whether it is about a hold. No other call returns them for a while.
-    pub async fn claim_limit_notices(&self) -> Result<Vec<(AccountId, bool)>> {
+    /// Returns accounts whose notice is due, each with its cause. No other call returns them for a while.
+    pub async fn claim_limit_notices(&self) -> Result<Vec<(AccountId, LimitCause)>> {
         let claim = self.inner.db.run(async |tx| {
             let pairs = tx.range(LIMIT_NOTICES.all(), RangeOptions::default()).collect().await?;
             let mut accounts = Vec::new();
@@ -257,7 +284,7 @@ impl Queue {
                 let now = tx.now().await?;
                 if notice.due <= now && accounts.len() < HOLD_BATCH {
                     LIMIT_NOTICES.at(account).set(tx, &LimitNotice { due: now.plus(NOTICE_RETRY), ..notice });
-                    accounts.push((account, notice.is_held));
+                    accounts.push((account, notice.cause));
                 }
             }
             Ok(accounts)
@@ -265,10 +292,12 @@ impl Queue {
         claim.await
     }
 
-    /// Removes a notice that is sent, or no longer needed.
-    pub async fn finish_limit_notice(&self, account: AccountId) -> Result<()> {
+    /// Removes a notice that is sent, or no longer needed. One with another cause has come since, and stays.
+    pub async fn finish_limit_notice(&self, account: AccountId, cause: LimitCause) -> Result<()> {
         let finish = self.inner.db.run_idempotent(async |tx| {
-            LIMIT_NOTICES.at(account).clear(tx);
+            if LIMIT_NOTICES.at(account).get(tx).await?.is_some_and(|notice| notice.cause == cause) {
+                LIMIT_NOTICES.at(account).clear(tx);
+            }
             Ok(())
         });
         finish.await

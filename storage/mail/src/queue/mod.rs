@@ -48,5 +48,5 @@ pub use heartbeat::{HEARTBEATS, data_format as heartbeat_format};
 pub use hourly_limit::{HourlyCount, ScriptCount};
 pub use node_settings::{NodeSettings, RunningNodes};
 pub use restored::hold_restored;
-pub use sent::{RecipientCounter, RecipientLimit, SentRecipients};
+pub use sent::{LimitCause, RecipientCounter, RecipientLimit, SentRecipients};
 pub use store::{Counts, Queue, QueueConfig};

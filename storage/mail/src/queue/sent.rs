@@ -102,8 +102,18 @@ tables! {
 pub(super) struct LimitNotice {
     /// By the store clock.
     pub(super) due: Timestamp,
-    /// Whether a hold has begun. Otherwise the scripts have used up their share.
-    pub(super) is_held: bool,
+    pub(super) cause: LimitCause,
+}
+
+/// Why administrators get a notice about an account. This enum is stored, so only append variants.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub enum LimitCause {
+    /// Its scripts have used up their share.
+    Scripts,
+    /// A hold has begun.
+    Hold,
+    /// A message to a group has exceeded the limit, and is sent.
+    Newsletter,
 }
 
 impl Record for LimitNotice {
