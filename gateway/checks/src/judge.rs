@@ -645,74 +645,18 @@ impl Judge {
         message: MessageToCheck<'_>,
         evidence: &Evidence,
     ) -> Result<(Judgement, Vec<DomainVerdict>, Vec<AccountVerdict>)> {
-        let Evidence { facts, signs, consulted: Consulted { advice, .. }, rulings, .. } = evidence;
-        let mut domains = Vec::with_capacity(message.domains.len());
-        for id in message.domains {
-            domains.push(self.directory.domain_by_id(*id).await?);
-        }
-        // Such mail also reaches recipients that must not get the verdict of one account or domain.
-        let has_others = message.arrival.login().is_some() || message.earlier.is_some();
-        let continued = |judgement| match message.earlier {
-            Some(earlier) => after(earlier.verdict, judgement),
-            None => judgement,
-        };
+        let Evidence { facts, rulings, .. } = evidence;
+        let has_others = has_others(message);
         let mut of_accounts = Vec::new();
-        let holds_junk = facts.addressees == Addressees::WithoutMailbox
-            && self.policy.junk_without_mailbox == UnforwardedAction::Hold;
-        let is_own = matches!(message.arrival, Arrival::PrivateAddress | Arrival::LocalUser);
-        let decide = |(id, domain): (&DomainId, &Option<Arc<Domain>>)| {
-            let mut policy = self
-                .policy
-                .of_domain(&domain.as_ref().map_or_else(DomainPolicy::default, |domain| domain.policy()));
-            let rule = rulings.of_domains.get(id);
-            if is_own {
-                policy.junk_without_mailbox = UnforwardedAction::Refuse;
-            }
-            // Junk that is held, or in a quarantine without digests, expires unseen. Checks that are on by default
-            // must not send mail there on a mere suspicion, and one's own machines can be told by a refusal.
-            let is_quarantined = rule.is_some_and(|rule| rule.action == RuleAction::Quarantine);
-            let is_unannounced = |domain: &Arc<Domain>| {
-                domain.quarantine_digest == QuarantineDigest::Off
-                    && (is_quarantined || domain.quarantine_score.is_some())
-            };
-            let is_unseen = holds_junk || domain.as_ref().is_some_and(is_unannounced);
-            if is_unseen {
-                policy.unknown_sender_score = 0.0;
-            }
-            let decide = |rule: Option<&MatchedRule>, advice: &Advice| {
-                let mut rule = rulings.refusal.as_ref().or(rule).cloned();
-                if let Some(rule) =
-                    rule.as_mut().filter(|rule| is_unseen && is_own && rule.action != RuleAction::Accept)
-                {
-                    rule.action = RuleAction::Refuse;
-                }
-                let is_spared = |sign: &Sign| holds_junk && sign.domain.is_some() && !sign.is_decisive();
-                let counts = |sign: &&Sign| sign.counts_for(advice) && !is_spared(sign);
-                let signs: Vec<Sign> = signs.iter().filter(counts).cloned().collect();
-                let judgement =
-                    phishing::apply(&signs, *id, continued(decide_with_advice(facts, &policy, rule, advice)));
-                if message.holds_refused { gateway_facts::hold_refused(judgement) } else { judgement }
-            };
-            let recipients = message.accounts.iter().zip(advice).filter(|((domain, _), _)| domain == id);
-            let judged = recipients.map(|((_, account), advice)| {
-                // An alias or a group may lead to another system, for which junk is held unseen.
-                let starting_margin = advice.starting_margin.filter(|_| account.is_some() && !is_unseen);
-                let own = account.and_then(|account| rulings.of_accounts.get(&account));
-                (*account, decide(own.map_or(rule, Option::as_ref), &Advice { starting_margin, ..*advice }))
-            });
-            let judged: Vec<_> = judged.collect();
-            // One account's verdict must not reach others, unless all agree with it.
-            let usual = match judged.first().filter(|_| !has_others) {
-                Some((None, first)) => first.clone(),
-                Some((_, first)) if judged.iter().all(|(_, one)| one == first) => first.clone(),
-                _ => decide(rule, &Advice::default()),
-            };
-            let accounts = judged.into_iter().filter_map(|(account, one)| Some((account?, one))).collect();
+        let mut judged = Vec::with_capacity(message.domains.len());
+        for id in message.domains {
+            let domain = self.directory.domain_by_id(*id).await?;
+            let (usual, accounts) = self.decide_in(message, evidence, *id, domain.as_deref());
             account_verdicts::add(&mut of_accounts, &usual, accounts);
-            (*id, usual)
-        };
-        let judged: Vec<(DomainId, Judgement)> = message.domains.iter().zip(&domains).map(decide).collect();
-        let without_domain = || continued(decide_with_rule(facts, &self.policy, rulings.refusal.clone()));
+            judged.push((*id, usual));
+        }
+        let without_domain =
+            || continued(message, decide_with_rule(facts, &self.policy, rulings.refusal.clone()));
         let is_taken = message.has_outside_recipient
             || judged.iter().any(|(_, one)| one.verdict.action != Action::Refuse);
         let common = (has_others && is_taken).then(without_domain);
@@ -721,11 +665,84 @@ impl Judge {
         Ok((judgement, of_domains, of_accounts))
     }
 
+    /// Returns the judgement of one domain, and that of each of its accounts.
+    fn decide_in(
+        &self,
+        message: MessageToCheck<'_>,
+        evidence: &Evidence,
+        id: DomainId,
+        domain: Option<&Domain>,
+    ) -> (Judgement, Vec<(AccountId, Judgement)>) {
+        let Evidence { facts, signs, consulted: Consulted { advice, .. }, rulings, .. } = evidence;
+        let holds_junk = facts.addressees == Addressees::WithoutMailbox
+            && self.policy.junk_without_mailbox == UnforwardedAction::Hold;
+        let is_own = matches!(message.arrival, Arrival::PrivateAddress | Arrival::LocalUser);
+        let mut policy =
+            self.policy.of_domain(&domain.map_or_else(DomainPolicy::default, |domain| domain.policy()));
+        let rule = rulings.of_domains.get(&id);
+        if is_own {
+            policy.junk_without_mailbox = UnforwardedAction::Refuse;
+        }
+        // Junk that is held, or in a quarantine without digests, expires unseen. Checks that are on by default
+        // must not send mail there on a mere suspicion, and one's own machines can be told by a refusal.
+        let is_quarantined = rule.is_some_and(|rule| rule.action == RuleAction::Quarantine);
+        let is_unannounced = |domain: &Domain| {
+            domain.quarantine_digest == QuarantineDigest::Off
+                && (is_quarantined || domain.quarantine_score.is_some())
+        };
+        let is_unseen = holds_junk || domain.is_some_and(is_unannounced);
+        if is_unseen {
+            policy.unknown_sender_score = 0.0;
+        }
+        let decide = |rule: Option<&MatchedRule>, advice: &Advice| {
+            let mut rule = rulings.refusal.as_ref().or(rule).cloned();
+            if let Some(rule) =
+                rule.as_mut().filter(|rule| is_unseen && is_own && rule.action != RuleAction::Accept)
+            {
+                rule.action = RuleAction::Refuse;
+            }
+            let is_spared = |sign: &Sign| holds_junk && sign.domain.is_some() && !sign.is_decisive();
+            let counts = |sign: &&Sign| sign.counts_for(advice) && !is_spared(sign);
+            let signs: Vec<Sign> = signs.iter().filter(counts).cloned().collect();
+            let judgement = continued(message, decide_with_advice(facts, &policy, rule, advice));
+            let judgement = phishing::apply(&signs, id, judgement);
+            if message.holds_refused { gateway_facts::hold_refused(judgement) } else { judgement }
+        };
+        let recipients = message.accounts.iter().zip(advice).filter(|((domain, _), _)| *domain == id);
+        let judged = recipients.map(|((_, account), advice)| {
+            // An alias or a group may lead to another system, for which junk is held unseen.
+            let starting_margin = advice.starting_margin.filter(|_| account.is_some() && !is_unseen);
+            let own = account.and_then(|account| rulings.of_accounts.get(&account));
+            (*account, decide(own.map_or(rule, Option::as_ref), &Advice { starting_margin, ..*advice }))
+        });
+        let judged: Vec<_> = judged.collect();
+        // One account's verdict must not reach others, unless all agree with it.
+        let usual = match judged.first().filter(|_| !has_others(message)) {
+            Some((None, first)) => first.clone(),
+            Some((_, first)) if judged.iter().all(|(_, one)| one == first) => first.clone(),
+            _ => decide(rule, &Advice::default()),
+        };
+        (usual, judged.into_iter().filter_map(|(account, one)| Some((account?, one))).collect())
+    }
+
     /// Removes header fields that falsely claim to contain this server's check results, and renames the
     /// verdicts of other spam filters.
     pub fn remove_forged_results(&self, message: &mut Vec<u8>) {
         header_fields::remove_forged(message, &self.names);
         spam_fields::rename_foreign(message);
+    }
+}
+
+/// Returns whether the message also reaches recipients that must not get the verdict of one account or domain.
+fn has_others(message: MessageToCheck<'_>) -> bool {
+    message.arrival.login().is_some() || message.earlier.is_some()
+}
+
+/// Adds the verdict on arrival to the judgement of an accepted message.
+fn continued(message: MessageToCheck<'_>, judgement: Judgement) -> Judgement {
+    match message.earlier {
+        Some(earlier) => after(earlier.verdict, judgement),
+        None => judgement,
     }
 }
 

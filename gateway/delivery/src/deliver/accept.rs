@@ -183,7 +183,12 @@ impl Deliverer {
 
     /// Counts an address of another company in this system, to which an account's scripts write, against the account's
     /// hourly limit. Returns `false` if it exceeds the limit. Other addresses do not count here.
-    pub(crate) async fn admit_hosted(&self, directory: &Directory, id: AccountId, to: &Address) -> Result<bool> {
+    pub(crate) async fn admit_hosted(
+        &self,
+        directory: &Directory,
+        id: AccountId,
+        to: &Address,
+    ) -> Result<bool> {
         let Some(account) = directory.account(id).await? else { return Ok(true) };
         let Some(max) = self.limits().hourly(account.recipients_per_day) else { return Ok(true) };
         let Some(domain) = directory.receiving_domain(to.domain()).await? else { return Ok(true) };
@@ -195,7 +200,8 @@ impl Deliverer {
         let targets = [sending_limits::target(&to)];
         let count = ScriptCount { account: id, targets: &targets, max };
         // Each address counts once, however often the scripts run.
-        let allowed = self.inner.database.run_idempotent(async |tx| count.allow_for_others(tx, is_named).await);
+        let allowed =
+            self.inner.database.run_idempotent(async |tx| count.allow_for_others(tx, is_named).await);
         Ok(allowed.await? > 0)
     }
 

@@ -157,11 +157,11 @@ pub async fn take_copies(
     if journal.archives.is_empty() && journal.stopped.is_empty() && entrances.is_empty() {
         return Ok(Vec::new());
     }
-    let participants =
-        Participants::find(directory, message.origin.account, &journal, entrances).await?;
+    let participants = Participants::find(directory, message.origin.account, &journal, entrances).await?;
     let message = &*message;
     let envelopes = [message];
-    make_copies(directory, Copied { message, envelopes: &envelopes, journal: &journal }, &participants, now).await
+    make_copies(directory, Copied { message, envelopes: &envelopes, journal: &journal }, &participants, now)
+        .await
 }
 
 /// Makes the scripts that run next note the targets of their redirects, which can be in a domain that has an archive.
@@ -202,7 +202,8 @@ pub(crate) async fn copies_for_targets(
     for domain in redirects.iter().map(|(domain, _)| *domain).collect::<BTreeSet<_>>() {
         participants.redirecting.extend(directory.domain_by_id(domain).await?);
     }
-    make_copies(directory, Copied { message, envelopes: &envelopes, journal: &journal }, &participants, now).await
+    make_copies(directory, Copied { message, envelopes: &envelopes, journal: &journal }, &participants, now)
+        .await
 }
 
 #[boxed]

@@ -118,7 +118,12 @@ impl<'a> Reach<'a> {
     }
 
     /// Returns whether a group accepts the message by one of its routes.
-    async fn is_distributed(&self, directory: &Directory, group: &AddressGroup, outer: &Outer) -> Result<bool> {
+    async fn is_distributed(
+        &self,
+        directory: &Directory,
+        group: &AddressGroup,
+        outer: &Outer,
+    ) -> Result<bool> {
         let is_invited = match outer {
             Some((outer, member)) => group_senders::invites(directory, outer, member, group).await?,
             None => false,

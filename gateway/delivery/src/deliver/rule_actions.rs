@@ -65,7 +65,9 @@ async fn known_as(
 ) -> Result<SmtpAddress> {
     let address = envelope.recipients[at].address.clone();
     let forwarder = leg.added_forwarder().map(SmtpAddress::from);
-    let Some(forwarder) = forwarder.or_else(|| envelope.forwarded_by(at).cloned()) else { return Ok(address) };
+    let Some(forwarder) = forwarder.or_else(|| envelope.forwarded_by(at).cloned()) else {
+        return Ok(address);
+    };
     let is_known = is_in_company(directory, &forwarder, domain).await?
         || is_in_company(directory, &address, domain).await?;
     Ok(if is_known { address } else { forwarder })

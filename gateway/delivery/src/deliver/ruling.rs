@@ -127,8 +127,7 @@ impl Ruling<'_> {
         };
         let mut due = Vec::new();
         for leg in legs {
-            if self.needs_verdict(envelope, leg.domain).await? || self.has_actions(&[leg.domain]).await?
-            {
+            if self.needs_verdict(envelope, leg.domain).await? || self.has_actions(&[leg.domain]).await? {
                 due.push((0, leg));
             }
         }
@@ -157,13 +156,8 @@ impl Ruling<'_> {
             return Ok(false);
         }
         let domain = local_domain(self.directory, target.as_ref()).await?;
-        let leg = Leg {
-            addresses: Vec::from_iter(target),
-            domain,
-            account: None,
-            passer: None,
-            adder: Some(from),
-        };
+        let leg =
+            Leg { addresses: Vec::from_iter(target), domain, account: None, passer: None, adder: Some(from) };
         let question = Question {
             legs: &[leg],
             octets,
@@ -236,7 +230,11 @@ impl Ruling<'_> {
     }
 
     /// Returns the positions and the legs of the new recipients that any domain has a check for.
-    async fn due_legs(self, envelope: &Envelope, added: &[(usize, SmtpAddress)]) -> Result<(Vec<usize>, Vec<Leg>)> {
+    async fn due_legs(
+        self,
+        envelope: &Envelope,
+        added: &[(usize, SmtpAddress)],
+    ) -> Result<(Vec<usize>, Vec<Leg>)> {
         let directory = self.directory;
         let is_sent_under_rules = self.has_actions(&[self.sending(envelope).await?]).await?;
         let forwarders = envelope.forwarders();

@@ -84,7 +84,11 @@ pub async fn allowed(tx: &mut Transaction, limits: &[RecipientLimit], wanted: us
 }
 
 /// Returns whether the active scripts of an account and of its domain have all these addresses.
-pub(crate) async fn are_named(directory: &Directory, id: AccountId, addresses: &[&SmtpAddress]) -> Result<bool> {
+pub(crate) async fn are_named(
+    directory: &Directory,
+    id: AccountId,
+    addresses: &[&SmtpAddress],
+) -> Result<bool> {
     let Some(account) = directory.account(id).await? else { return Ok(false) };
     let own = directory.active_script(id).await?;
     let of_domain = directory.domain_scripts(account.domain).await?;

@@ -126,14 +126,17 @@ impl Worker {
         for (route, positions) in uncounted {
             let hourly = match scripts_account(envelope, route) {
                 Some(id) => {
-                    let own = parts.directory.account(id).await?.and_then(|account| account.recipients_per_day);
+                    let own =
+                        parts.directory.account(id).await?.and_then(|account| account.recipients_per_day);
                     settings.hourly(own).map(|max| (id, max))
                 }
                 None => None,
             };
             let addresses: Vec<_> = positions.iter().map(|at| &envelope.recipients[*at].address).collect();
             let is_named = match hourly {
-                Some((account, _)) => sending_limits::are_named(&parts.directory, account, &addresses).await?,
+                Some((account, _)) => {
+                    sending_limits::are_named(&parts.directory, account, &addresses).await?
+                }
                 None => false,
             };
             let limits = settings.of(&parts.directory, route).await?;
@@ -159,7 +162,10 @@ impl Worker {
             for Wanted { positions, limits, hourly, is_named } in &wanted {
                 let mut allowed = &positions[..sending_limits::allowed(tx, limits, positions.len()).await?];
                 if let Some((account, max)) = hourly.filter(|_| !allowed.is_empty()) {
-                    let targets: Vec<u64> = allowed.iter().map(|at| sending_limits::target(&envelope.recipients[*at].address)).collect();
+                    let targets: Vec<u64> = allowed
+                        .iter()
+                        .map(|at| sending_limits::target(&envelope.recipients[*at].address))
+                        .collect();
                     let count = ScriptCount { account, targets: &targets, max };
                     if limits.iter().all(|limit| limit.counter != RecipientCounter::Sender(account)) {
                         allowed = &allowed[..count.allow_for_others(tx, *is_named).await?];

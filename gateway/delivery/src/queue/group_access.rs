@@ -56,7 +56,9 @@ impl Worker {
     ) -> Result<Option<HourlyCount>> {
         let directory = &self.inner.parts.directory;
         let writer = envelope.route(at).account.filter(|_| !envelope.is_over_limit);
-        let Some(count) = envelope.hourly.filter(|count| writer == Some(count.account)) else { return Ok(None) };
+        let Some(count) = envelope.hourly.filter(|count| writer == Some(count.account)) else {
+            return Ok(None);
+        };
         let Some(account) = directory.account(count.account).await? else { return Ok(None) };
         let is_chosen = group.is_owner(&account.address) || group.is_named_sender(&account.address);
         if !is_chosen && !directory.are_colleagues(account.domain, group.domain).await? {
@@ -65,7 +67,9 @@ impl Worker {
         let mut remote = 0;
         for (recipient, _) in &page.recipients {
             let is_inside = match recipient.target {
-                DeliveryTarget::Local { domain, .. } => directory.are_colleagues(domain, group.domain).await?,
+                DeliveryTarget::Local { domain, .. } => {
+                    directory.are_colleagues(domain, group.domain).await?
+                }
                 DeliveryTarget::Remote => {
                     rule_actions::is_in_company(directory, &recipient.address, group.domain).await?
                 }

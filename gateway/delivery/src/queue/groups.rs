@@ -216,7 +216,8 @@ impl Worker {
         group: &AddressGroup,
     ) -> Result<Option<RecipientFailure>> {
         let route = envelope.route(at);
-        let refusal = group_senders::failure(&self.inner.parts.directory, envelope, &route, group, false).await?;
+        let refusal =
+            group_senders::failure(&self.inner.parts.directory, envelope, &route, group, false).await?;
         // Other members of an outer group may get the message, and the sender of junk may be forged.
         let is_empty = refusal.is_none()
             && envelope.groups.as_ref().is_none_or(|groups| groups.passed.is_empty())

@@ -13,7 +13,7 @@ use sterna_gateway_smtp::codec::MailDomain;
 use sterna_storage_auxiliary::statistics::Measure;
 use sterna_storage_mail::queue::{Claim, Entry};
 use sterna_storage_types::spans::span;
-use sterna_storage_types::{Address, QueueId, Result};
+use sterna_storage_types::{Address, Error, QueueId, Result};
 use tokio::time::Instant;
 use tracing::Instrument;
 
@@ -69,6 +69,27 @@ impl EditedHeader {
     }
 }
 
+/// Returns the content for a group, and the changes that a script has made to its header. The server of a relay domain
+/// gets that domain's verdict, which a script's changes must not remove.
+fn content_for(
+    envelope: &Envelope,
+    servers: &MailboxServers,
+    group: &Group,
+    content: &Content,
+) -> (Content, Option<EditedHeader>) {
+    let relayed = group.positions.first().and_then(|at| servers.relay_domain(&envelope.recipients[*at]));
+    let edited = EditedHeader::of(envelope, group);
+    let Some(domain) = relayed else { return (content.clone(), edited) };
+    let content = content.with_head(envelope.judged_header_in(domain).into_owned());
+    (content, edited.filter(|_| !envelope.is_junk(domain)))
+}
+
+/// Returns a temporary failure for each of these recipients.
+fn postponed(positions: Vec<usize>, error: &Error) -> Vec<(usize, RecipientFailure)> {
+    let failure = RecipientFailure::from(error).into_temporary();
+    positions.into_iter().map(|at| (at, failure.clone())).collect()
+}
+
 /// Recipients to try in one attempt, by their positions in the envelope.
 pub(super) struct DueRecipients {
     pub(super) positions: Vec<usize>,
@@ -109,49 +130,29 @@ impl Worker {
                 // Meaning: the delivery will be retried.
                 // Remedy: see `error`.
                 tracing::error!(id = %claim.entry.id, %error, "cannot read message body, remote delivery postponed");
-                let refusal = RecipientFailure { is_temporary: true, ..RecipientFailure::from(&error) };
-                let all = groups.iter().flat_map(|group| &group.positions);
-                self.record_failures(
-                    claim.entry.id,
-                    envelope,
-                    &due.servers,
-                    all.map(|at| (*at, refusal.clone())),
-                );
+                let all = groups.into_iter().flat_map(|group| group.positions).collect();
+                self.record_failures(claim.entry.id, envelope, &due.servers, postponed(all, &error));
                 return true;
             }
         };
         let mut requests = Vec::with_capacity(groups.len());
         for group in groups {
             let positions = group.positions.clone();
-            // The server of a relay domain gets that domain's verdict, which a script's changes must not remove.
-            let relayed =
-                positions.first().and_then(|at| due.servers.relay_domain(&envelope.recipients[*at]));
-            let is_junk = relayed.is_some_and(|domain| envelope.is_junk(domain));
-            let edited = EditedHeader::of(envelope, &group).filter(|_| !is_junk);
-            let content = match relayed {
-                Some(domain) => content.with_head(envelope.judged_header_in(domain).into_owned()),
-                None => content.clone(),
-            };
-            let copy = group.copy.clone();
             let via = Self::replacing_author(outbound, envelope, &group);
-            let mut request = self.request(claim, envelope, group, content);
-            if let (Some(copy), Some(message)) = (copy, &list_message) {
-                request = match self.with_copy(request, &copy, message).await {
-                    Ok(request) => request,
-                    Err(error) => {
-                        let refusal = RecipientFailure::from(&error).into_temporary();
-                        let all = positions.iter().map(|at| (*at, refusal.clone()));
-                        self.record_failures(claim.entry.id, envelope, &due.servers, all);
-                        continue;
-                    }
-                };
+            let (content, edited) = content_for(envelope, &due.servers, &group, &content);
+            let copy = group.copy.clone();
+            let request = self.request(claim, envelope, group, content);
+            let request = DeliveryRequest { retry_requested: due.retry_requested, ..request };
+            let request = match (copy, &list_message) {
+                (Some(copy), Some(message)) => self.with_copy(request, &copy, message).await,
+                _ => Ok(request),
+            };
+            match request {
+                Ok(request) => requests.push((positions, edited, via, request)),
+                Err(error) => {
+                    self.record_failures(claim.entry.id, envelope, &due.servers, postponed(positions, &error))
+                }
             }
-            requests.push((
-                positions,
-                edited,
-                via,
-                DeliveryRequest { retry_requested: due.retry_requested, ..request },
-            ));
         }
         // Release the slot and the loaded message, because deliveries may be slow. The deliveries do not need
         // the loaded message: they stream the body from storage.

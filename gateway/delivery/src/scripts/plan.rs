@@ -386,7 +386,12 @@ impl Plan<'_> {
     }
 
     /// Adds the recipients behind a target to which the account may redirect, or else keeps the message.
-    async fn add_target(&self, target: SmtpAddress, edits: &[HeaderEdit], decision: &mut Decision) -> Result<()> {
+    async fn add_target(
+        &self,
+        target: SmtpAddress,
+        edits: &[HeaderEdit],
+        decision: &mut Decision,
+    ) -> Result<()> {
         let resolved = match target.address() {
             Some(address) => self.directory.resolve(&address).await?,
             None => Resolution::NotLocal { is_current: true },

@@ -138,6 +138,19 @@ async fn announce_memberships(tx: &mut Transaction, group: &AddressGroup, accoun
     change_log::append(tx, touched).await.map(drop)
 }
 
+fn new_member(address: &Address, account: Option<u64>, added: Timestamp) -> GroupMemberRecord {
+    let address = address.clone();
+    GroupMemberRecord {
+        address,
+        added,
+        bounces: 0,
+        last_bounce: None,
+        is_suspended: false,
+        account,
+        added_by: None,
+    }
+}
+
 #[boxed]
 impl Directory {
     /// Adds members, at most `GROUP_MEMBERS_BATCH` at once. Existing members are unchanged, except
@@ -184,13 +197,7 @@ impl Directory {
                 };
                 let record = match known {
                     Some(known) if !known.is_suspended => continue,
-                    Some(known) => GroupMemberRecord {
-                        bounces: 0,
-                        last_bounce: None,
-                        is_suspended: false,
-                        added_by,
-                        ..known
-                    },
+                    Some(known) => known,
                     None => {
                         count += 1;
                         new += 1;
@@ -200,23 +207,17 @@ impl Directory {
                             MEMBER_TOKENS.key(group.domain, group.id, token.as_str()),
                             member.into_bytes(),
                         );
-                        let bounces = 0;
-                        let last_bounce = None;
-                        let is_suspended = false;
                         let account = account_at(tx, address).await?;
                         accounts.extend(account);
-                        let address = address.clone();
-                        let added = added_at;
-                        GroupMemberRecord {
-                            address,
-                            added,
-                            bounces,
-                            last_bounce,
-                            is_suspended,
-                            account,
-                            added_by,
-                        }
+                        new_member(address, account, added_at)
                     }
+                };
+                let record = GroupMemberRecord {
+                    bounces: 0,
+                    last_bounce: None,
+                    is_suspended: false,
+                    added_by,
+                    ..record
                 };
                 tx.set(key, encode_bounded(&record)?);
             }

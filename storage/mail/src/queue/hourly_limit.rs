@@ -10,7 +10,8 @@ use sterna_storage_types::{AccountId, OperationId, QueueId, Result, boxed};
 
 use super::entry::{self, EntryHeader, LIMITED_ENTRIES, LimitHold, QUEUE_ENTRIES};
 use super::sent::{
-    DAY, HOUR, HOURLY_PERIODS, LIMIT_NOTICES, LimitCause, LimitNotice, RecipientCounter, RecipientLimit, SentRecord,
+    DAY, HOUR, HOURLY_PERIODS, LIMIT_NOTICES, LimitCause, LimitNotice, RecipientCounter, RecipientLimit,
+    SentRecord,
 };
 use super::store::Queue;
 
@@ -235,11 +236,15 @@ impl Queue {
         let now = tx.now().await?;
         let hash = u128::from_be_bytes(OperationId::derived(&[original.0.as_slice()]).0) as u64;
         let stored = HOURLY_PERIODS.at(account, NEWSLETTER).get(tx).await?;
-        if stored.as_ref().is_some_and(|last| last.targets.contains(&hash)) || self.count_submitted(tx, count).await? {
+        if stored.as_ref().is_some_and(|last| last.targets.contains(&hash))
+            || self.count_submitted(tx, count).await?
+        {
             return Ok(true);
         }
         if stored.is_some_and(|last| now.since(last.since) < HOUR) || has_hold(tx, account).await? {
-            return hold(tx, id, LimitHold { account, submitted: 0, of_scripts: 0 }, true).await.map(|()| false);
+            return hold(tx, id, LimitHold { account, submitted: 0, of_scripts: 0 }, true)
+                .await
+                .map(|()| false);
         }
         let newsletter = SentRecord { since: now, recipients: 0, targets: vec![hash] };
         HOURLY_PERIODS.at(account, NEWSLETTER).set(tx, &newsletter);

@@ -125,6 +125,25 @@ pub(crate) async fn list(
     Ok(Json(Page { items, next: None }))
 }
 
+/// Returns whether the caller may confirm an item of the account, or delete it.
+async fn may_decide(
+    state: &ApiState,
+    caller: &Caller,
+    account: &Account,
+    paused: &Paused,
+    confirm: bool,
+) -> ApiResult<bool> {
+    Ok(match paused {
+        Paused::Forward(_) => confirm || caller.approves_for(account),
+        Paused::Device { is_own, .. } => *is_own || caller.approves_for(account),
+        Paused::Members { group, .. } if confirm => {
+            let group = state.administration.group(group).await?;
+            group.is_owner(&account.address) || caller.actor().administers(group.domain)
+        }
+        _ => true,
+    })
+}
+
 pub(crate) async fn decide(
     state: Context,
     caller: Caller,
@@ -136,17 +155,7 @@ pub(crate) async fn decide(
     let before = state.directory.script_set(account.id).await?;
     let found = Box::pin(find(&state, &account, &before)).await?.into_iter().find(|(_, view)| view.id == id);
     let (paused, view) = found.ok_or_else(|| ApiError::not_found("the paused item"))?;
-    let is_approving = caller.approves_for(&account);
-    let is_allowed = match &paused {
-        Paused::Forward(_) => confirm || is_approving,
-        Paused::Device { is_own, .. } => *is_own || is_approving,
-        Paused::Members { group, .. } if confirm => {
-            let group = state.administration.group(group).await?;
-            group.is_owner(&account.address) || caller.actor().administers(group.domain)
-        }
-        _ => true,
-    };
-    if !is_allowed {
+    if !may_decide(&state, &caller, &account, &paused, confirm).await? {
         return Err(ApiError::forbidden("this needs more rights than your account has"));
     }
     if caller.signed_in().is_some_and(|signed_in| signed_in.is_from_webmail) {
@@ -170,6 +179,7 @@ pub(crate) async fn decide(
                 true => after.confirm(&name),
                 false => drop(after.scripts.remove(&name)),
             }
+            let is_approving = caller.approves_for(&account);
             state.directory.approving(is_approving).replace_scripts(account.id, &before, &after).await?;
         }
         // Clients of calendars must learn of the change.

@@ -72,7 +72,8 @@ fn compose(language: Language, address: &Address, cause: LimitCause) -> (String,
     // An address may have characters that a shell would act on.
     let quoted = ["'", &address.replace('\'', r"'\''"), "'"].concat();
     let secure = ["sterna", "account", "password", quoted.as_str(), "--generate", "--revoke-all"].join(" ");
-    let cure = language.translate("Otherwise raise the account's daily limit, with which the hourly one grows.");
+    let cure =
+        language.translate("Otherwise raise the account's daily limit, with which the hourly one grows.");
     let raise = ["sterna", "account", "set", quoted.as_str(), "--recipients-per-day", "N"].join(" ");
     if cause == LimitCause::Scripts {
         let text = language.translate_with(
