@@ -134,8 +134,12 @@ fn scripts_and_shares_follow_dovecot_until_switch() {
     command(&mut imap, "SETACL Team cai@example.test lrs");
     let main = put("main", "require \"fileinto\"; fileinto \"Team.Private\";");
     manage_scripts(&old, sieve_port, &[main, put("spare", "discard;")]);
+    for line in ["CREATE Late", "SETACL Late bob@example.test lr"] {
+        command(&mut imap, line);
+    }
     server.cli(&["move", "switch", ANN]);
     assert_eq!(shares(), ["lr", "", "", "", ""]);
+    assert_eq!(rights(&server, "Late", "bob"), "lr", "the last pass has created this copy");
     assert_eq!(script("spare").trim(), "stop;");
 
     command(&mut imap, "DELETEACL Team bob@example.test");

@@ -197,7 +197,9 @@ impl Begun<'_> {
         }
         let kept_names = Box::pin(copy::kept_names(&source, &*user.target, &options)).await?;
         let copied = copy::run_pass(&mut source, &*user.target, &mut meter, &options).await;
+        let created = std::mem::take(&mut *user.target.created.lock());
         let extras = Extras {
+            created,
             imap: user.server(),
             kept_names,
             sieve_port: settings.sieve_port,

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use bytes::Bytes;
+use parking_lot::Mutex;
 use sterna_node_api::{ImportTextView, MailboxView, NewMailboxView};
 use sterna_node_import::copy::Target;
 use sterna_node_import::failure::{Failure, FailureKind};
@@ -24,6 +25,8 @@ pub(crate) struct OwnAccount {
     pub(crate) memory: Memory,
     /// Whether its guard limits the logins. A request counts its first connection itself.
     pub(crate) counts_logins: bool,
+    /// The mailboxes that this import has created.
+    pub(crate) created: Mutex<Vec<MailboxView>>,
 }
 
 impl OwnAccount {
@@ -31,7 +34,7 @@ impl OwnAccount {
     /// running task. An `Arc` of it is also the `Guard` of an IMAP source.
     pub(crate) fn new(state: Arc<ImportState>, account: Arc<Account>) -> Self {
         let memory = Memory::new(state.budget.empty_reservation(), &state, account.domain);
-        Self { state, account, memory, counts_logins: false }
+        Self { state, account, memory, counts_logins: false, created: Mutex::default() }
     }
 
     /// Sets whether its guard limits the logins.
@@ -140,7 +143,9 @@ impl Target for OwnAccount {
     }
 
     async fn create(&self, new: NewMailboxView) -> anyhow::Result<()> {
-        Ok(storing::create_mailbox(&self.state, &self.account, new).await?)
+        let created = storing::create_mailbox(&self.state, &self.account, new).await?;
+        self.created.lock().extend(created);
+        Ok(())
     }
 
     async fn look_up(&self, ids: &[ImportId]) -> anyhow::Result<Vec<Option<ImportId>>> {

@@ -5,7 +5,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use sterna_gateway_message::offload;
 use sterna_gateway_net::budget;
-use sterna_node_api::{ImportTextView, NewMailboxView};
+use sterna_node_api::{ImportTextView, MailboxView, NewMailboxView};
 use sterna_storage_directory::Account;
 use sterna_storage_mail::mailstore::{IMPORT_LOOKUPS, MailboxName, NewMessage, Quota};
 use sterna_storage_types::{DomainId, Error, Flags, Timestamp};
@@ -85,16 +85,18 @@ pub(crate) fn check_text(text: &[u8], message_octets: u64) -> ImportResult<()> {
     Ok(())
 }
 
-/// Creates a mailbox, subscribes to it, or does both.
+/// Creates a mailbox, subscribes to it, or does both. Returns the mailbox if this call has created it.
 pub(crate) async fn create_mailbox(
     state: &ImportState,
     account: &Account,
     new: NewMailboxView,
-) -> ImportResult<()> {
+) -> ImportResult<Option<MailboxView>> {
     let NewMailboxView { name, subscribe, create, import_id } = new;
+    let mut created = None;
     if create {
         match state.mail.create_mailbox(account.id, &name, None).await {
-            Ok(_) | Err(Error::Exists(_)) => {}
+            Ok(mailbox) => created = Some(MailboxView::from(mailbox)),
+            Err(Error::Exists(_)) => {}
             Err(error) => return Err(error.into()),
         }
         if import_id.is_some() {
@@ -108,5 +110,5 @@ pub(crate) async fn create_mailbox(
     if let Some(id) = import_id {
         state.mail.record_imported_folder(account.id, id.0).await?;
     }
-    Ok(())
+    Ok(created)
 }

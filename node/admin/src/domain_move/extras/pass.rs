@@ -26,9 +26,19 @@ pub(crate) fn tokens(state: &Arc<ImportState>, application: Application) -> Resu
 /// Runs a pass, after a pass over the account's mail has created its folders. It may be dropped at any point. The
 /// future is not `Send`.
 pub(crate) async fn bring(state: &Arc<ImportState>, account: &Account, extras: Extras) -> Brought {
-    let Extras { imap, kept_names, sieve_port, dav: place, tokens, follow, follows_shares, is_switched } =
-        extras;
-    let mut run = Run { state, account, follow, follows_shares, is_switched, brought: Brought::default() };
+    let Extras {
+        imap,
+        kept_names,
+        sieve_port,
+        dav: place,
+        tokens,
+        follow,
+        follows_shares,
+        is_switched,
+        created,
+    } = extras;
+    let mut run =
+        Run { state, account, follow, follows_shares, is_switched, created, brought: Brought::default() };
     // Microsoft and Google have neither ManageSieve nor lists of rights in IMAP.
     let has_both = tokens.is_none();
     let dav = DavSource {
@@ -51,10 +61,10 @@ pub(crate) async fn bring(state: &Arc<ImportState>, account: &Account, extras: E
 
 /// Follows only the shares, so that none waits for the next [`bring`]. That also reports what fails here.
 pub(crate) async fn renew_shares(state: &Arc<ImportState>, account: &Account, extras: Extras) {
-    let Extras { imap, kept_names, tokens, follow, follows_shares, is_switched, .. } = extras;
+    let Extras { imap, kept_names, tokens, follow, follows_shares, is_switched, created, .. } = extras;
     if follows_shares && tokens.is_none() {
         let mut run =
-            Run { state, account, follow, follows_shares, is_switched, brought: Brought::default() };
+            Run { state, account, follow, follows_shares, is_switched, created, brought: Brought::default() };
         let _ = Box::pin(scripts_and_shares(&mut run, imap, &kept_names, None)).await;
     }
 }

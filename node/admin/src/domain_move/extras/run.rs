@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::fmt::Display;
 use std::sync::Arc;
 
-use sterna_node_api::ImportFailureView;
+use sterna_node_api::{ImportFailureView, MailboxView};
 use sterna_node_import::copy::Follow;
 use sterna_node_import::failure::FailureKind;
 use sterna_node_import::imap::ImapServer;
@@ -55,6 +55,8 @@ pub(crate) struct Extras {
     pub(crate) follows_shares: bool,
     /// Whether the user has worked here since the switch, so that a mailbox with a folder's name may be another.
     pub(crate) is_switched: bool,
+    /// The mailboxes that this pass has created, which are certainly copies.
+    pub(crate) created: Vec<MailboxView>,
 }
 
 /// What the account has here of the source's, and what has stayed behind.
@@ -81,6 +83,7 @@ pub(super) struct Run<'a> {
     pub(super) follow: Follow,
     pub(super) follows_shares: bool,
     pub(super) is_switched: bool,
+    pub(super) created: Vec<MailboxView>,
     pub(super) brought: Brought,
 }
 

@@ -100,8 +100,8 @@ pub(super) async fn bring(
     Ok(())
 }
 
-/// Returns the shares by mailbox. Until the switch, notes the first mailbox that has each folder's name. No other one
-/// gets the folder's shares, also after a switch back.
+/// Returns the shares by mailbox. Notes the first mailbox that has each folder's name; after the switch only if this
+/// pass has created it. No other one gets the folder's shares, also after a switch back.
 async fn shares_of_copies(
     run: &mut Run<'_>,
     mut named: NamedShares,
@@ -110,12 +110,11 @@ async fn shares_of_copies(
     let state = run.state;
     let mut copies = Rows::load(&state.groupware, run.account.id, "mailboxes".to_owned()).await?;
     let row = |one: &MailboxView| Row { key: digest(one.name.as_str()), version: 0, value: one.id.into() };
-    if !run.is_switched {
-        let mut unnoted: HashSet<u64> = named.keys().map(|name| digest(name.as_str())).collect();
-        copies.rows.retain(|noted| unnoted.remove(&noted.key));
-        copies.rows.extend(mailboxes.iter().map(row).filter(|new| unnoted.contains(&new.key)));
-        copies.save(&state.groupware).await?;
-    }
+    let mut unnoted: HashSet<u64> = named.keys().map(|name| digest(name.as_str())).collect();
+    copies.rows.retain(|noted| unnoted.remove(&noted.key) || run.is_switched);
+    let candidates = if run.is_switched { run.created.as_slice() } else { mailboxes };
+    copies.rows.extend(candidates.iter().map(row).filter(|new| unnoted.remove(&new.key)));
+    copies.save(&state.groupware).await?;
     let known: HashSet<(u64, u128)> = copies.rows.iter().map(|noted| (noted.key, noted.value)).collect();
     let mut source = SourceShares::new();
     for mailbox in mailboxes {

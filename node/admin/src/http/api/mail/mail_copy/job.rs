@@ -52,7 +52,13 @@ impl Job {
         let slot = state.imports.admit(payer, account.domain);
         let slot = slot.ok_or_else(|| ApiError::unavailable("too many imports are running"))?;
         let memory = Memory::new(held, &state, account.domain);
-        let target = Arc::new(OwnAccount { state, account, memory, counts_logins: false });
+        let target = Arc::new(OwnAccount {
+            state,
+            account,
+            memory,
+            counts_logins: false,
+            created: Default::default(),
+        });
         Ok(Self { target, is_preview, payer, copied: AtomicU64::new(0), _slot: slot })
     }
 
