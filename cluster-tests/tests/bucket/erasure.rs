@@ -2,20 +2,19 @@
 
 use std::fs;
 use std::path::Path;
-use std::time::Duration;
 
 use sterna_cluster_tests::admin_api::ApiCaller;
 use sterna_cluster_tests::host::wait_for;
 use sterna_cluster_tests::programs::run;
 use sterna_cluster_tests::server::{Options, TestServer, address};
-use sterna_cluster_tests::store_clock;
+use sterna_cluster_tests::store_clock::pass_days;
 
 use super::recovery::maildir_files;
 use super::server::wait_until_packed;
 use crate::support::incoming::json;
 use crate::support::mail;
 
-const DAY: Duration = Duration::from_secs(24 * 60 * 60);
+const LOCAL_ENGINE: &str = "[metadata]\nengine = \"local\"\n";
 
 /// Returns how many of Ann's and of Ben's messages `bodies recover` finds. `None` if it fails, as it does when an
 /// object is deleted meanwhile.
@@ -28,17 +27,11 @@ fn recoverable(server: &TestServer) -> Option<[usize; 2]> {
     recovered.status.success().then(|| [count("Subject: for ann"), count("Subject: for ben")])
 }
 
-fn pass_days(server: &mut TestServer, days: u32) {
-    server.stop();
-    store_clock::advance(server, days * DAY);
-    server.run();
-}
-
 /// A folder outside the data folder has the grace period of a bucket.
 fn options(folder: &Path) -> Options {
     let [bodies, backups] = ["bodies", "backups"].map(|name| folder.join(name));
     let settings = format!(
-        "[bodies]\nfolder = {bodies:?}\nsegment_age_seconds = 3600\n\
+        "{LOCAL_ENGINE}[bodies]\nfolder = {bodies:?}\nsegment_age_seconds = 3600\n\
          [backup]\nstore = \"folder\"\nfolder = {backups:?}\ninterval_seconds = 0\n"
     );
     Options { settings, ..Options::default() }
@@ -80,7 +73,7 @@ fn purged_mail_is_unrecoverable_after_sixty_days() {
 
 #[test]
 fn doctor_reports_what_endangers_erasure() {
-    let settings = "[bodies]\ngrace_seconds = 3456000\n".to_owned();
+    let settings = format!("{LOCAL_ENGINE}[bodies]\ngrace_seconds = 3456000\n");
     let mut server = TestServer::start_with(&[], &Options { settings, ..Options::default() });
     let findings = |server: &TestServer| ApiCaller::token(server).get("/checks?hosts=false").to_string();
     assert!(findings(&server).contains("recovered for 70 days instead of 60"));

@@ -1,29 +1,17 @@
 //! Checks that erased mail is gone once all deadlines have passed, and that all other mail can be recovered.
 
 use std::collections::BTreeSet;
-use std::fs;
-use std::path::Path;
 
 use anyhow::{Result, ensure};
+use sterna_storage_kv::lsm::salvage::files_with;
 
 use super::mail::folders;
 use super::model::{Server, password_of};
 use super::operator::Operator;
 use crate::audit::read_mailbox;
 use crate::installation::{DATA, Place, is_body};
-use crate::world::files_below;
 
 const RECOVERED: &str = "var/lib/recovered";
-
-/// Returns the path and the text of each file below a folder.
-fn texts_below(folder: &Path) -> Result<Vec<(String, String)>> {
-    let mut texts = Vec::new();
-    for path in files_below(folder).unwrap_or_default() {
-        let name = path.strip_prefix(folder)?.display().to_string();
-        texts.push((name, String::from_utf8_lossy(&fs::read(&path)?).into_owned()));
-    }
-    Ok(texts)
-}
 
 impl Operator {
     /// Returns the keys of the objects with bodies in a place.
@@ -71,31 +59,24 @@ impl Operator {
         self.persist(is_packed).await?;
         it.stop(node).await;
         self.run(node, &format!("sterna bodies recover /{RECOVERED}")).await?;
-        let recovered = texts_below(&it.path(node, RECOVERED))?;
-        let stored = texts_below(&it.path(node, DATA))?;
+        let [recovered, stored] = [RECOVERED, DATA].map(|folder| it.path(node, folder));
         for message in &self.messages {
             let name = message.name();
             let body = message.body();
-            let line = body.lines().next().expect("a line");
-            let copy = recovered.iter().find(|(_, text)| text.contains(line));
+            let mut files = files_with(&recovered, body.lines().next().expect("a line"))?;
             // A hold also keeps recalled mail, which no undelete returns.
             let may_be_held =
                 self.model.live().any(|it| it.is_held && it.claims.contains_key(&message.number));
             if shown.contains(&message.number) {
-                if copy.is_none() {
+                if files.is_empty() {
                     it.world.fail("I16: a message cannot be recovered", &name, "`bodies recover` lacks it");
                 }
             } else if !may_be_held {
                 it.world.count("audit: erased messages searched");
-                let subject = format!("{name} {}", message.topic);
-                if let Some((path, _)) =
-                    copy.or_else(|| stored.iter().find(|(_, text)| text.contains(&subject)))
-                {
-                    it.world.fail(
-                        "I16: an erased message can be recovered",
-                        &name,
-                        format!("it is in {path}"),
-                    );
+                files.extend(files_with(&stored, &format!("{name} {}", message.topic))?);
+                if let Some(file) = files.first() {
+                    let evidence = format!("it is in {}", file.strip_prefix(it.path(node, ""))?.display());
+                    it.world.fail("I16: an erased message can be recovered", &name, evidence);
                 }
             }
         }

@@ -19,6 +19,8 @@ use crate::installation::{Node, Place};
 /// The days until the deadline pass in this many steps. Each exceeds every period for which something is kept, and what
 /// it deletes may start the next: the wait of a deleted domain, an undelete, the sweep, the grace period.
 const DEADLINE_STEPS: u64 = 4;
+/// Covers a rewrite of the metadata, and the deletion of the log that the one before has left.
+const REWRITE_TIME: Duration = Duration::from_secs(12);
 /// An automatic repair begins within 15 seconds of the read that finds the damage.
 const REPAIR_TIME: Duration = Duration::from_secs(20);
 
@@ -36,6 +38,7 @@ impl Operator {
         self.end_move().await?;
         for _ in 0..DEADLINE_STEPS {
             self.pass_days(DELETION_DEADLINE.as_secs() / (24 * 60 * 60) / DEADLINE_STEPS).await?;
+            self.it.world.sleep(REWRITE_TIME).await;
         }
         let replaced = &self.body_objects(Place::BACKUP) - &self.body_objects(self.it.places()[0]);
         // Either the earlier backups expire, or some of them are restored below.

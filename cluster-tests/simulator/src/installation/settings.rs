@@ -199,7 +199,8 @@ impl Installation {
             intervals += "body_scrub=5,backup_scrub=5,repair=5,damage_reports=10";
         }
         if self.shape.administration.is_some() {
-            intervals += "cleanup=1,domain_removal=1,purges=1,garbage_collection=1,repacking=1,repair=5";
+            limits += "value_scan_seconds=1";
+            intervals += "store_clock=1,expiry=1,cleanup=1,domain_removal=1,purges=1,garbage_collection=1,repacking=1,repair=5";
         }
         [("STERNA_TEST_LIMITS".into(), limits), ("STERNA_TEST_INTERVALS".into(), intervals)]
     }

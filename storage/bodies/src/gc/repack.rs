@@ -104,7 +104,8 @@ impl BodyStore {
 
     async fn repacks_at_once(&self, garbage: &Garbage, memory: &mut GcState) -> Result<bool> {
         let is_much = garbage.octets * EARLY_REPACK_DIVISOR >= self.inner.config.segment_octets as u64;
-        Ok(garbage.is_most() || is_much && self.has_short_delay() && self.has_space_to_repack(memory).await?)
+        Ok(garbage.is_most()
+            || (is_much && self.has_short_delay() && self.has_space_to_repack(memory).await?))
     }
 
     /// Writes the last new segment, and schedules the replaced ones for deletion. Returns those that still have bodies.

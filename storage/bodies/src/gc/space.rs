@@ -23,8 +23,9 @@ const ESTIMATE_LIFETIME: Duration = Duration::from_secs(10 * 60);
 const REPACK_RESERVE_OCTETS: u64 = 1 << 30;
 
 impl BodyStore {
+    /// Returns whether the deletion delay is short, at least when the disk is short of space.
     pub(super) fn has_short_delay(&self) -> bool {
-        self.inner.config.deletion_delay <= SHORT_DELAY
+        self.inner.config.shortened_delay.unwrap_or(self.inner.config.deletion_delay) <= SHORT_DELAY
     }
 
     /// The sweep is slow, so its copies add little within a short deletion delay.
