@@ -95,12 +95,34 @@ fn bucket_and_recovery_code_bring_back_lost_cluster() {
 }
 
 #[test]
+fn folder_of_bodies_brings_back_single_server() {
+    let mut options = defaults();
+    options.settings += "[metadata]\nengine = \"local\"\n";
+    let mut server = TestServer::start_with(&["ann"], &options);
+    deliver(&server, 0..1, 600_000);
+    deliver(&server, 1..2, 6_000);
+    mail::wait_for_messages(&server, "ann", 2);
+    back_up(&server);
+    let code = server.cli(&["cluster", "key"]).stdout;
+    server.kill();
+    let aside = server.data().with_file_name("aside");
+    fs::rename(server.data(), &aside).expect("moved");
+    fs::create_dir(server.data()).expect("created");
+    fs::rename(aside.join("bodies"), server.data().join("bodies")).expect("moved");
+    restore_all(&server, &options, &code, &[]).succeeded();
+    server.run();
+    assert_messages(&server, [(0, 600_000), (1, 6_000)].into_iter());
+    back_up(&server);
+}
+
+#[test]
 fn default_backup_restores_mail_and_lasts_seven_days() {
     require!(needs::faketime());
     let clock = FakeClock::default();
     let server =
         TestServer::start_with(&["ann"], &Options { environment: clock.environment(), ..defaults() });
     deliver(&server, 0..1, 600_000);
+    mail::wait_for_messages(&server, "ann", 1);
     back_up(&server);
     let mut wire = mail::log_in(&server, "ann");
     for command in ["SELECT INBOX", "STORE 1 +FLAGS (\\Deleted)", "EXPUNGE"] {

@@ -66,7 +66,8 @@ async fn check_lost_log(config: &Config) -> anyhow::Result<()> {
     if let Ok(Ok(Some(place))) = found {
         bail!(
             "{} is missing or empty, so this server has lost all metadata, but {place} has been used: stop this \
-             service, move the data folder aside, and run `sterna backup restore --all` with its cluster.key",
+             service, move the data folder aside, and run `sterna backup restore --all` with its cluster.key. If it has \
+             a folder `bodies`, put that into the new data folder first",
             config.server.data.join("metadata/log").display()
         );
     }

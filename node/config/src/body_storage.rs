@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use sterna_storage_bodies::objects::existing_folder;
 use sterna_storage_bodies::{BodyStore, Bucket};
 use sterna_storage_types::{Result, boxed};
 
@@ -18,6 +19,9 @@ pub async fn open(config: &Config, is_alone: bool) -> Result<Bucket> {
 #[boxed]
 pub async fn open_with_backups(config: &Config) -> Result<Bucket> {
     let section = config.backup.original_bodies.as_deref().unwrap_or(&config.bodies);
+    if config.backup.is_read_only && section.bucket().is_none() {
+        return Ok(existing_folder(&section.folder(&config.server.data)).await?.into());
+    }
     open_section(section, &config.server.data, config.metadata.is_alone()).await
 }
 
