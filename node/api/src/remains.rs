@@ -14,6 +14,6 @@ pub struct RemainsView {
     pub place: String,
     /// When the data is gone at the latest, in milliseconds since 1970; `null` if Sterna knows no such time.
     pub until: Option<Timestamp>,
-    /// The name of a hold, or the number of backups that exist now.
+    /// The name of a hold, or the number of backups that exist now, if they can be listed.
     pub detail: Option<String>,
 }

@@ -38,6 +38,7 @@ fn describe_remains(remains: &RemainsView) -> String {
         "foundationdb" => "deleted values, until FoundationDB reuses their space".to_owned(),
         "trace" => "senders, recipients and subjects".to_owned(),
         "audit_log" => "the address, and the changes of the account".to_owned(),
+        "backups" if detail.is_empty() => "unknown: `sterna backup list` fails".to_owned(),
         "backups" => format!("up to {detail} now. Object Lock or versions keep expired ones longer"),
         "purge_record" => "the address and the time of the purge".to_owned(),
         _ => detail.to_owned(),

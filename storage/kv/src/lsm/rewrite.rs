@@ -45,7 +45,8 @@ impl Start {
                 index: value.try_get_u64().ok()?,
             })
         });
-        decoded.unwrap_or_else(|| {
+        // The log may have been numbered anew.
+        decoded.filter(|start| start.index <= store.log.last_index()).unwrap_or_else(|| {
             let start = Self { at: first, index: 0 };
             start.save(store);
             start
@@ -89,12 +90,13 @@ impl Rewrite {
     ) -> Option<usize> {
         let (first, time) = (*store.clock_span.lock())?;
         let start = *self.start.get_or_insert_with(|| Start::load(store, first));
+        let expired = store.expired_index();
         if time.since(start.at) >= LOG_EXPIRY_DELAY {
             store.expired_index.fetch_max(start.index, Ordering::Relaxed);
         }
         // A restore can set the clock back.
         if time.since(start.at) >= REWRITE_INTERVAL || start.at.since(time) >= LOG_EXPIRY_DELAY {
-            self.begin(store, time);
+            self.begin(store, time, expired);
             return None;
         }
         match self.phase {
@@ -119,10 +121,12 @@ impl Rewrite {
         None
     }
 
-    fn begin(&mut self, store: &LsmStore, at: Timestamp) {
-        if matches!(self.phase, Phase::Merging { .. }) {
+    /// Begins a rewrite. The log up to `expired` should be gone by now.
+    fn begin(&mut self, store: &LsmStore, at: Timestamp, expired: u64) {
+        let has_expired_log = store.log.segments().first().is_some_and(|first| first.first_index <= expired);
+        if has_expired_log || !matches!(self.phase, Phase::Idle) {
             // Meaning: files keep deleted metadata for longer than the deadlines of erasure allow.
-            // Remedy: free as much space on the disk as the metadata takes.
+            // Remedy: free as much space on the disk as the metadata takes, and see `sterna damage list`.
             tracing::warn!("the last rewrite of the metadata has not ended");
         }
         self.start = Some(Start { at, index: store.log.end_segment() });

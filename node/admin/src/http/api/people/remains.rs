@@ -1,5 +1,6 @@
 //! The handler that says what is left of a person, where, and until when (invariant I16).
 
+use std::ops::Range;
 use std::time::Duration;
 
 use axum::Json;
@@ -53,14 +54,28 @@ async fn remains_of(state: &ApiState, erasure: Erasure) -> Result<Vec<RemainsVie
         rows.push(row(account, "foundationdb", None));
     }
     if let Some(backups) = state.maintenance.backups.clone().filter(BackupService::is_configured) {
-        let (_, mut listed) = backups.list().await?;
-        listed.retain(|(at, _)| (created..gone).contains(at));
-        let newest = if now < gone { Some(gone) } else { listed.iter().map(|(at, _)| *at).max() };
         // The row stays without backups, because a bucket may keep versions of expired ones.
-        let until = newest.zip(backups.longest_retention()).map(|(at, kept)| at.plus(kept));
-        let until = until.filter(|until| *until > now);
-        rows.push(RemainsView { detail: Some(listed.len().to_string()), ..row(account, "backups", until) });
+        rows.push(
+            in_backups(&backups, account, created..gone)
+                .await
+                .unwrap_or_else(|_| row(account, "backups", None)),
+        );
     }
     rows.push(row(account, "purge_record", None));
     Ok(rows)
+}
+
+/// Returns the row for the backups that were made, or will be made, while the store has the account's mail.
+async fn in_backups(
+    backups: &BackupService,
+    account: AccountId,
+    stored: Range<Timestamp>,
+) -> Result<RemainsView> {
+    let now = Timestamp::now();
+    let (_, mut listed) = backups.list().await?;
+    listed.retain(|(at, _)| stored.contains(at));
+    let newest = if now < stored.end { Some(stored.end) } else { listed.iter().map(|(at, _)| *at).max() };
+    let until = newest.zip(backups.longest_retention()).map(|(at, kept)| at.plus(kept));
+    let until = until.filter(|until| *until > now);
+    Ok(RemainsView { detail: Some(listed.len().to_string()), ..row(account, "backups", until) })
 }
