@@ -35,10 +35,6 @@ pub(crate) async fn check(backups: &BackupService, stores: &Stores) -> Result<()
     match timeout(TARGET_TIMEOUT, backups.raise_generation()).await.unwrap_or_else(|_| timed_out()) {
         Ok(None) => {}
         Ok(Some(losses)) => {
-            let held = hold_outgoing(&stores.mail_db, &stores.mail).await?;
-            // Meaning: a snapshot or copy was put back. Later mail is missing, and `held` outgoing messages are on hold.
-            // Remedy: see [copies of the data folder](docs/operate/backup.md#copies-of-the-data-folder).
-            tracing::warn!(held, "the data folder is older than the backup target shows");
             record_loss(stores, losses).await?;
             if let Err(error) =
                 timeout(TARGET_TIMEOUT, backups.raise_generation()).await.unwrap_or_else(|_| timed_out())
@@ -55,7 +51,13 @@ pub(crate) async fn check(backups: &BackupService, stores: &Stores) -> Result<()
     }
     if stores.mail.has_lost_ids().await? {
         match timeout(HOLDS_TIMEOUT, backups.follow_listed()).await.unwrap_or_else(|_| timed_out()) {
-            Ok(lines) => lines.iter().for_each(|what| tracing::info!(%what, "listed in the backup target")),
+            Ok(lines) => {
+                for what in lines {
+                    // Meaning: after a data loss, an account is under a legal hold, or an erased one is back.
+                    // Remedy: delete and purge an erased account again, unless that was a mistake.
+                    tracing::warn!(%what, "listed in the backup target");
+                }
+            }
             // Meaning: legal holds that have begun in the lost time are missing.
             // Remedy: see `error`, and set them again.
             Err(error) => tracing::warn!(%error, "cannot apply the legal holds in the backup target"),
@@ -64,8 +66,12 @@ pub(crate) async fn check(backups: &BackupService, stores: &Stores) -> Result<()
     Ok(())
 }
 
-/// Ends the browser sessions, which the lost commits may have ended, and records the loss.
+/// Holds the outgoing mail and ends the browser sessions, since the lost commits may have ended both. Records the loss.
 async fn record_loss(stores: &Stores, losses: u16) -> Result<()> {
+    let held = hold_outgoing(&stores.mail_db, &stores.mail).await?;
+    // Meaning: a snapshot or copy was put back. Later mail is missing, and `held` outgoing messages are on hold.
+    // Remedy: see [copies of the data folder](docs/operate/backup.md#copies-of-the-data-folder).
+    tracing::warn!(held, "the data folder is older than the backup target shows");
     stores.directory.end_recovered_sessions().await?;
     record_data_losses(&stores.mail_db, losses).await
 }

@@ -14,7 +14,7 @@ use crate::deliver::envelope::{DeliveryTarget, Envelope, LastFailure};
 pub(super) const RESTORED: &str = "restored from a backup, so it may have been sent already";
 
 /// Holds each entry that waits for a recipient elsewhere, unless its scheduled time has not come. Returns their number.
-/// `mail` is the mail store in `database`. No queue worker may be running.
+/// `mail` is the mail store in `database`.
 #[boxed]
 pub async fn hold_outgoing(database: &Database, mail: &MailStore) -> Result<u64> {
     let held = hold_restored(database, &with_reason).await?;

@@ -309,10 +309,10 @@ impl BackupService {
         self.listed_accounts().await?.list_changes(mail_db).await
     }
 
-    /// Applies the holds that the target lists after a data loss, and withdraws the erasures that the loss has undone.
-    /// Returns the lines that name them.
+    /// Applies the holds that the target lists after a data loss. Returns the lines that name them, and the
+    /// erasures that the loss has undone.
     pub async fn follow_listed(&self) -> Result<Vec<String>> {
-        self.listed_accounts().await?.apply_all(Erasures::Skipped).await
+        self.listed_accounts().await?.apply_all(Erasures::Named).await
     }
 
     pub(super) fn source(&self) -> BackupSource {

@@ -10,8 +10,8 @@ use super::former::entry_ids;
 /// Gets an entry's payload, and returns the new one if the entry is to be held.
 type HoldChoice<'a> = &'a (dyn Fn(&Bytes) -> Option<Bytes> + Send + Sync);
 
-/// Puts the entries on hold that `choose` selects among those that are not held. Returns their number. No queue
-/// worker may be running.
+/// Puts the entries on hold that `choose` selects among those that are not held. Returns their number. A worker
+/// that has claimed one loses its claim.
 #[boxed]
 pub async fn hold_restored(database: &Database, choose: HoldChoice<'_>) -> Result<u64> {
     let mut count = 0;

@@ -42,6 +42,8 @@ pub enum Erasures {
     RepeatedAfter(Timestamp),
     /// It withdraws those of the accounts that it has.
     Skipped,
+    /// It only names them.
+    Named,
 }
 
 /// The list in a target, and the stores of an installation.
@@ -135,7 +137,7 @@ impl ListedAccounts<'_> {
     }
 
     /// Applies the whole list to an installation that was restored to an earlier state, and serves no client. Returns
-    /// a line for each account that is held or was erased.
+    /// a line for each account that is held or was erased. A target that accepts gaps also passes over errors.
     pub async fn apply_all(&self, erasures: Erasures) -> Result<Vec<String>> {
         let spares = format!("{SPARE}/{ACCOUNTS}");
         let mut names = BTreeSet::from_iter(self.target.names(ACCOUNTS).await?);
@@ -143,20 +145,29 @@ impl ListedAccounts<'_> {
         let originals: Vec<Original> = names.iter().filter_map(|name| original_in(name)).collect();
         let mut lines = Vec::new();
         for original in originals {
-            let accounts = self.directory.accounts_from(original).await?;
-            let Some((first, _)) = accounts.first() else { continue };
-            let Some(entry) = self.read(original).await? else {
-                lines.push(unreadable(first));
-                continue;
-            };
-            // The purge of one of two accounts says nothing of the other.
-            let purged =
-                entry.erasure.map(|(id, _)| id).filter(|id| accounts.iter().any(|one| one.0.id == *id));
-            for (account, is_closed) in &accounts {
-                let mut own = entry.clone();
-                own.erasure = own.erasure.filter(|_| purged.is_none_or(|id| id == account.id));
-                lines.extend(self.apply(account, *is_closed, own, erasures).await?);
+            match self.apply_entry(original, erasures).await {
+                Err(error) if self.target.gaps.is_some() => {
+                    let id = original.0;
+                    lines.push(format!("the account {id} may have been held or erased since: {error}"));
+                }
+                own => lines.extend(own?),
             }
+        }
+        Ok(lines)
+    }
+
+    /// Applies an entry to the accounts that stem from `original`. Returns their lines.
+    async fn apply_entry(&self, original: Original, erasures: Erasures) -> Result<Vec<String>> {
+        let mut lines = Vec::new();
+        let accounts = self.directory.accounts_from(original).await?;
+        let Some((first, _)) = accounts.first() else { return Ok(lines) };
+        let Some(entry) = self.read(original).await? else { return Ok(vec![unreadable(first)]) };
+        // The purge of one of two accounts says nothing of the other.
+        let purged = entry.erasure.map(|(id, _)| id).filter(|id| accounts.iter().any(|one| one.0.id == *id));
+        for (account, is_closed) in &accounts {
+            let mut own = entry.clone();
+            own.erasure = own.erasure.filter(|_| purged.is_none_or(|id| id == account.id));
+            lines.extend(self.apply(account, *is_closed, own, erasures).await?);
         }
         Ok(lines)
     }
@@ -195,8 +206,8 @@ impl ListedAccounts<'_> {
                 outcome => outcome?,
             }
         }
-        mail.follow_listed_holds(account.id, &entry.holds.list, entry.erasure.is_some() && !is_erased)
-            .await?;
+        let is_withdrawn = entry.erasure.is_some() && !is_erased && erasures != Erasures::Named;
+        mail.follow_listed_holds(account.id, &entry.holds.list, is_withdrawn).await?;
         if !is_closed || is_held {
             mail.update_hold_mark(directory, account.id).await?;
         }
