@@ -55,15 +55,6 @@ await withBrowser(async (page) => {
   await press('Create', dialog);
   await dialog.locator('.error').waitFor();
   await assert.rejects(stored('new.test'), { status: 404 });
-  await press('Restore', row('new.test'));
-  await page.waitForURL(/domains\/new\.test/);
-  await stored('new.test');
-  await api('DELETE', '/domains/new.test?accounts=true');
-  await visit(page, '#/domains');
-  await press('Delete permanently', row('new.test'));
-  await dialog.getByRole('textbox').fill('new.test');
-  await save('Delete permanently', dialog);
-  assert.deepEqual((await api('GET', '/deleted-domains')).items, []);
   // Neither a question that is cancelled nor an address that the server refuses leaves anything behind.
   await dialog.getByLabel('First administrator').fill('boss');
   await page.evaluate(() => { globalThis.confirmsByHand = true; });
@@ -180,6 +171,15 @@ await withBrowser(async (page) => {
   await dialog.getByRole('textbox').fill('new.test');
   await save('Delete the domain', dialog);
   await assert.rejects(stored('new.test'), { status: 404 });
+  await press('Restore', row('new.test'));
+  await page.waitForURL(/domains\/new\.test/);
+  await stored('new.test');
+  await api('DELETE', '/domains/new.test?accounts=true');
+  await visit(page, '#/domains');
+  await press('Delete permanently', row('new.test'));
+  await dialog.getByRole('textbox').fill('new.test');
+  await save('Delete permanently', dialog);
+  assert.deepEqual((await api('GET', '/deleted-domains')).items, []);
 
   await page.route('**/pages/doctor.js', (route) => route.abort(), { times: 1 });
   await visit(page, '#/doctor');

@@ -189,6 +189,7 @@ const WALL_CLOCK: &[(&str, &str)] = &[
     ),
     ("storage/groupware/src/store.rs", "when an object was changed, for display and to compare two regions"),
     ("storage/mail/src/account_index/", "the age of the last login"),
+    ("storage/directory/src/lifecycle/domain_deletion.rs", "store times converted for display"),
     ("storage/directory/src/lifecycle/erasures.rs", "store times converted for display"),
     ("node/admin/src/http/api/people/remains.rs", "compared with times for display"),
     ("storage/directory/src/lifecycle/deletion.rs", "store times converted for display; as in rename.rs"),

@@ -53,7 +53,7 @@ impl AutomaticMail {
     ) -> Result<Option<QueueId>> {
         let Self { route, sender, to, message, signatures, body_domain, written, answers_confirmed } = self;
         let resolved = match to.address() {
-            Some(address) => directory.resolve(&address).await?,
+            Some(address) => directory.resolve_addressed(&address).await?,
             None => Resolution::NotLocal { is_current: true },
         };
         let smtp_utf8 = !to.is_ascii();

@@ -126,9 +126,10 @@ impl RecipientResolver {
                 Some(_) if self.is_host_role_address(mailbox) && !self.is_host_a_domain().await? => {
                     (mailbox.clone(), Resolution::NotLocal { is_current: true })
                 }
-                Some(address) => {
-                    (mailbox.clone(), self.directory.resolve(&address).await.map_err(lookup_failed)?)
-                }
+                Some(address) => (
+                    mailbox.clone(),
+                    self.directory.resolve_addressed(&address).await.map_err(lookup_failed)?,
+                ),
                 None if self.is_local_domain(mailbox).await? => return Err(storage_reply::NO_SUCH_USER),
                 None => return Ok(RecipientLookup::Remote { mailbox: mailbox.clone(), is_current: true }),
             },
@@ -139,14 +140,7 @@ impl RecipientResolver {
                 Box::pin(self.resolve(&postmaster, size_octets)).await
             }
             Resolution::NotLocal { is_current } => Ok(RecipientLookup::Remote { mailbox, is_current }),
-            Resolution::Unknown => match mailbox.domain() {
-                MailDomain::Name(name)
-                    if self.directory.is_deleted_domain(name).await.map_err(lookup_failed)? =>
-                {
-                    Ok(RecipientLookup::Remote { mailbox: mailbox.clone(), is_current: true })
-                }
-                _ => Err(storage_reply::NO_SUCH_USER),
-            },
+            Resolution::Unknown => Err(storage_reply::NO_SUCH_USER),
             Resolution::Deliver { accounts, forwards, groups, external, addressees } => {
                 if forwards.is_empty() && !is_role(mailbox.local_part()) {
                     self.check_quota(&accounts, size_octets).await?;

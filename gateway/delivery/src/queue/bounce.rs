@@ -185,7 +185,7 @@ impl Worker {
                 (sender, address) = ((&account.address).into(), account.address.clone());
             }
         }
-        Ok(match directory.resolve(&address).await? {
+        Ok(match directory.resolve_addressed(&address).await? {
             Resolution::NotLocal { .. } => Some(expand::ResolvedRecipient::remote(sender)),
             Resolution::Unknown => None,
             Resolution::Deliver { accounts, forwards, groups, addressees, .. } => {

@@ -78,7 +78,7 @@ impl Worker {
             if envelope.recipients[at].is_final() {
                 continue;
             }
-            match self.guarded_step(&envelope.recipients[at], &routed.servers).await {
+            match self.guarded_step(envelope, at, &routed.servers).await {
                 Ok(NextStep::Deliver) => routed.positions.push(at),
                 Ok(NextStep::Distribute(group)) => routed.groups.push((at, *group)),
                 Ok(NextStep::Replace(wanted)) => {
@@ -120,19 +120,37 @@ impl Worker {
     }
 
     /// Like [`Self::next_step`], but defers a recipient whose mail could reach another user than its addressee.
-    async fn guarded_step(&self, recipient: &Recipient, servers: &MailboxServers) -> Result<NextStep> {
-        let step = self.next_step(recipient, servers).await?;
+    async fn guarded_step(
+        &self,
+        envelope: &Envelope,
+        at: usize,
+        servers: &MailboxServers,
+    ) -> Result<NextStep> {
+        let recipient = &envelope.recipients[at];
+        let step = self.next_step(recipient, envelope.route(at).path, servers).await?;
         let relay_domain = servers.relay_domain(recipient).filter(|_| matches!(step, NextStep::Deliver));
         Ok(self.other_user(recipient, relay_domain).await?.map_or(step, NextStep::Defer))
     }
 
     /// Asks the directory what to do with a recipient.
-    async fn next_step(&self, recipient: &Recipient, servers: &MailboxServers) -> Result<NextStep> {
+    async fn next_step(
+        &self,
+        recipient: &Recipient,
+        path: DeliveryPath,
+        servers: &MailboxServers,
+    ) -> Result<NextStep> {
+        use DeliveryPath::{Dsn, JmapSubmission, Lmtp, Notice, Notify, Report, Submission, Vacation};
         let address = recipient.directory_address().filter(|_| recipient.target == DeliveryTarget::Remote);
         let Some(address) = address else { return Ok(NextStep::Deliver) };
         let directory = &self.inner.parts.directory;
         let has_server = servers.destination(recipient).is_some();
-        match directory.resolve(&address).await? {
+        let resolution = match path {
+            Dsn | JmapSubmission | Lmtp | Notice | Notify | Report | Submission | Vacation => {
+                directory.resolve_addressed(&address).await?
+            }
+            _ => directory.resolve(&address).await?,
+        };
+        match resolution {
             Resolution::NotLocal { is_current: true } => Ok(NextStep::Deliver),
             Resolution::NotLocal { is_current: false } => {
                 Err(Error::Unavailable("the local replica of the directory may be out of date".into()))
@@ -143,9 +161,6 @@ impl Worker {
                 Some(group) => Ok(NextStep::Distribute(Box::new(group))),
                 None => Ok(NextStep::Deliver),
             },
-            Resolution::Unknown if directory.is_deleted_domain(address.domain()).await? => {
-                Ok(NextStep::Deliver)
-            }
             Resolution::Unknown => Ok(NextStep::Defer(no_such_user())),
             Resolution::Deliver { accounts, forwards, groups, .. }
                 if accounts.is_empty() && forwards.iter().eq([&address]) =>

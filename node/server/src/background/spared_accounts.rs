@@ -90,7 +90,7 @@ async fn journals(directory: &Directory) -> Result<Vec<Address>> {
     let mut found = Vec::new();
     let mut after = None;
     loop {
-        let page = directory.domains(after.as_ref(), ARCHIVE_SEARCH_BATCH).await?;
+        let page = directory.list_domains(after.as_ref(), ARCHIVE_SEARCH_BATCH, true).await?;
         found.extend(page.items.iter().filter_map(|domain| domain.journal.clone()));
         after = page.items.last().filter(|_| page.next.is_some()).map(|last| last.name.clone());
         if after.is_none() {

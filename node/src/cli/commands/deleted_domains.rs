@@ -2,6 +2,7 @@
 
 use std::io::{self, IsTerminal as _};
 
+use clap::Args;
 use sterna_node_api::DeletedDomainView;
 use sterna_node_api::client::requests;
 use sterna_storage_types::DomainName;
@@ -11,18 +12,27 @@ use crate::cli::consent::Consent;
 use crate::cli::output::{Column, columns};
 use crate::cli::password::confirm;
 
+/// `sterna domain delete`
+#[derive(Debug, Args)]
+pub struct DomainDeleteArgs {
+    /// Domain name
+    name: DomainName,
+    /// Also delete its accounts and their mail
+    #[arg(long)]
+    with_accounts: bool,
+    /// Do not ask for confirmation. Without a terminal, as in a script, the command never asks
+    #[arg(long)]
+    yes: bool,
+}
+
 const COLUMNS: &[Column<DeletedDomainView>] = columns![
     "DOMAIN": name,
     "KEPT UNTIL": expires,
 ];
 
 impl ApiCommands {
-    pub(super) async fn delete_domain(
-        &self,
-        name: &DomainName,
-        with_accounts: bool,
-        yes: bool,
-    ) -> anyhow::Result<()> {
+    pub(super) async fn delete_domain(&self, given: &DomainDeleteArgs) -> anyhow::Result<()> {
+        let DomainDeleteArgs { ref name, with_accounts, yes } = *given;
         let parts = if with_accounts { "all its accounts and their mail" } else { "its aliases and keys" };
         if !yes && io::stdin().is_terminal() && !confirm(&format!("Delete {name} with {parts}? [y/N] "))? {
             return Ok(self.output.say("Nothing is deleted.")?);

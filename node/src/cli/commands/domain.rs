@@ -20,6 +20,7 @@ use sterna_node_config::Config;
 use sterna_storage_directory::LOGO_OCTETS;
 use sterna_storage_types::DomainName;
 
+use super::deleted_domains::DomainDeleteArgs;
 use super::dns_publish::PublishArgs;
 use super::setting_change::{Outcome, SettingChange, ensure_given, given_addresses};
 use crate::cli::api_commands::ApiCommands;
@@ -52,16 +53,7 @@ pub enum DomainCommand {
     /// Change a domain
     Set(DomainSetArgs),
     /// Delete a domain. `sterna domain undelete` restores it within 14 days
-    Delete {
-        /// Domain name
-        name: DomainName,
-        /// Also delete its accounts and their mail
-        #[arg(long)]
-        with_accounts: bool,
-        /// Do not ask for confirmation. Without a terminal, as in a script, the command never asks
-        #[arg(long)]
-        yes: bool,
-    },
+    Delete(DomainDeleteArgs),
     /// Restore a deleted domain with its accounts and their mail
     Undelete {
         /// Domain name
@@ -224,9 +216,7 @@ impl ApiCommands {
             DomainCommand::List { deleted: true } => self.deleted_domains().await,
             DomainCommand::Show { name } => self.show(&requests::domain(&name)).await,
             DomainCommand::Set(changes) => self.change_domain(changes).await,
-            DomainCommand::Delete { name, with_accounts, yes } => {
-                self.delete_domain(&name, with_accounts, yes).await
-            }
+            DomainCommand::Delete(given) => self.delete_domain(&given).await,
             DomainCommand::Undelete { name } => self.undelete_domain(&name).await,
             DomainCommand::Purge { name, consent } => self.purge_domain(&name, &consent).await,
             DomainCommand::SetLogo { name, file } => self.set_logo(&name, &file).await,

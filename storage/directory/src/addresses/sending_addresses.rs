@@ -95,11 +95,15 @@ impl Directory {
             for (key, value) in batch.iter().zip(values) {
                 let record = value.map(|value| AddressRecord::decode(&value)).transpose()?;
                 let Some(alias) = record.and_then(AddressRecord::into_alias) else { continue };
+                let domain = ADDRESSES.parse(key)?.0;
+                if self.lookup().domain_by_id(domain).await?.is_some_and(|domain| domain.deletion.is_some()) {
+                    continue;
+                }
                 let targets = next(&alias);
                 let bases: HashSet<String> = targets.iter().map(base).collect();
                 for (base, spellings) in &wanted {
                     if bases.contains(base) && !spellings.among(targets).await?.is_empty() {
-                        found.push((ADDRESSES.parse(key)?.0, alias.address.clone()));
+                        found.push((domain, alias.address.clone()));
                         break;
                     }
                 }

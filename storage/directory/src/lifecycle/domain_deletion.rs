@@ -84,12 +84,6 @@ impl Directory {
         self.update_domain(&seen.name, begin).await.map(drop)
     }
 
-    /// Returns whether a name is that of a deleted domain that is not yet purged. The domain may have moved to another
-    /// provider, so mail that is addressed to it follows its MX records. Aliases and groups pass no mail to it.
-    pub async fn is_deleted_domain(&self, name: &DomainName) -> Result<bool> {
-        Ok(self.lookup().domain(name).await?.is_some_and(|domain| domain.deletion.is_some()))
-    }
-
     /// Lists the deleted domains that are not yet purged, oldest first. `after` is the `next` of the previous page.
     pub async fn restorable_domains(
         &self,

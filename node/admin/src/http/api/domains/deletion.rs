@@ -7,9 +7,10 @@ use axum::Json;
 use sterna_node_api::{
     DeleteDomainQuery, DeletedDomainView, DeletedView, DomainView, Page, PageQuery, WithPropagation,
 };
-use sterna_storage_directory::{Domain, DomainDeletion, Precondition, Revised as _};
+use sterna_storage_directory::{Domain, DomainDeletion, Precondition, Revised as _, held_error};
 use sterna_storage_kv::shards::{Duty, Outcome, Shard, Shards, Worker};
-use sterna_storage_types::{DomainName, Error, Result};
+use sterna_storage_mail::mailstore::LegalHolds;
+use sterna_storage_types::{AccountId, DomainName, Error, Result};
 
 use crate::http::api::account::ADMIN_PAGE_ITEMS;
 use crate::http::api::domain::load_or_404;
@@ -120,10 +121,11 @@ async fn check_none_held(state: &ApiState, name: &DomainName) -> Result<u64> {
     let mut after = None;
     loop {
         let page = state.directory.accounts(name, after.as_deref(), ADMIN_PAGE_ITEMS).await?;
-        for account in &page.items {
-            state.administration.check_not_held(account).await?;
-            count += 1;
+        let ids: Vec<AccountId> = page.items.iter().map(|account| account.id).collect();
+        if let Some(at) = state.mail.holds_of(&ids).await?.iter().position(LegalHolds::is_held) {
+            return Err(held_error(&page.items[at].address));
         }
+        count += ids.len() as u64;
         after = page.next;
         if after.is_none() {
             return Ok(count);
