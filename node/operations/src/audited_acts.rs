@@ -17,7 +17,7 @@ use crate::audit_log::{PRIVATE_FIELD, RecordedChange, store};
 /// Entries of the audit log that a node writes in ten minutes for one kind of act by one user in one account.
 ///
 /// Past the limit: the further acts are summed up in one entry, which follows when the ten minutes are over.
-const ACT_ENTRIES: u32 = 20;
+const ACT_ENTRIES: u32 = 200;
 const ACT_WINDOW: Duration = Duration::from_secs(10 * 60);
 /// Interval of the rounds while acts wait.
 const ACT_INTERVAL: Duration = Duration::from_millis(500);

@@ -10,7 +10,7 @@ use futures::FutureExt as _;
 use parking_lot::Mutex;
 use sterna_storage_types::{AccountId, MailboxKey};
 use tokio::sync::watch;
-use tokio::time::{Instant, timeout};
+use tokio::time::{Instant, timeout_at};
 
 /// Entries for the audit log that wait in a node's memory.
 ///
@@ -139,8 +139,9 @@ impl Acts {
             self.waiting.lock().entry(*key).and_modify(|sum| sum.has_ended = true);
         }
         self.added.send_modify(|added| *added += 1);
+        let deadline = Instant::now() + ACT_TIMEOUT;
         for mut pending in noted.into_values() {
-            let _ = timeout(ACT_TIMEOUT, pending.changed()).await;
+            let _ = timeout_at(deadline, pending.changed()).await;
         }
     }
 

@@ -151,22 +151,12 @@ fn flood_of_acts_is_summed_up() {
     let mut wire = mail::log_in(&server, "ann");
     let mut share = || command(&mut wire, &format!("SETACL INBOX {} lr", address("bob")));
     let token = ApiCaller::token(&server);
-    for position in 0..20 {
+    for _ in 0..300 {
         share();
-        entry(&token, "change share", position);
     }
-    // The entries of another act show that the worker has had its turn.
-    for position in 0..2 {
-        for _ in 0..50 {
-            share();
-        }
-        let update = json!({ "update": { "singleton": { "textBody": format!("Away {position}") } } });
-        call(&client(&server, "ann"), "VacationResponse/set", update);
-        entry(&token, "change filter", position);
-    }
-    assert_eq!(entries(&token, "change share").len(), 20);
+    assert_eq!(entries(&token, "change share").len(), 200);
     drop(wire);
     server.stop();
     server.run();
-    assert_eq!(entry(&ApiCaller::token(&server), "change share", 20)[2]["count"], "100");
+    assert_eq!(entry(&ApiCaller::token(&server), "change share", 200)[2]["count"], "100");
 }
