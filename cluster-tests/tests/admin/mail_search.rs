@@ -233,6 +233,20 @@ fn kept_mail_is_found_held_and_exported() {
 }
 
 #[test]
+fn refused_hold_stops_no_other() {
+    let (server, token) = start(&["ann", "bob"]);
+    let [ann, bob] = ["ann", "bob"].map(address);
+    for number in 0..50 {
+        token.ok("PUT", &format!("/accounts/{ann}/hold"), &json!({ "reason": number.to_string() }));
+    }
+    send(&server, STRANGER, &[&ann, &bob], &message("both", "text/plain", "Zeppelin"));
+    mail::wait_for_empty_queue(&server);
+    let path = search(&token, &json!({ "senders": [STRANGER] }));
+    let done = token.ok("POST", &format!("{path}/hold"), &json!({ "name": "one more" }));
+    assert_eq!(done, json!({ "held": [bob], "deleted": [], "refused": [ann] }));
+}
+
+#[test]
 fn held_mail_outlasts_search_and_needs_right() {
     let (mut server, token) = start(&["ann", "bob", "boss"]);
     let [ann, bob, boss] = ["ann", "bob", "boss"].map(address);

@@ -153,6 +153,8 @@ pub struct SearchHoldView {
     pub held: Vec<String>,
     /// The accounts with hits that are deleted. They can be held only once they are restored.
     pub deleted: Vec<String>,
+    /// The accounts that can get no further hold: they have too many, or have one while a node of 1.1 runs.
+    pub refused: Vec<String>,
     /// Value of `after` for the next request; absent if no account is left.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub next: Option<String>,

@@ -169,16 +169,22 @@ impl ApiCommands {
         let mut request = SearchHoldRequest { name, after: None };
         let mut all = SearchHoldView::default();
         loop {
-            let SearchHoldView { held, deleted, next } =
+            let SearchHoldView { held, deleted, refused, next } =
                 self.client.send(&requests::hold_search(id, &request)).await?;
             all.held.extend(held);
             all.deleted.extend(deleted);
+            all.refused.extend(refused);
             request.after = next;
             if request.after.is_none() {
                 break;
             }
         }
         self.changed(&format!("Accounts put under the hold: {}.", all.held.len()), &all)?;
+        let refused = all.refused.join(", ");
+        ensure!(
+            refused.is_empty(),
+            "these accounts can get no further hold now: {refused}; `sterna account hold` says why"
+        );
         let advice = "run `sterna account undelete` for each, and then this command again";
         ensure!(
             all.deleted.is_empty(),

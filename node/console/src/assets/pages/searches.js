@@ -166,6 +166,8 @@ function hold(id) {
     notice(t('Accounts put under the hold: {count}', { count: number(pages.flatMap((page) => page.held).length) }));
     const deleted = pages.flatMap((page) => page.deleted).map(readable).join(', ');
     if (deleted) throw new Error(t('Deleted accounts must be restored before they can be held: {addresses}', { addresses: deleted }));
+    const refused = pages.flatMap((page) => page.refused).map(readable).join(', ');
+    if (refused) throw new Error(t('These accounts can get no further hold now: {addresses}', { addresses: refused }));
   };
   dialog({ title: t('Hold the accounts'), content: field(t('Name'), h('input', { name: 'name', required: true })), submit, label: t('Begin the hold') });
 }

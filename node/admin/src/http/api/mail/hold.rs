@@ -4,7 +4,7 @@ use axum::Json;
 use sterna_node_api::{AccountHoldView, HoldQuery, HoldView, HoldsQuery, NewHoldView, Page};
 use sterna_storage_directory::Account;
 use sterna_storage_mail::mailstore::LegalHolds;
-use sterna_storage_types::{AccountId, Address};
+use sterna_storage_types::{AccountId, Address, Result};
 
 use crate::http::api::account::load_or_404;
 use crate::http::api::mail_search::results::invalid_cursor;
@@ -73,7 +73,7 @@ pub(in crate::http) async fn put_on_hold(
     actor: &str,
     account: &Account,
     name: &str,
-) -> ApiResult<LegalHolds> {
+) -> Result<LegalHolds> {
     let holds = match state.queue.runs_earlier_release().await? {
         true => state.mail.begin_only_hold(account.id, name, actor).await?,
         false => state.mail.begin_hold(account.id, name, actor).await?,

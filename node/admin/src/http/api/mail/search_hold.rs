@@ -3,7 +3,7 @@
 use axum::Json;
 use sterna_node_api::{SearchHoldRequest, SearchHoldView};
 use sterna_node_operations::audit_log::RecordedChange;
-use sterna_storage_types::AccountId;
+use sterna_storage_types::{AccountId, Error};
 
 use super::hold::put_on_hold;
 use crate::http::api::mail_search::accounts::{Holder, holders};
@@ -40,7 +40,13 @@ pub(crate) async fn hold(
             done.deleted.push(address.to_string());
             continue;
         };
-        put_on_hold(&state, &author.name(), &account, &name).await?;
+        match put_on_hold(&state, &author.name(), &account, &name).await {
+            Err(Error::Invalid(_)) if state.mail.holds(next).await?.is_held() => {
+                done.refused.push(address.to_string());
+                continue;
+            }
+            holds => holds?,
+        };
         // The audit log hides the entries with this action from users and from administrators of domains.
         let change = RecordedChange {
             action: "PUT /accounts/{address}/hold".to_owned(),
