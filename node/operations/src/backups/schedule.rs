@@ -122,7 +122,7 @@ pub fn workers(backups: BackupService) -> Vec<Worker> {
 fn listing_worker(backups: BackupService) -> Worker {
     Worker::calling("backup_listing", LISTING_INTERVAL, backups, |backups, shards| {
         Box::pin(async move {
-            if shards.owned().contains(Shard::of_job("backup listing")) {
+            if shards.owned().contains(Shard::of_job("backup_listing")) {
                 backups.list_changes().await?;
             }
             Ok(Outcome::CAUGHT_UP)
