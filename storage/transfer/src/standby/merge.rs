@@ -573,7 +573,8 @@ mod tests {
         async fn create_eve(&self) -> (Directory, Account) {
             let directory = Directory::open(self.database.clone()).await.expect("opens");
             directory.skip_lost_ids().await.expect("skips");
-            let eve = NewAccount::at("eve@a.example".parse().expect("an address"));
+            let address = "eve@a.example".parse().expect("an address");
+            let eve = NewAccount { name: "Eve Lee".into(), ..NewAccount::at(address) };
             let eve = directory.create_account(eve, |id, domain| self.mail.init_account(id, domain)).await;
             (directory, Account::clone(&eve.expect("made")))
         }
