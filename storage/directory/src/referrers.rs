@@ -198,13 +198,24 @@ impl Directory {
     }
 
     /// Indexes the records that a node of Sterna 1.1 writes without all their entries. It may have done so after the
-    /// conversion, and leaves no sign of that.
+    /// conversion, and leaves no sign of that. A complete index is only read.
     #[boxed]
     pub async fn complete_referrers(&self) -> Result<()> {
+        let database = &self.shared.database;
         for table in
             [DOMAINS.all(), RESTORABLE_ACCOUNTS.all(), SCRIPTS_OF_DOMAINS.all(), SCRIPTS_OF_ACCOUNTS.all()]
         {
-            self.for_all_records(table, index_record).await?;
+            let mut pager = Pager::new(table, DIRECTORY_PAGE);
+            while let Some(pairs) = pager.next(database).await? {
+                for (key, value) in pairs {
+                    let addresses = addresses_in(&key, &value).unwrap_or_default();
+                    let entries: Vec<Bytes> = addresses.iter().map(|one| referrer(one, &key).key()).collect();
+                    if !entries.is_empty() && database.begin().get_many(&entries, true).await?.contains(&None)
+                    {
+                        self.for_all_records(KeyRange::key(&key), index_record).await?;
+                    }
+                }
+            }
         }
         Ok(())
     }

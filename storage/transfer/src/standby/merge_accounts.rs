@@ -179,7 +179,9 @@ async fn doubt_without_source(
     {
         return Ok(None);
     }
-    Ok(Some(format!("the account here may be another person's (give it the alias {alias} if it is the same person's, and do nothing else)")))
+    Ok(Some(format!(
+        "the account here may be another person's (give it the alias {alias} if it is the same person's, and do nothing else)"
+    )))
 }
 
 /// Returns whether one source, such as an LDAP directory, has different entries for the former region's account `old` and
