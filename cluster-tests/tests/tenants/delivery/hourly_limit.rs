@@ -331,14 +331,18 @@ fn scripts_count_other_customers_and_members() {
 }
 
 #[test]
-fn replies_to_confirmed_senders_do_not_wait() {
+fn replies_to_confirmed_senders_count_apart() {
     require!(needs::program("smtp-sink"));
     let customers = Customers::start(&["bob"], "recipients_per_hour = 4\n");
     let bob = address("bob");
     put_script(&customers.server, &bob, "require \"vacation\"; vacation \"Away.\";");
     customers.names.add_text("away.test", "v=spf1 ip4:127.0.0.0/8 -all");
     outsiders(5).iter().for_each(|sender| customers.deliver(sender, &bob, "question"));
-    wait_for("all replies", || (customers.reached() == 5).then_some(()));
+    wait_for("the reply that waits", || {
+        (customers.settle().len() == 1 && customers.reached() == 4).then_some(())
+    });
+    submit(&customers.server, "bob", "", &outsiders(4));
+    wait_for("the account's own mail", || (customers.reached() == 8).then_some(()));
 }
 
 #[test]

@@ -173,8 +173,7 @@ pub struct Envelope {
     /// Whether the hourly limit of [`Self::sending_account`] has held the entry. It does not do so again.
     #[serde(default)]
     pub is_over_limit: bool,
-    /// Whether it is an automatic reply to a confirmed sender. A thief cannot choose such a recipient, so the hourly limit
-    /// does not count it.
+    /// Whether it is an automatic reply to a confirmed sender. Such replies have an hourly count of their own.
     #[serde(default)]
     pub answers_confirmed: bool,
 }

@@ -168,7 +168,11 @@ impl Worker {
                         .collect();
                     let count = ScriptCount { account, targets: &targets, max };
                     if limits.iter().all(|limit| limit.counter != RecipientCounter::Sender(account)) {
-                        allowed = &allowed[..count.allow_for_others(tx, *is_named).await?];
+                        let most = match envelope.answers_confirmed {
+                            true => count.allow_replies(tx).await?,
+                            false => count.allow_for_others(tx, *is_named).await?,
+                        };
+                        allowed = &allowed[..most];
                         tally.is_deferred_for_hour |= allowed.len() < targets.len();
                     } else if !parts.queue.count_or_hold(tx, claim.entry.id, count).await? {
                         tally.held.extend(allowed);
@@ -198,7 +202,7 @@ fn scripts_account(envelope: &Envelope, route: &Route) -> Option<AccountId> {
     let is_counted = match route.path {
         // For the account's own mail, the group has counted its members.
         DeliveryPath::Members => route.counters().last() == Some(&RecipientCounter::Scripts(id)),
-        path => path.counted() == Counted::Scripts && !envelope.answers_confirmed,
+        path => path.counted() == Counted::Scripts,
     };
     (is_counted && !is_released).then_some(id)
 }

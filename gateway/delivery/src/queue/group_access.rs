@@ -1,9 +1,11 @@
 //! Applies the table of paths to a recipient that is a group: which route the message has to the members, and
 //! whose limits they count against.
 
+use std::collections::HashSet;
+
 use sterna_storage_directory::AddressGroup;
 use sterna_storage_mail::queue::{Claim, HourlyCount, RecipientCounter};
-use sterna_storage_types::{Error, OperationId, QueueId, Result};
+use sterna_storage_types::{Error, OperationId, Result};
 
 use super::members::MemberPage;
 use super::worker::Worker;
@@ -64,7 +66,7 @@ impl Worker {
         if !is_chosen && !directory.are_colleagues(account.domain, group.domain).await? {
             return Ok(None);
         }
-        let mut remote = 0;
+        let mut outsiders = HashSet::new();
         for (recipient, _) in &page.recipients {
             let is_inside = match recipient.target {
                 DeliveryTarget::Local { domain, .. } => {
@@ -74,24 +76,26 @@ impl Worker {
                     rule_actions::is_in_company(directory, &recipient.address, group.domain).await?
                 }
             };
-            remote += u32::from(!is_inside);
+            outsiders.extend((!is_inside).then(|| recipient.remote_key()));
         }
+        let remote = outsiders.len() as u32;
         Ok((remote > 0).then_some(HourlyCount { remote, hosted: 0, colleagues: 0, ..count }))
     }
 
-    /// Counts the result of [`Self::hourly_count`]. Fails with `Invalid` if the limit puts the entry on hold.
+    /// Counts the result of [`Self::hourly_count`], once for each `operation`. Fails with `Invalid` if the limit puts the entry on hold.
     pub(super) async fn count_members(
         &self,
         claim: &Claim,
         envelope: &mut Envelope,
-        original: QueueId,
+        operation: OperationId,
         count: Option<HourlyCount>,
     ) -> Result<()> {
         let Some(count) = count else { return Ok(()) };
         let parts = &self.inner.parts;
         let id = claim.entry.id;
+        let original = envelope.routes.as_ref().and_then(|routes| routes.original).unwrap_or(id);
         let payload = Envelope { is_over_limit: true, ..envelope.clone() }.payload();
-        let commit = parts.database.run_once(OperationId::random(), async |tx| {
+        let commit = parts.database.run_once(operation, async |tx| {
             // An administrator's hold must stay one.
             if parts.queue.is_held_in(tx, claim).await? {
                 return Err(Error::Invalid("the message is on hold".into()));

@@ -180,7 +180,8 @@ impl Worker {
             let mut page = self.member_page(envelope, &distribution, after.as_deref()).await?;
             page.served.extend([group_key, own_key].into_iter().filter(|_| after.is_none()));
             let hourly = self.hourly_count(envelope, at, group, &page).await?;
-            Box::pin(self.count_members(claim, envelope, original, hourly)).await?;
+            let counting = OperationId::derived(&[b"members counted", &own_key, page.next.as_bytes()]);
+            Box::pin(self.count_members(claim, envelope, counting, hourly)).await?;
             let members = page.recipients.iter().map(|(_, member)| (group.domain, member.clone())).collect();
             let entries = self.member_entries(claim, envelope, &mailing, &mut page).await?;
             let archived = self.journal_copies(envelope, members, &page, &entries).await?;

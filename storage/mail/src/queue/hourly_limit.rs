@@ -42,6 +42,7 @@ const SCRIPTS: u8 = 2;
 const SCRIPT_NOTICE: u8 = 3;
 /// Has the time and a hash of the last message to groups that was allowed to exceed the limit.
 const NEWSLETTER: u8 = 4;
+const REPLIES: u8 = 5;
 
 /// What a submitted message counts for. This struct is stored with queued mail, so it must never change.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -128,14 +129,38 @@ impl ScriptCount<'_> {
             HOURLY_PERIODS.at(account, SCRIPTS).set(tx, &hour);
         }
         if allowed < targets.len() && !is_held {
-            let last = HOURLY_PERIODS.at(account, SCRIPT_NOTICE).get(tx).await?;
-            if last.is_none_or(|last| now.since(last.since) >= DAY) {
-                HOURLY_PERIODS.at(account, SCRIPT_NOTICE).set(tx, &SentRecord::new(now, 0));
-                LIMIT_NOTICES.at(account).set(tx, &LimitNotice { due: now, cause: LimitCause::Scripts });
-            }
+            note_scripts(tx, account).await?;
         }
         Ok(allowed)
     }
+
+    /// Like [`Self::allow_for_others`], for automatic replies to confirmed senders. A thief can choose few of these, so
+    /// they have a count of their own, which starts anew each hour.
+    pub async fn allow_replies(&self, tx: &mut Transaction) -> Result<usize> {
+        let limit =
+            RecipientLimit { counter: RecipientCounter::Hourly(self.account, REPLIES), max: self.max };
+        let allowed = (limit.left(tx).await? as usize).min(self.targets.len());
+        if allowed > 0 {
+            limit.count_in(tx, allowed as u32).await?;
+        }
+        if allowed < self.targets.len() {
+            note_scripts(tx, self.account).await?;
+        }
+        Ok(allowed)
+    }
+}
+
+/// Asks for a notice about an account's scripts, once a day. It replaces no other notice.
+async fn note_scripts(tx: &mut Transaction, account: AccountId) -> Result<()> {
+    let now = tx.now().await?;
+    let last = HOURLY_PERIODS.at(account, SCRIPT_NOTICE).get(tx).await?;
+    if last.is_none_or(|last| now.since(last.since) >= DAY)
+        && LIMIT_NOTICES.at(account).get(tx).await?.is_none()
+    {
+        HOURLY_PERIODS.at(account, SCRIPT_NOTICE).set(tx, &SentRecord::new(now, 0));
+        LIMIT_NOTICES.at(account).set(tx, &LimitNotice { due: now, cause: LimitCause::Scripts });
+    }
+    Ok(())
 }
 
 /// Returns whether the limit holds an entry of the account. Removes the keys that a node of an earlier release has left
