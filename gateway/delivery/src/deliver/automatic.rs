@@ -77,7 +77,7 @@ impl AutomaticMail {
         if !is_admitted
             || (wanted.accounts.is_empty() && !deliverer.is_within_limits(directory, &route, outside).await?)
         {
-            // Meaning: an account's filters have reached their daily limit, or a group refuses the account.
+            // Meaning: an account's filters have reached a limit, or a group refuses the account.
             // Remedy: look at the account's script.
             tracing::warn!(to = %wanted.address, "sending limit reached, automatic message not sent");
             metrics::sending_limit_reached();

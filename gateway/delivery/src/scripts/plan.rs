@@ -474,7 +474,7 @@ impl Plan<'_> {
     fn keep_instead(&self, target: String, obstacle: &str, edits: usize, decision: &mut Decision) {
         let id = self.message.id;
         let account = &self.account.address;
-        // Meaning: an account's filters have reached their daily limit, or a group refuses the account.
+        // Meaning: an account's filters have reached a limit, or a group refuses the account.
         // Remedy: look at the account's script.
         tracing::warn!(%id, %account, reason = obstacle, "redirect not carried out, message kept");
         let step =
