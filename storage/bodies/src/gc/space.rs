@@ -19,8 +19,9 @@ const SHORT_DELAY: Duration = Duration::from_secs(60 * 60);
 const SAMPLED_SEGMENTS: usize = 256;
 /// How long that estimate is used.
 const ESTIMATE_LIFETIME: Duration = Duration::from_secs(10 * 60);
-/// Repacking leaves this many octets free on the disk of a folder, and a quarter of the size of all segments.
-const REPACK_RESERVE_OCTETS: u64 = 1 << 30;
+/// Repacking leaves this many octets free on the disk of a folder, and a quarter of the size of all segments. That
+/// is more than the backups beside the bodies need.
+const REPACK_RESERVE_OCTETS: u64 = 3 << 30;
 
 impl BodyStore {
     /// Returns whether the deletion delay is short, at least when the disk is short of space.

@@ -23,7 +23,7 @@ pub const DELETION_DEADLINE: Duration = Duration::from_secs(180 * 24 * 60 * 60);
 /// adds up to [`PURGE_DEADLINE`].
 const SWEEP_SLACK: Duration = Duration::from_secs(5 * 24 * 60 * 60);
 /// Time after which a run looks at no further segment, so that it does not hold up deletions.
-const SWEEP_TIME: Duration = Duration::from_secs(20);
+const SWEEP_TIME: Duration = Duration::from_secs(60);
 
 /// The work of one run of garbage collection.
 struct Run<'a> {
@@ -61,7 +61,7 @@ impl BodyStore {
     pub async fn sweep_lag(&self) -> Result<Duration> {
         let state = BODY_SWEEP.at().get_snapshot(&mut self.inner.db.begin()).await?;
         let now = self.inner.db.clock().await?.now();
-        let shards = state.map(|state| state.0).unwrap_or_default();
+        let shards = state.map(|state| state.shards).unwrap_or_default();
         let turn = Shard::all().zip(&shards).map(|(shard, sweep)| sweep.turn(shard)).min();
         Ok(turn.map_or(Duration::ZERO, |turn| now.since(turn)))
     }
@@ -112,13 +112,13 @@ impl BodyStore {
                 return Ok(state);
             }
             let first = ShardSweep { swept: now, begun: now, cursor: None, has_left_garbage: false };
-            let state = SweepState(vec![first; Shard::all().count()]);
+            let state = SweepState { shards: vec![first; Shard::all().count()] };
             BODY_SWEEP.at().set(tx, &state);
             Ok(state)
         };
         let state = self.inner.db.run_idempotent(read).await?;
         let owned = self.owned(Duty::GarbageCollection);
-        let mut due: Vec<(Shard, ShardSweep)> = Shard::all().zip(state.0).collect();
+        let mut due: Vec<(Shard, ShardSweep)> = Shard::all().zip(state.shards).collect();
         due.retain(|(shard, sweep)| owned.contains(*shard) && sweep.due(*shard) <= now);
         due.compact_sort_by_key(|(shard, sweep)| sweep.due(*shard));
         Ok(due)
@@ -170,7 +170,7 @@ impl BodyStore {
         let save = async |tx: &mut Transaction| {
             let Some(mut state) = BODY_SWEEP.at().get(tx).await? else { return Ok(()) };
             for Pass { shard, before, after } in passes {
-                if let Some(stored) = state.0.get_mut(usize::from(shard.0))
+                if let Some(stored) = state.shards.get_mut(usize::from(shard.0))
                     && *stored == *before
                 {
                     stored.clone_from(after);

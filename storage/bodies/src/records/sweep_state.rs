@@ -14,7 +14,9 @@ const RETRY_INTERVAL: Duration = Duration::from_secs(24 * 60 * 60);
 
 /// What all nodes know about the sweep, by shard.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct SweepState(pub(crate) Vec<ShardSweep>);
+pub(crate) struct SweepState {
+    pub(crate) shards: Vec<ShardSweep>,
+}
 
 impl Record for SweepState {
     const VERSION: u8 = 1;
