@@ -25,6 +25,10 @@ fn timed_out<T>() -> Result<T> {
     Err(Error::Unavailable("the backup target does not answer".into()))
 }
 
+async fn raise(backups: &BackupService) -> Result<Option<u16>> {
+    timeout(TARGET_TIMEOUT, backups.raise_generation()).await.unwrap_or_else(|_| timed_out())
+}
+
 /// Records a data loss if the store is an old copy. After any loss, applies the legal holds that the target lists. Must
 /// precede the other steps of the recovery.
 #[boxed]
@@ -32,25 +36,21 @@ pub(crate) async fn check(backups: &BackupService, stores: &Stores) -> Result<()
     if !backups.has_generation() {
         return Ok(());
     }
-    match timeout(TARGET_TIMEOUT, backups.raise_generation()).await.unwrap_or_else(|_| timed_out()) {
-        Ok(None) => {}
-        Ok(Some(losses)) => {
-            record_loss(stores, losses).await?;
-            if let Err(error) =
-                timeout(TARGET_TIMEOUT, backups.raise_generation()).await.unwrap_or_else(|_| timed_out())
-            {
-                tracing::debug!(%error, "cannot raise the generation in the backup target, will be retried");
-            }
-        }
-        Err(error) => {
-            // Meaning: the server starts without this check.
-            // Remedy: see `error`.
-            tracing::warn!(%error, "backup target unavailable, will check later whether the data folder is an old copy");
-            return Ok(());
-        }
+    let mut raised = raise(backups).await;
+    if let Ok(Some(losses)) = raised {
+        record_loss(stores, losses).await?;
+        raised = raise(backups).await;
+    } else if let Err(error) = &raised {
+        // Meaning: the server starts without this check.
+        // Remedy: see `error`.
+        tracing::warn!(%error, "backup target unavailable, will check later whether the data folder is an old copy");
     }
     if stores.mail.has_lost_ids().await? {
-        match timeout(HOLDS_TIMEOUT, backups.follow_listed()).await.unwrap_or_else(|_| timed_out()) {
+        let followed = match raised {
+            Ok(_) => timeout(HOLDS_TIMEOUT, backups.follow_listed()).await.unwrap_or_else(|_| timed_out()),
+            Err(error) => Err(error),
+        };
+        match followed {
             Ok(lines) => {
                 for what in lines {
                     // Meaning: after a data loss, an account is under a legal hold, or an erased one is back.
@@ -79,8 +79,8 @@ async fn record_loss(stores: &Stores, losses: u16) -> Result<()> {
 /// Returns the worker that raises the generation. It cancels `outdated` once it has recorded a loss: the server must
 /// then start again.
 pub(crate) fn worker(backups: BackupService, stores: Stores, outdated: CancellationToken) -> Worker {
-    Worker::new("backup_generation", GENERATION_INTERVAL, Box::new(Raising { backups, stores, outdated }))
-        .waiting_first()
+    let raising = Raising { backups, stores, outdated, has_raised: false };
+    Worker::new("backup_generation", GENERATION_INTERVAL, Box::new(raising))
         .with_shutdown_timeout(TARGET_TIMEOUT)
         .on_failure(FailureLog::Debug("cannot raise the generation in the backup target, will be retried"))
 }
@@ -89,6 +89,8 @@ struct Raising {
     backups: BackupService,
     stores: Stores,
     outdated: CancellationToken,
+    /// Whether this process has found its store current.
+    has_raised: bool,
 }
 
 #[boxed]
@@ -98,9 +100,19 @@ impl Work for Raising {
     }
 
     async fn last_round(&mut self) -> Result<()> {
-        if let Some(losses) = self.backups.raise_generation().await? {
-            record_loss(&self.stores, losses).await?;
-            self.outdated.cancel();
+        match self.backups.raise_generation().await? {
+            None => self.has_raised = true,
+            // If this server gave way too, two servers would outbid each other until no UIDs are left.
+            Some(2..) if self.has_raised => {
+                // Meaning: a copy of this server runs with the same `[backup]`, or this machine was reverted twice
+                // while it ran.
+                // Remedy: stop the copy, and restart this server.
+                tracing::warn!("another copy of this server writes to the backup target");
+            }
+            Some(losses) => {
+                record_loss(&self.stores, losses).await?;
+                self.outdated.cancel();
+            }
         }
         Ok(())
     }

@@ -13,7 +13,7 @@ use crate::deliver::envelope::{DeliveryTarget, Envelope, LastFailure};
 /// The reason that the queue shows. `sterna queue release --error restored` selects by it.
 pub(super) const RESTORED: &str = "restored from a backup, so it may have been sent already";
 
-/// Holds each entry that waits for a recipient elsewhere, unless its scheduled time has not come. Returns their number.
+/// Holds each entry that waits only for recipients elsewhere, unless its scheduled time has not come. Returns their number.
 /// `mail` is the mail store in `database`.
 #[boxed]
 pub async fn hold_outgoing(database: &Database, mail: &MailStore) -> Result<u64> {
@@ -31,8 +31,11 @@ fn with_reason(payload: &Bytes) -> Option<Bytes> {
     if envelope.future_release.as_ref().is_some_and(|release| !release.is_released && release.at > at) {
         return None;
     }
-    let first =
-        envelope.recipients.iter_mut().find(|one| one.target == DeliveryTarget::Remote && !one.is_final())?;
+    // Mail for a mailbox here must neither wait, nor be cancelled with the rest.
+    if envelope.recipients.iter().any(|one| one.target != DeliveryTarget::Remote && !one.is_final()) {
+        return None;
+    }
+    let first = envelope.recipients.iter_mut().find(|one| !one.is_final())?;
     first.last_failure = Some(LastFailure { at, status: "4.3.0".into(), text: RESTORED.into(), host: None });
     Some(envelope.payload())
 }

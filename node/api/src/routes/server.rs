@@ -164,7 +164,7 @@ macro_rules! server_routes {
                 // Mail can be restored into another account.
                 restore() filter(RestoreQuery) -> ProgressLine<RestoredView> = POST "/backups/restore"
                     => installation::backups::restore, Server, Always,
-                       records_query(&["account", "at", "folder", "into", "message_id", "to"]);
+                       records_query(&["account", "at", "folder", "into", "message_id", "skip_erasures", "to"]);
             }
 
             "Bodies" {

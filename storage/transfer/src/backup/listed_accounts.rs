@@ -188,6 +188,8 @@ impl ListedAccounts<'_> {
         let is_erased = !is_held
             && matches!((erasures, entry.erasure), (Erasures::RepeatedAfter(state), Some((_, date)))
                 if state.since(date) <= CLOCK_TOLERANCE);
+        let is_withdrawn = entry.erasure.is_some() && !is_erased && erasures != Erasures::Named;
+        mail.follow_listed_holds(account.id, &entry.holds.list, is_withdrawn).await?;
         // Only an open account can be held: a closed one expires.
         if is_closed && (is_held || is_erased) {
             let closed = directory.restorable_account(address, Some(account.id)).await;
@@ -206,8 +208,6 @@ impl ListedAccounts<'_> {
                 outcome => outcome?,
             }
         }
-        let is_withdrawn = entry.erasure.is_some() && !is_erased && erasures != Erasures::Named;
-        mail.follow_listed_holds(account.id, &entry.holds.list, is_withdrawn).await?;
         if !is_closed || is_held {
             mail.update_hold_mark(directory, account.id).await?;
         }
