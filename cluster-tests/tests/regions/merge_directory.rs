@@ -511,8 +511,8 @@ fn mail_of_account_created_in_gap_waits_visibly() {
     assert!(cli(&north, "region status").contains("UNFINISHED"));
     let (id, lines) = report(&north);
     let expected = [
-        "bob@: an older account has the address here: 1 messages wait. Rename that account, delete the alias \
-         with this address, and create the account",
+        "bob@: an older account has the address here: 1 messages wait. If that account is another person's, \
+         rename it, delete the alias with this address, and create the account",
         "eve@: does not exist here: 1 messages wait. Create the account",
         "account bob@: created",
         "account eve@: created",

@@ -57,8 +57,8 @@ impl AccountMerge<'_> {
                 Counterpart::Missing(address) => merged.missing.push((address, received)),
                 Counterpart::Taken(address, cause) => {
                     let change = format!(
-                        "{cause}: {received} messages wait. Rename that account, delete the alias with this \
-                         address, and create the account"
+                        "{cause}: {received} messages wait. If that account is another person's, rename it, \
+                         delete the alias with this address, and create the account"
                     );
                     merged.unmerged.push(Unmerged::mail(address, change));
                 }
@@ -176,11 +176,13 @@ async fn doubt_without_source(
     let alias = format!("merge-{:.40}@{}", account.address.local_part(), account.address.domain());
     if let Ok(address) = alias.parse::<Address>()
         && directory.is_address_of(account.id, &address).await?
+        // A user can make such an alias without an administrator.
+        && directory.personal_aliases(account.id).await?.iter().all(|own| own.address.lookup_key() != address.lookup_key())
     {
         return Ok(None);
     }
     Ok(Some(format!(
-        "the account here may be another person's (give it the alias {alias} if it is the same person's, and do nothing else)"
+        "the account here may be another person's (if it is the same person's, give it the alias {alias})"
     )))
 }
 
