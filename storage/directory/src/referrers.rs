@@ -17,7 +17,7 @@ use crate::records::{
     AccountRecord, AddressRecord, DomainRecord, GroupMemberRecord, GroupRecord, ScriptRecord,
 };
 use crate::script_commands::targets_in;
-use crate::store::{DIRECTORY_PAGE, Directory};
+use crate::store::{DIRECTORY_PAGE, DIRECTORY_PAGE_ITEMS, Directory};
 use crate::tables::{
     ACCOUNTS, ADDRESSES, DOMAINS, GROUP_MEMBERSHIPS, GROUPS, REFERRERS, RESTORABLE_ACCOUNTS,
     SCRIPTS_OF_ACCOUNTS, SCRIPTS_OF_DOMAINS, referrer, referrers_of,
@@ -207,13 +207,25 @@ impl Directory {
         {
             let mut pager = Pager::new(table, DIRECTORY_PAGE);
             while let Some(pairs) = pager.next(database).await? {
+                let mut entries = Vec::new();
+                let mut records = Vec::new();
                 for (key, value) in pairs {
-                    let addresses = addresses_in(&key, &value).unwrap_or_default();
-                    let entries: Vec<Bytes> = addresses.iter().map(|one| referrer(one, &key).key()).collect();
-                    if !entries.is_empty() && database.begin().get_many(&entries, true).await?.contains(&None)
-                    {
-                        self.for_all_records(KeyRange::key(&key), index_record).await?;
+                    for address in addresses_in(&key, &value).unwrap_or_default() {
+                        entries.push(referrer(&address, &key).key());
+                        records.push(key.clone());
                     }
+                }
+                let mut incomplete = BTreeSet::new();
+                for (entries, records) in
+                    entries.chunks(DIRECTORY_PAGE_ITEMS).zip(records.chunks(DIRECTORY_PAGE_ITEMS))
+                {
+                    let found = database.begin().get_many(entries, true).await?;
+                    incomplete.extend(
+                        records.iter().zip(found).filter(|one| one.1.is_none()).map(|one| one.0.clone()),
+                    );
+                }
+                for key in incomplete {
+                    self.for_all_records(KeyRange::key(&key), index_record).await?;
                 }
             }
         }
