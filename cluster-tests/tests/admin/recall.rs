@@ -185,6 +185,19 @@ fn recall_by_sender_needs_no_trace() {
 }
 
 #[test]
+fn recall_by_sender_reaches_members_of_list() {
+    let (server, token) = start(&["ann", "bob"]);
+    let [ann, bob, list] = ["ann", "bob", "news"].map(address);
+    server.cli(&["group", "add", &list, "--list", "--owner", &ann, "--member", &bob]);
+    server.open_group(&list);
+    send(&server, "bounces@bulk.test", &[&list], MESSAGE);
+    mail::wait_for_empty_queue(&server);
+    assert_eq!(json(&server, &["recall", "--sender", PHISHER, "--dry-run"])["copies"], 1);
+    assert_eq!(json(&server, &["recall", "--sender", "bulk.test"])["copies"], 1);
+    assert_eq!(count(&token, &bob), 0);
+}
+
+#[test]
 fn recall_follows_copy_to_another_domain() {
     let (server, token) = start(&["ann"]);
     token.ok("POST", "/domains", &json!({ "name": "other.test" }));

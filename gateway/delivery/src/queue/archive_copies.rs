@@ -52,7 +52,7 @@ impl Worker {
                 let step = steps::step("accepted").with("sender", copy.envelope.logged_sender());
                 let step = step.with("recipients", wanted.target.to_string());
                 let mut traced = step.with(steps::SENT_ON_FROM, id.to_string()).of(copy.id);
-                // With these terms a recall finds the copy.
+                // With these terms the trace finds the copy.
                 if let Ok((octets, _memory)) = self.read_message(&claim.entry).await {
                     traced.terms = origin::terms(envelope.sender.as_ref(), &octets);
                 }

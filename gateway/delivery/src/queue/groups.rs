@@ -347,7 +347,7 @@ impl Worker {
         let list = MailingList { address: &group.address, name: &group.name, owners: &owners };
         let sender = ListSender {
             owners: owners.clone(),
-            header: list.fields(),
+            header: list.fields() + &original_senders(envelope, &message),
             secret: parts.directory.mail_secret().await?,
         };
         // The copies differ only in the values of their own fields, so one stands for all.
@@ -557,6 +557,16 @@ fn member_envelope(
         groups: Some(GroupDelivery { copies, ..groups }),
         ..envelope
     }
+}
+
+/// Returns fields with the envelope sender and the authors, which a list replaces. A search or a recall finds its copies
+/// by them.
+fn original_senders(envelope: &Envelope, message: &[u8]) -> String {
+    let authors = origin::authors(&message[..header::length(message)]);
+    let senders = envelope.sender.iter().chain(&authors).filter(|sender| sender.is_ascii());
+    let fields: BTreeSet<String> =
+        senders.map(|sender| format!("X-Original-Sender: <{sender}>\r\n")).collect();
+    fields.into_iter().collect()
 }
 
 /// Returns the local members that forward their mail, so that a report to the list's owners names such a

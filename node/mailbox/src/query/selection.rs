@@ -40,7 +40,7 @@ impl Party {
 pub struct Selection {
     /// Bounds of the internal date.
     pub dates: RangeInclusive<Timestamp>,
-    /// In From, or the sender of the envelope.
+    /// In From, or the sender of the envelope, also before a mailing list has replaced them.
     pub senders: Vec<Party>,
     /// In any field with addresses, or in the envelope of this copy.
     pub people: Vec<Party>,
@@ -63,8 +63,7 @@ impl Selection {
         let envelope = &summary.envelope;
         let has = |parties: &[Party], lists: &[&Vec<HeaderAddress<'_>>], fields: &[&str]| {
             let listed = lists.iter().flat_map(|list| list.iter()).filter_map(HeaderAddress::to_address);
-            let mut addresses =
-                listed.chain(fields.iter().filter_map(|name| local_address(local_header, name)));
+            let mut addresses = listed.chain(local_addresses(local_header, fields));
             parties.is_empty()
                 || addresses.any(|address| parties.iter().any(|party| party.includes(&address)))
         };
@@ -75,15 +74,16 @@ impl Selection {
             message_id.split(['<', '>']).any(|part| part.trim().eq_ignore_ascii_case(wanted))
                 || id.is_some() && wanted.parse().ok() == id
         };
-        has(&self.senders, &[&envelope.from], &["Return-Path"])
-            && has(&self.people, &all, &["Return-Path", "Delivered-To"])
+        has(&self.senders, &[&envelope.from], &["Return-Path", "X-Original-Sender"])
+            && has(&self.people, &all, &["Return-Path", "X-Original-Sender", "Delivered-To"])
             && self.id.as_ref().is_none_or(has_id)
     }
 }
 
-fn local_address(local_header: &[u8], name: &str) -> Option<Address> {
-    let field = header::fields(local_header).find(|field| field.is(name))?;
-    std::str::from_utf8(field.value).ok()?.trim().trim_matches(['<', '>']).parse().ok()
+fn local_addresses(local_header: &[u8], names: &[&str]) -> Vec<Address> {
+    let fields = header::fields(local_header).filter(|field| names.iter().any(|name| field.is(name)));
+    let texts = fields.filter_map(|field| std::str::from_utf8(field.value).ok());
+    texts.filter_map(|text| text.trim().trim_matches(['<', '>']).parse().ok()).collect()
 }
 
 /// Returns the queue id in the first Received field, which must be this server's.
