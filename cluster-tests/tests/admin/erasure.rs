@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use sterna_cluster_tests::host::{wait_for, wait_within};
+use sterna_cluster_tests::programs::run;
 use sterna_cluster_tests::server::{Options, Service, TestServer, address};
 use sterna_cluster_tests::store_clock::pass_days;
 use sterna_storage_kv::lsm::salvage::files_with;
@@ -63,7 +64,7 @@ fn command_names_what_is_left_of_person() {
     };
     let at = |place: &str| remains().into_iter().find(|row| row["place"] == place);
     let until = |place: &str| at(place).expect(place)["until"].as_u64().expect("a time");
-    server.cli(&["backup", "run"]);
+    wait_for("a backup", || run(&mut server.command(&["backup", "run"])).status.success().then_some(()));
     server.cli(&["account", "hold", &ann, "--name", "Case 7"]);
     assert_eq!(at("hold").expect("a hold")["detail"], "Case 7");
     server.cli(&["account", "hold", &ann, "--release"]);

@@ -32,7 +32,7 @@ fn describe_remains(remains: &RemainsView) -> String {
     match remains.place.as_str() {
         "account" => "everything, until `sterna account delete`".to_owned(),
         "hold" => format!("{detail}: keeps the account and its deleted mail"),
-        "deleted_account" => "everything; `sterna account purge` brings all dates forward".to_owned(),
+        "deleted_account" => "everything; a purge brings all dates forward".to_owned(),
         "bodies" => "messages and the search index, encrypted".to_owned(),
         "metadata" => "subjects, addresses and keys, in the files of all nodes".to_owned(),
         "foundationdb" => "deleted values, until FoundationDB reuses their space".to_owned(),

@@ -5,7 +5,7 @@ use sterna_storage_types::{AccountId, Address, Result, Timestamp, boxed};
 
 use crate::model::Account;
 use crate::store::{DIRECTORY_PAGE, Directory};
-use crate::tables::{PURGED_ACCOUNTS, RESTORABLE_ACCOUNTS, canonical_address, folded, restorable_at};
+use crate::tables::{PURGED_ACCOUNTS, RESTORABLE_ACCOUNTS, folded, restorable_at};
 
 /// The past or future purge of an account.
 #[derive(Debug, Clone, Copy)]
@@ -27,28 +27,40 @@ impl Directory {
         let database = &self.shared.database;
         let now = database.now().await?;
         let wall = Timestamp::now();
-        let mut erasures = Vec::new();
-        let mut names = vec![canonical_address(address)];
+        let domain = self.domain(address.domain()).await?;
         // These come first, so that a concurrent purge hides no account.
-        if let Some(domain) = self.domain(address.domain()).await? {
-            names.push(format!("{}@{}", folded(address.local_part()), domain.name));
+        let mut waiting = Vec::new();
+        if let Some(domain) = &domain {
+            let domain_due = domain.deletion.map(|deletion| deletion.due);
+            if let Some(due) = domain_due
+                && let Some(account) = self.account_by_address(address).await?
+            {
+                waiting.push((due, Account::clone(&account)));
+            }
             let mut pager = Pager::new(restorable_at(domain.id, address), DIRECTORY_PAGE);
             while let Some(page) = pager.next(database).await? {
-                for ((_, _, due, account), record) in RESTORABLE_ACCOUNTS.entries(&page)? {
-                    let (_, created) = self.original_of(&Account::from(record)).await?;
-                    erasures.push(Erasure {
-                        account,
-                        created,
-                        purge: due.convert_clock(now, wall),
-                        is_purged: false,
-                    });
+                for ((_, _, due, _), record) in RESTORABLE_ACCOUNTS.entries(&page)? {
+                    waiting.push((due.min(domain_due.unwrap_or(due)), Account::from(record)));
                 }
             }
         }
+        let mut erasures = Vec::new();
+        for (due, account) in waiting {
+            let (_, created) = self.original_of(&account).await?;
+            erasures.push(Erasure {
+                account: account.id,
+                created,
+                purge: due.convert_clock(now, wall),
+                is_purged: false,
+            });
+        }
+        let domain = domain.map(|domain| domain.id);
         let mut pager = Pager::new(PURGED_ACCOUNTS.all(), DIRECTORY_PAGE);
         while let Some(page) = pager.next(database).await? {
             for purged in PURGED_ACCOUNTS.values(&page)? {
-                if names.contains(&canonical_address(&purged.address)) {
+                let is_in_domain =
+                    Some(purged.domain) == domain || purged.address.domain() == address.domain();
+                if is_in_domain && folded(purged.address.local_part()) == folded(address.local_part()) {
                     let purge = purged.purged.convert_clock(now, wall);
                     erasures.push(Erasure {
                         account: purged.id,

@@ -60,23 +60,35 @@ impl Start {
     }
 }
 
-#[derive(Clone, Copy, Default)]
+#[derive(Clone, Copy)]
 enum Phase {
-    #[default]
     Idle,
     /// The tables do not have all deletions yet.
     Flushing,
     /// The levels above this one have nothing from before the start.
-    Merging { level: usize, not_before: Instant },
+    Merging {
+        level: usize,
+        not_before: Instant,
+    },
     /// The start was saved after this log entry, and is not in a table yet.
-    Saving { index: u64 },
+    Saving {
+        index: u64,
+    },
 }
 
 /// The progress of rewriting. A restart repeats an incomplete rewrite.
-#[derive(Default)]
 pub(super) struct Rewrite {
     start: Option<Start>,
     phase: Phase,
+    /// Up to a day less than [`REWRITE_INTERVAL`], so that the replicas of a group do not rewrite at the same time.
+    interval: Duration,
+}
+
+impl Default for Rewrite {
+    fn default() -> Self {
+        let interval = REWRITE_INTERVAL.saturating_sub(Duration::from_hours(24).mul_f64(rand::random()));
+        Self { start: None, phase: Phase::Idle, interval }
+    }
 }
 
 impl Rewrite {
@@ -95,7 +107,7 @@ impl Rewrite {
             store.expired_index.fetch_max(start.index, Ordering::Relaxed);
         }
         // A restore can set the clock back.
-        if time.since(start.at) >= REWRITE_INTERVAL || start.at.since(time) >= LOG_EXPIRY_DELAY {
+        if time.since(start.at) >= self.interval || start.at.since(time) >= LOG_EXPIRY_DELAY {
             self.begin(store, time, expired);
             return None;
         }

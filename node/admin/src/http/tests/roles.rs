@@ -320,6 +320,7 @@ const SERVER: &[&str] = &[
     "POST /alias-domains",
     "DELETE /alias-domains/{name}",
     "POST /accounts/import",
+    "GET /remains/{address}",
     "GET /holds",
     "GET /searches/{id}/export",
     "POST /searches/{id}/hold",

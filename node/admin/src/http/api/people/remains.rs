@@ -22,13 +22,18 @@ fn row(account: AccountId, place: &str, until: Option<Timestamp>) -> RemainsView
 
 pub(crate) async fn list(state: Context, address: ApiPath<Address>) -> ApiResult<Json<Page<RemainsView>>> {
     let mut items = Vec::new();
-    if let Some(account) = state.directory.account_by_address(&address).await? {
+    let account = state.directory.account_by_address(&address).await?;
+    let erasures = state.directory.erasures_of(&address).await?;
+    // The accounts of a deleted domain are open until its purge.
+    if let Some(account) =
+        account.filter(|account| erasures.iter().all(|erasure| erasure.account != account.id))
+    {
         items.push(row(account.id, "account", None));
         for name in state.mail.holds(account.id).await?.names() {
             items.push(RemainsView { detail: Some(name.to_owned()), ..row(account.id, "hold", None) });
         }
     }
-    for erasure in state.directory.erasures_of(&address).await? {
+    for erasure in erasures {
         items.extend(remains_of(&state, erasure).await?);
     }
     Ok(Json(Page { items, next: None }))
