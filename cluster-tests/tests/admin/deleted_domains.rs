@@ -112,3 +112,17 @@ fn expired_domain_is_purged_unless_held() {
     cli(&server, "domain add example.test");
     assert_eq!(api.get("/domains/example.test/accounts")["items"], json!([]));
 }
+
+#[test]
+fn renamed_account_keeps_aliases_without_old_domain() {
+    let server = TestServer::start(&["ann"]);
+    for line in [
+        "domain add new.test",
+        "alias add sales@new.test ann@example.test",
+        "account rename ann@example.test ann@new.test",
+        "domain delete example.test",
+    ] {
+        cli(&server, line);
+    }
+    assert_eq!(ApiCaller::token(&server).get("/resolve/sales@new.test")["accounts"], json!(["ann@new.test"]));
+}

@@ -8,7 +8,7 @@ use crate::change_log;
 use crate::domains::domain::{check_no_accounts, check_not_deleted, domain_in, replace_default};
 use crate::model::{Domain, DomainDeletion, Page};
 use crate::records::CacheKey;
-use crate::store::Directory;
+use crate::store::{DIRECTORY_PAGE_ITEMS, Directory};
 use crate::tables::{DOMAINS, RESTORABLE_DOMAINS};
 
 /// A deleted domain that is not yet purged.
@@ -46,7 +46,26 @@ impl Directory {
             RESTORABLE_DOMAINS.at(id).set(tx, &());
             change_log::append(tx, vec![CacheKey::Domain(id), CacheKey::Settings]).await
         })
-        .await
+        .await?;
+        self.bypass_aliases_of(name).await
+    }
+
+    /// Makes what reaches renamed accounts through their former addresses in a domain name these accounts themselves.
+    #[boxed]
+    async fn bypass_aliases_of(&self, name: &DomainName) -> Result<()> {
+        let mut after: Option<String> = None;
+        loop {
+            let page = self.aliases(name, after.as_deref(), DIRECTORY_PAGE_ITEMS).await?;
+            for alias in page.items {
+                if matches!(&alias.targets[..], [target] if target.domain() != name) {
+                    self.bypass_former_address(&alias.address).await?;
+                }
+            }
+            after = page.next;
+            if after.is_none() {
+                return Ok(());
+            }
+        }
     }
 
     /// Undeletes a domain. Fails with `NotFound` if it is not deleted, or its purge has begun.
@@ -81,7 +100,9 @@ impl Directory {
             }
             _ => Err(missing(&seen.name)),
         };
-        self.update_domain(&seen.name, begin).await.map(drop)
+        self.update_domain(&seen.name, begin).await?;
+        // The deletion may have been interrupted.
+        self.bypass_aliases_of(&seen.name).await
     }
 
     /// Lists the deleted domains that are not yet purged, oldest first. `after` is the `next` of the previous page.

@@ -16,9 +16,9 @@ use crate::model::{Account, Domain, PauseScope, QuarantineDigest};
 use crate::records::{AccountRecord, CacheKey, DomainRecord, Fate, Link};
 use crate::store::Directory;
 use crate::tables::facts::{
-    COMPANY, DIGEST, ENABLED, FORWARD, FORWARD_PAUSED, HAS_LEFT, HIDDEN, IDENTITY, NEEDS_SECOND_FACTOR,
-    NETWORKS, PASSWORD_RESET, REVOCATIONS, SESSIONS, SHARED, STATE, TEMPORARY_PASSWORD, WITHDRAWN, state_of,
-    temporary_password_of,
+    COMPANY, DELETED, DIGEST, ENABLED, FORWARD, FORWARD_PAUSED, HAS_LEFT, HIDDEN, IDENTITY,
+    NEEDS_SECOND_FACTOR, NETWORKS, PASSWORD_RESET, REVOCATIONS, SESSIONS, SHARED, STATE, TEMPORARY_PASSWORD,
+    WITHDRAWN, state_of, temporary_password_of,
 };
 use crate::tables::{ACCOUNTS, BROWSER_SESSIONS, SECOND_FACTORS};
 use crate::{change_log, links, referrers};
@@ -272,10 +272,11 @@ pub(super) async fn apply_link(directory: &Directory, change: &Change) -> Result
 pub(super) async fn apply_domain(directory: &Directory, change: &Change) -> Result<()> {
     let (Some(_), Some(former)) = (&change.here, &change.former) else { return Ok(()) };
     let former = Domain::from(DomainRecord::decode(former)?);
+    let is_undeleted = change.removes(DELETED, true);
     let restrict = |domain: &mut Domain| {
         domain.enabled &= !change.adds(ENABLED, false);
         if let Some(deletion) = &mut domain.deletion {
-            deletion.was_enabled &= !change.adds(ENABLED, false);
+            deletion.was_enabled &= !change.adds(ENABLED, false) && !is_undeleted;
         }
         domain.external_forwarding &= !change.adds(FORWARD, false);
         domain.needs_second_factor |= change.adds(NEEDS_SECOND_FACTOR, true);
@@ -293,5 +294,10 @@ pub(super) async fn apply_domain(directory: &Directory, change: &Change) -> Resu
         }
         Ok(())
     };
-    directory.update_domain(&former.name, restrict).await.map(drop)
+    let domain = directory.update_domain(&former.name, restrict).await?;
+    // The purge would destroy the mail of the gap. The domain stays disabled, because a merge gives no access.
+    if is_undeleted && domain.deletion.is_some_and(|deletion| !deletion.is_purging) {
+        directory.reopen_domain(&domain.name).await?;
+    }
+    Ok(())
 }

@@ -14,6 +14,7 @@ use crate::records::{
 };
 
 pub(crate) const ENABLED: &str = "enabled";
+pub(crate) const DELETED: &str = "deleted";
 pub(crate) const SHARED: &str = "shared";
 pub(crate) const HIDDEN: &str = "hidden";
 pub(crate) const PASSWORD: &str = "password";
@@ -181,7 +182,7 @@ pub(super) fn domain(_: &[u8], value: &[u8]) -> Result<Option<Facts>> {
         .with_each("language of digests", language)
         .with_each("language", domain.language.as_ref().map(LanguageTag::as_str))
         .with_each("default_quota_octets", domain.default_quota_octets)
-        .with_each("deleted", domain.deletion.map(|_| true))
+        .with_each(DELETED, domain.deletion.map(|_| true))
         .with_each("display name", &domain.display_name)
         .with_each(COMPANY, &domain.company)
         .with_each("executables held", domain.hold_executables.then_some(true))
