@@ -154,7 +154,7 @@ fn default_backups_yield_to_mail() {
     mail::deliver(&server, "ann", "hello");
     let refusal = run(&mut server.command(&["backup", "run"])).failed().all();
     assert!(refusal.contains("space to mail"), "{refusal}");
-    assert_eq!((times(&server).0.len(), mail::count(&server, "ann")), (1, 1));
+    assert_eq!((times(&server).0.len(), mail::count(&server, "ann")), (0, 1));
     disk.resize(3072);
     back_up(&server);
 }

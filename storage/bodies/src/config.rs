@@ -42,7 +42,7 @@ pub struct BodyStoreConfig {
     /// How long an unreferenced object is kept before it is deleted. Must exceed the time that the slowest
     /// reader, backup or standby needs to fetch an object after reading the metadata that refers to it.
     pub deletion_delay: Duration,
-    /// A shorter `deletion_delay` for the time in which the disk of `folder` is short of space.
+    /// A shorter `deletion_delay` for when the disk of `folder` is short of space, and the backups there are gone.
     pub shortened_delay: Option<Duration>,
     /// Repacking by account pauses once it has copied this many octets within `deletion_delay`, on all nodes together.
     pub max_repacked_octets: u64,

@@ -138,7 +138,7 @@ macro_rules! server_routes {
                     => installation::check_results::reopen, Server, Free;
             }
 
-            /// All these routes return 400 if no place for backups is configured.
+            /// All these routes return 400 if backups are turned off.
             "Backups" {
                 /// Lists backups.
                 backups() -> BackupsView = GET "/backups"

@@ -45,9 +45,13 @@ pub async fn open_newest_target(config: &Config, cluster_key: ClusterKey) -> Res
     }
     let Some(bodies) = body_storage::open_other(config).await? else { return Ok(target) };
     let other = BackupTarget::beside_bodies(bodies, config.body_store(), cluster_key);
-    // The place of a destroyed region does not answer.
-    let [own_time, other_time] = [target.newest_time().await, other.newest_time().await];
-    Ok(if other_time.ok().flatten() > own_time.ok().flatten() { other } else { target })
+    let explain = |error: Error| {
+        let hint = "if the bucket of a region is lost, name the other in [bodies], and remove standby.bodies";
+        Error::Unavailable(format!("{error}: {hint}").into())
+    };
+    let own_time = target.newest_time().await.map_err(explain)?;
+    let other_time = other.newest_time().await.map_err(explain)?;
+    Ok(if other_time > own_time { other } else { target })
 }
 
 /// Replaces the error by one that names the folder and the user, if the folder for backups is not writable.

@@ -10,7 +10,7 @@ use sterna_storage_types::{Result, Timestamp};
 use tokio::time::Instant;
 
 use super::deletion::DeletionPass;
-use crate::free_space::is_short_of_space;
+use crate::free_space::have_backups_yielded;
 use crate::pages::BLOCK_MILLIS;
 use crate::records::object_name::ObjectName;
 use crate::records::pending_object::PendingObject;
@@ -46,7 +46,7 @@ impl BodyStore {
         let config = &self.inner.config;
         let mut delay = config.deletion_delay;
         if let Some(shortened) = config.shortened_delay
-            && is_short_of_space(config.folder.clone()).await
+            && have_backups_yielded(config.folder.clone()).await
         {
             delay = shortened;
         }

@@ -3,15 +3,12 @@
 
 use std::sync::Arc;
 
-use sterna_storage_bodies::{BodyStoreConfig, Bucket, is_short_of_space};
+use sterna_storage_bodies::{BACKUPS_FOLDER, BodyStoreConfig, Bucket, is_short_of_space};
 use sterna_storage_kv::Database;
 use sterna_storage_types::{ClusterKey, Error, Result, Timestamp, boxed};
 
 use super::moment::Moment;
 use super::target::{BackupTarget, BesideBodies};
-
-/// Name of the target's folder among those of the bodies.
-const FOLDER: &str = "metadata-backups";
 
 /// Days (UTC) with backups beside the bodies. Each day's first backup reads all metadata, so no value is older.
 ///
@@ -40,9 +37,10 @@ impl BesideBodies {
 impl BackupTarget {
     /// Creates the target within the body storage `bodies`, which has these settings. Sends no request.
     pub fn beside_bodies(bodies: Bucket, config: BodyStoreConfig, cluster_key: ClusterKey) -> Self {
-        let mut target = Self::new(bodies.subfolder(FOLDER), cluster_key);
-        let BodyStoreConfig { deletion_delay, folder, .. } = config;
-        target.beside = Some(Arc::new(BesideBodies { bodies, deletion_delay, folder }));
+        let mut target = Self::new(bodies.subfolder(BACKUPS_FOLDER), cluster_key);
+        let BodyStoreConfig { deletion_delay, folder, shortened_delay, .. } = config;
+        let yields_all = shortened_delay.is_some();
+        target.beside = Some(Arc::new(BesideBodies { bodies, deletion_delay, folder, yields_all }));
         target
     }
 
@@ -61,18 +59,33 @@ impl BackupTarget {
         is_short_of_space(self.beside.as_ref().and_then(|beside| beside.folder.clone())).await
     }
 
+    /// Returns whether all backups must be deleted now.
+    pub(super) async fn must_yield_all(&self) -> bool {
+        self.beside.as_ref().is_some_and(|beside| beside.yields_all) && self.must_yield().await
+    }
+
     /// Returns the time of the backup or restore point that was made last. Gives up soon if the target fails.
     pub async fn newest_time(&self) -> Result<Option<Timestamp>> {
         Ok(self.with_brief_retries().moments().await?.pop().map(|moment| moment.at))
     }
 
-    /// Returns whether the installation with the database `db` has backups here that have reached their age.
+    /// Returns whether the installation with the database `db` has backups here that have reached their age, and has
+    /// made none for a day. Otherwise another region may be writing one.
     pub async fn has_outdated(&self, db: &Database) -> Result<bool> {
-        Ok(!self.outdated().await?.is_empty() && self.belongs_to(db).await?)
+        let is_idle = |at: Timestamp| Timestamp::now().day().abs_diff(at.day()) > 1;
+        Ok(self.newest_time().await?.is_some_and(is_idle)
+            && !self.outdated().await?.is_empty()
+            && self.belongs_to(db).await?)
     }
 
     pub(super) async fn outdated(&self) -> Result<Vec<Moment>> {
         let Some(beside) = &self.beside else { return Ok(Vec::new()) };
-        Ok(self.moments().await?.into_iter().filter(|moment| beside.is_outdated(*moment)).collect())
+        let are_all = self.must_yield_all().await;
+        Ok(self
+            .moments()
+            .await?
+            .into_iter()
+            .filter(|moment| are_all || beside.is_outdated(*moment))
+            .collect())
     }
 }

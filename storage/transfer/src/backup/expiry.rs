@@ -189,7 +189,7 @@ pub(super) async fn expire_ahead(
 #[boxed]
 impl BackupTarget {
     /// Deletes the outdated backups beside the bodies, also the newest, after the installation has begun to use
-    /// another target. Needs the lease.
+    /// another target, or if all must yield to mail. Needs the lease.
     pub async fn delete_outdated(&self) -> Result<()> {
         let held = self.held().await?;
         let mut old = self.outdated().await?;

@@ -77,6 +77,9 @@ impl BackupRun<'_> {
     pub async fn run(&self) -> Result<BackupSummary> {
         let state = BackupState::load(&self.source.databases.mail).await?;
         self.claim(&state).await?;
+        if self.target.must_yield_all().await {
+            self.target.delete_outdated().await?;
+        }
         let db = &self.source.databases.mail;
         let bodies = &self.source.bodies;
         if let Err(error) = Box::pin(repair_keys(self.target, bodies)).await {

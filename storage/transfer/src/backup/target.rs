@@ -100,6 +100,8 @@ pub(super) struct BesideBodies {
     pub(super) deletion_delay: Duration,
     /// `None` for a bucket.
     pub(super) folder: Option<PathBuf>,
+    /// Whether even the newest backup yields to mail, so that unreferenced objects can go sooner.
+    pub(super) yields_all: bool,
 }
 
 /// How one run writes metadata, and how much it has written.
