@@ -7,7 +7,7 @@ use sterna_cluster_tests::admin_api::ApiCaller;
 use sterna_cluster_tests::host::wait_for;
 use sterna_cluster_tests::jmap_client::JmapClient;
 use sterna_cluster_tests::programs::run;
-use sterna_cluster_tests::server::{DOMAIN, Service, TestServer, address};
+use sterna_cluster_tests::server::{DOMAIN, Options, Service, TestServer, address};
 use sterna_cluster_tests::store_clock;
 
 use crate::support::mail;
@@ -115,7 +115,8 @@ fn expired_domain_is_purged_unless_held() {
 
 #[test]
 fn renamed_account_keeps_aliases_without_old_domain() {
-    let server = TestServer::start(&["ann"]);
+    let options = Options { settings: "[sharing]\nacross_domains = true\n".into(), ..Options::default() };
+    let server = TestServer::start_with(&["ann"], &options);
     for line in [
         "domain add new.test",
         "alias add sales@new.test ann@example.test",

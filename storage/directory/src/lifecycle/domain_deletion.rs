@@ -47,7 +47,11 @@ impl Directory {
             change_log::append(tx, vec![CacheKey::Domain(id), CacheKey::Settings]).await
         })
         .await?;
-        self.bypass_aliases_of(name).await
+        // Otherwise these places get a placeholder, which no undelete of the domain would take back.
+        if self.shared.config.load().is_one_organization {
+            self.bypass_aliases_of(name).await?;
+        }
+        Ok(())
     }
 
     /// Makes what reaches renamed accounts through their former addresses in a domain name these accounts themselves.
@@ -101,7 +105,6 @@ impl Directory {
             _ => Err(missing(&seen.name)),
         };
         self.update_domain(&seen.name, begin).await?;
-        // The deletion may have been interrupted.
         self.bypass_aliases_of(&seen.name).await
     }
 
