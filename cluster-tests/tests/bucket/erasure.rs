@@ -2,6 +2,7 @@
 
 use std::fs;
 use std::path::Path;
+use std::process::Command;
 
 use sterna_cluster_tests::admin_api::ApiCaller;
 use sterna_cluster_tests::host::wait_for;
@@ -91,4 +92,40 @@ fn doctor_reports_what_endangers_erasure() {
     server.shorten_intervals("garbage_collection=60");
     pass_days(&mut server, 10);
     assert!(findings(&server).contains("deleted mail may outlast its deadline"));
+}
+
+#[test]
+fn orphans_of_restore_are_reported_until_deleted() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let mut options = options(folder.path());
+    options.settings = options.settings.replace("segment_age_seconds = 3600", "segment_age_seconds = 1");
+    let mut server = TestServer::start_with(&["ann"], &options);
+    let copy = |from: &Path, to: &Path| run(Command::new("cp").arg("-a").args([from, to])).succeeded();
+    let snapshot = folder.path().join("data");
+    server.stop();
+    copy(&server.data(), &snapshot);
+    server.run();
+    mail::deliver(&server, "ann", "for ann");
+    wait_until_packed(&server);
+    server.stop();
+    fs::remove_dir_all(server.data()).expect("removed");
+    copy(&snapshot, &server.data());
+    server.cli(&["restored"]);
+    server.shorten_intervals("orphan_search=1");
+    server.run();
+    for command in ["delete", "purge"] {
+        server.cli(&["account", command, &address("ann"), "--yes"]);
+    }
+    let reports = || {
+        let findings = ApiCaller::token(&server).get("/checks?hosts=false").to_string();
+        let remains = server.cli(&["account", "remains", &address("ann")]).stdout;
+        [findings, remains].map(|text| text.contains("orphans"))
+    };
+    wait_for("both reports", || (reports() == [true; 2]).then_some(()));
+    assert_eq!(recoverable(&server), Some([1, 0]));
+
+    for orphan in maildir_files(&folder.path().join("bodies/segments")) {
+        fs::remove_file(orphan).expect("removed");
+    }
+    wait_for("their end", || (reports() == [false; 2]).then_some(()));
 }

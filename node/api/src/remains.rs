@@ -9,8 +9,8 @@ use sterna_storage_types::Timestamp;
 pub struct RemainsView {
     /// Id of the account.
     pub account: u64,
-    /// `account`, `hold`, `deleted_account`, `bodies`, `metadata`, `foundationdb`, `trace`, `backups`, `audit_log` or
-    /// `purge_record`.
+    /// `account`, `hold`, `deleted_account`, `bodies`, `orphans`, `metadata`, `foundationdb`, `trace`, `backups`,
+    /// `audit_log` or `purge_record`.
     pub place: String,
     /// When the data is gone at the latest, in milliseconds since 1970; `null` if Sterna knows no such time.
     pub until: Option<Timestamp>,

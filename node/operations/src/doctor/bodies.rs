@@ -29,6 +29,11 @@ pub async fn check_erasure(bodies: &BodyStore) -> Option<Finding> {
         let cure = text!("raise repack.octets_per_second, or see the other causes in docs/operate/bucket.md");
         return Some(finding(State::Problem, text).with_values(["late"]).with_cure(cure));
     }
+    if matches!(bodies.has_orphans().await, Ok(Some(true))) {
+        let text = text!("a restore or recovery has left orphans: erased mail can be recovered from them");
+        let cure = text!("once you need no lost mail, delete those that `sterna bodies verify` lists");
+        return Some(finding(State::Optional, text).with_values(["orphans"]).with_cure(cure));
+    }
     let days = bodies.erasure_time().as_secs().div_ceil(DAY_SECONDS);
     (bodies.erasure_time() > PURGE_DEADLINE).then(|| {
         finding(State::Optional, text!("purged mail can be recovered for {days} days instead of 60", days))

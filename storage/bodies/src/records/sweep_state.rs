@@ -1,4 +1,5 @@
-//! The schedule and the progress of the sweep, which repacks each segment that has any garbage.
+//! The schedule and the progress of the sweep, which repacks each segment that has any garbage, and the orphans
+//! that it cannot reach.
 
 use std::time::Duration;
 
@@ -51,6 +52,19 @@ impl ShardSweep {
             self.turn(shard)
         }
     }
+}
+
+/// The result of the last search for orphans.
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub(crate) struct OrphanSearch {
+    /// The number of data losses before it.
+    pub(crate) losses: u64,
+    /// The path of the first orphan.
+    pub(crate) found: Option<String>,
+}
+
+impl Record for OrphanSearch {
+    const VERSION: u8 = 1;
 }
 
 #[cfg(test)]

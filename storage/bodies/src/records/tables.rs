@@ -13,7 +13,7 @@ use super::pending_object::PendingObject;
 use super::restore_state::{RestoreState, UncopiedObject};
 use super::scrub_state::ScrubState;
 use super::staged_record::StagedRecord;
-use super::sweep_state::SweepState;
+use super::sweep_state::{OrphanSearch, SweepState};
 
 tables! {
     /// Location, wrapped key and frame lengths of a body.
@@ -85,6 +85,12 @@ tables! {
     /// How far the sweep has come in each shard.
     pub(crate) BODY_SWEEP: SweepState {
         key: [b"bRw"],
+        database: Mail, stripe: Kind, owner: Installation,
+        ..presets::INTERNAL
+    }
+    /// Whether a data loss has left objects that no record names.
+    pub(crate) ORPHAN_SEARCH: OrphanSearch {
+        key: [b"bRx"],
         database: Mail, stripe: Kind, owner: Installation,
         ..presets::INTERNAL
     }

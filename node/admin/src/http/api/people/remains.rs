@@ -55,6 +55,9 @@ async fn remains_of(state: &ApiState, erasure: Erasure) -> Result<Vec<RemainsVie
     rows.extend(
         dated.filter(|(_, until)| *until > now).map(|(place, until)| row(account, place, Some(until))),
     );
+    if state.bodies.has_orphans().await? != Some(false) {
+        rows.push(row(account, "orphans", None));
+    }
     if config.metadata.involves(MetadataEngine::FoundationDb) {
         rows.push(row(account, "foundationdb", None));
     }
