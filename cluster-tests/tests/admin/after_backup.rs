@@ -52,12 +52,21 @@ fn restore_holds_outgoing_mail_and_reports_it() {
     assert_ne!(entry(&server, &old)["state"], "held");
 }
 
+fn copy(from: &Path, to: &Path) {
+    run(Command::new("cp").arg("-a").args([from, to])).succeeded();
+}
+
+fn put_back(server: &mut TestServer, snapshot: &Path) {
+    server.kill();
+    fs::remove_dir_all(server.data()).expect("removed");
+    copy(snapshot, &server.data());
+}
+
 /// Delivers a message after a snapshot of the data folder, and puts the snapshot back. Returns the numbers that a client
 /// has seen. The server is then stopped.
 fn return_to_snapshot(server: &mut TestServer) -> [u64; 3] {
     let folder = tempfile::tempdir().expect("a temporary folder");
     let snapshot = folder.path().join("data");
-    let copy = |from: &Path, to: &Path| run(Command::new("cp").arg("-a").args([from, to])).succeeded();
     let first = mail::numbers(server, "ann");
     back_up(server);
     server.stop();
@@ -67,9 +76,7 @@ fn return_to_snapshot(server: &mut TestServer) -> [u64; 3] {
     mail::deliver(server, "ann", "lost");
     mail::wait_for_messages(server, "ann", 1);
     let seen = mail::numbers(server, "ann");
-    server.kill();
-    fs::remove_dir_all(server.data()).expect("removed");
-    copy(&snapshot, &server.data());
+    put_back(server, &snapshot);
     seen
 }
 
@@ -258,4 +265,33 @@ fn listed_hold_wins_over_erasure() {
     let printed = server.cli(&["backup", "restore", "--account", &ann]);
     assert!(printed.stderr.contains(&expected), "{printed:?}");
     assert!(held(&server).contains(&json!([ann, "case"])));
+}
+
+#[test]
+fn snapshot_repeats_later_holds_and_erasures() {
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    let [target, snapshot] = ["backups", "snapshot"].map(|name| folder.path().join(name));
+    let mut server = TestServer::start_with(&["ann", "bob"], &options(&target));
+    let [ann, bob] = ["ann", "bob"].map(address);
+    mail::deliver(&server, "ann", "private");
+    mail::wait_for_messages(&server, "ann", 1);
+    back_up(&server);
+    server.stop();
+    copy(&server.data(), &snapshot);
+    server.shorten_intervals("backup_listing=1");
+    server.run();
+    erase(&server, "ann");
+    wait_for("the purge", || server.log().contains("removing the mail of a deleted account").then_some(()));
+    server.cli(&["account", "hold", &bob, "--reason", "case"]);
+    await_listing(&server, &target, ["one", "two"]);
+    put_back(&mut server, &snapshot);
+    server.run();
+    assert!(!exists(&server, "ann") && server.log().contains(&format!("{ann} is erased again")));
+    assert_eq!(held(&server), [json!([bob, "case"])]);
+
+    // The first start after a complete restore must not repeat what that has skipped.
+    lose(&mut server);
+    restore_all(&server, &["--skip-erasures"]).succeeded();
+    server.run();
+    assert_eq!(mail::count(&server, "ann"), 1);
 }

@@ -16,7 +16,7 @@ use tokio_util::sync::CancellationToken;
 ///
 /// Past the limit: the server goes on, and checks later whether its data folder is an old copy.
 const TARGET_TIMEOUT: Duration = Duration::from_secs(5);
-/// How long the first start after a data loss reads the legal holds in a target that has answered.
+/// How long the first start after a data loss reads the holds and erasures in a target that has answered.
 const HOLDS_TIMEOUT: Duration = Duration::from_secs(60);
 /// How often the generation is raised. A snapshot of a running server counts as old after this time, or after a stop.
 const GENERATION_INTERVAL: Duration = Duration::from_secs(60);
@@ -29,8 +29,8 @@ async fn raise(backups: &BackupService) -> Result<Option<u16>> {
     timeout(TARGET_TIMEOUT, backups.raise_generation()).await.unwrap_or_else(|_| timed_out())
 }
 
-/// Records a data loss if the store is an old copy. After any loss, applies the legal holds that the target lists. Must
-/// precede the other steps of the recovery.
+/// Records a data loss if the store is an old copy. After any loss, applies the holds and erasures that the target
+/// lists. Must precede the other steps of the recovery.
 #[boxed]
 pub(crate) async fn check(backups: &BackupService, stores: &Stores) -> Result<()> {
     if !backups.has_generation() {
@@ -53,14 +53,14 @@ pub(crate) async fn check(backups: &BackupService, stores: &Stores) -> Result<()
         match followed {
             Ok(lines) => {
                 for what in lines {
-                    // Meaning: after a data loss, an account is under a legal hold, or an erased one is back.
-                    // Remedy: delete and purge an erased account again, unless that was a mistake.
+                    // Meaning: after a data loss, an account is under a legal hold, or was erased.
+                    // Remedy: see [holds and erasures](docs/operate/backup.md#holds-and-erasures).
                     tracing::warn!(%what, "listed in the backup target");
                 }
             }
-            // Meaning: legal holds that have begun in the lost time are missing.
-            // Remedy: see `error`, and set them again.
-            Err(error) => tracing::warn!(%error, "cannot apply the legal holds in the backup target"),
+            // Meaning: the legal holds and purges of the lost time are missing.
+            // Remedy: see `error`, and repeat them.
+            Err(error) => tracing::warn!(%error, "cannot apply the holds and erasures in the backup target"),
         }
     }
     Ok(())

@@ -309,10 +309,14 @@ impl BackupService {
         self.listed_accounts().await?.list_changes(mail_db).await
     }
 
-    /// Applies the holds that the target lists after a data loss. Returns the lines that name them, and the
-    /// erasures that the loss has undone.
+    /// Applies the holds and erasures that the target lists, after a data loss. Returns the lines that name them.
     pub async fn follow_listed(&self) -> Result<Vec<String>> {
-        self.listed_accounts().await?.apply_all(Erasures::Named).await
+        // A restore may have withdrawn erasures. Until the target knows that, none is repeated.
+        self.list_changes().await?;
+        let is_current = self.0.stores.mail.unlisted_changes(None).await?.is_empty();
+        let last_backup = self.state().await?.last.map_or(Timestamp::from_millis(0), |last| last.at);
+        let erasures = if is_current { Erasures::RepeatedAfter(last_backup) } else { Erasures::Named };
+        self.listed_accounts().await?.apply_all(erasures).await
     }
 
     pub(super) fn source(&self) -> BackupSource {
