@@ -25,7 +25,10 @@ fn counts(server: &TestServer) -> [usize; 3] {
 fn imported_trash_expires_only_by_age_limit() {
     require!(needs::faketime());
     let clock = FakeClock::default();
-    let options = Options { environment: clock.environment(), ..Options::default() };
+    let backups = tempfile::tempdir().expect("a temporary folder");
+    let settings =
+        format!("[backup]\nstore = \"folder\"\nfolder = {:?}\ninterval_seconds = 0\n", backups.path());
+    let options = Options { settings, environment: clock.environment(), ..Options::default() };
     let mut server = TestServer::start_with(&["ann"], &options);
     let maildir = tempfile::tempdir().expect("a temporary folder");
     for folder in ["", ".Junk", ".Trash", ".Trash.Contracts"] {
@@ -38,7 +41,17 @@ fn imported_trash_expires_only_by_age_limit() {
     let mut session = mail::log_in(&server, "ann");
     mail::command(&mut session, "SELECT INBOX");
     mail::command(&mut session, "MOVE 1 Trash");
+    // An undelete brings back the first, and a restore the second.
+    server.cli(&["backup", "run"]);
+    for folder in ["Junk", "Trash/Contracts"] {
+        for line in [format!("SELECT {folder}").as_str(), "STORE 1 +FLAGS (\\Deleted)", "EXPUNGE"] {
+            mail::command(&mut session, line);
+        }
+    }
     drop(session);
+    assert_eq!(counts(&server), [0, 2, 0]);
+    server.cli(&["account", "undelete", &address("ann"), "--mailbox", "Junk"]);
+    server.cli(&["backup", "restore", "--account", &address("ann")]);
     assert_eq!(counts(&server), [1, 2, 1]);
 
     server.shorten_intervals("upkeep=1");

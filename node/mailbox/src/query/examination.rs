@@ -113,6 +113,7 @@ impl Examination<'_> {
             size_octets: reader.len(),
             local_header_octets: local_header.len() as u32,
             body,
+            is_spared: false,
         };
         let indexed = IndexedTexts::default();
         let screened =

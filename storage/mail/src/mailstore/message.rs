@@ -161,6 +161,8 @@ pub struct MessageMetadata {
     pub local_header_octets: u32,
     /// The body. All copies of a message have the same body id (EMAILID, RFC 8474).
     pub body: BodyId,
+    /// Whether an import has put it in or below Junk or Trash, whose usual expiry then spares it.
+    pub is_spared: bool,
 }
 
 /// Destination of a delivery.

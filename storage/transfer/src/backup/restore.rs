@@ -828,6 +828,7 @@ impl Messages<'_> {
         loop {
             let mut messages = Vec::with_capacity(records.len());
             let mut bodies = Vec::with_capacity(records.len());
+            let mut spared = Vec::new();
             let mut unreadable = 0;
             let stores = self.stores();
             for (record, body) in records.iter().zip(stores.bodies_of(records, may_share).await?) {
@@ -838,6 +839,7 @@ impl Messages<'_> {
                 match message {
                     Ok(message) => {
                         bodies.push((record.body, message.body.id()));
+                        spared.extend(record.is_spared.then_some(message.body.id()));
                         messages.push(message);
                     }
                     Err(error) if is_damage(&error) => {
@@ -851,7 +853,8 @@ impl Messages<'_> {
             let copied: Vec<_> = bodies.iter().copied().filter(|(old, new)| old != new).collect();
             self.restore.mail.record_resealed(&copied, self.domain).await?;
             let restored = messages.len() as u64;
-            match self.restore.mail.append(self.account, mailbox, messages, Quota::default()).await {
+            let key = MailboxKey { account: self.account, mailbox };
+            match self.restore.mail.append_sparing(key, messages, &spared, Quota::default()).await {
                 // A message was to share a body of the installation, but that body was deleted before the
                 // append. Retry with bodies that are copied from the backup.
                 Err(Error::Invalid(_)) if may_share => may_share = false,

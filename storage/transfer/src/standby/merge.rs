@@ -456,6 +456,7 @@ impl AccountMerge<'_> {
             id: merge_id(record),
             former_body: record.body,
             message,
+            is_spared: record.is_spared,
             fingerprint,
             former_first_body,
             hidden: hidden.map(|hidden| hidden.shifted(shift)),
@@ -514,9 +515,9 @@ mod tests {
     };
     use sterna_storage_kv::{KeyRange, MemoryEngine, RangeOptions, Transaction, record_data_loss};
     use sterna_storage_mail::mailstore::{
-        AclChange, Arrival, Delivery, FlagChange, Grantee, INVITATION_NOTES, KEYWORDS_PER_MESSAGE,
-        MailStoreConfig, MailboxTarget, NamedAddress, Quarantine, Rights, RightsChange, StoreFlags,
-        StoredIdentity,
+        AclChange, Arrival, Delivery, ExpiryTime, FlagChange, Grantee, INVITATION_NOTES, ImportedMessage,
+        KEYWORDS_PER_MESSAGE, MailStoreConfig, MailboxTarget, NamedAddress, Quarantine, Rights, RightsChange,
+        StoreFlags, StoredIdentity,
     };
     use sterna_storage_types::{Flags, OperationId, QueueId, Secret, SystemFlag, UidSet};
 
@@ -1156,6 +1157,39 @@ mod tests {
             }
         }
         ([(south, uids[0]), (north, uids[1])], [ann, eve])
+    }
+
+    #[tokio::test]
+    async fn trash_imported_in_gap_stays_spared() {
+        let folder = tempfile::tempdir().expect("a folder");
+        let south = Region::over(Database::new(MemoryEngine::new()), folder.path()).await;
+        let ann = south.create_ann().await;
+        let north = Region::over(copy_of(&south.database).await, folder.path()).await;
+        let trash = south.mailbox(&ann, "Trash").await;
+        let message = NewMessage {
+            body: south.bodies.write(ann.domain, "imported".as_bytes()).await.expect("stages").into(),
+            local_header: Bytes::new(),
+            summary: "summary".into(),
+            flags: Flags::default(),
+            internal_date: Timestamp::from_secs(1_700_000_000),
+        };
+        let id = ImportId([1; 16]);
+        let imported = [ImportedMessage {
+            copy: id,
+            source: id,
+            content: id,
+            message: Some(message),
+            flags: Flags::default(),
+        }];
+        south.mail.import(ann.id, trash, &imported, Quota::default()).await.expect("imports");
+        south.add(&ann, trash, "deleted").await;
+        north.promote().await;
+        north.merge_all(&south, folder.path()).await;
+        let end = Timestamp::from_millis(i64::MAX);
+        let expired = north.mail.expire(ann.id, trash, ExpiryTime { wall: end, store: end }, true).await;
+        assert_eq!(expired.expect("expires"), 1);
+        let left = north.texts(&ann, "Trash").await;
+        assert!(matches!(&left[..], [text] if text.ends_with("imported")), "{left:?}");
     }
 
     #[tokio::test]

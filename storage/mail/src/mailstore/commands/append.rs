@@ -2,7 +2,7 @@
 
 use sterna_storage_bodies::{BodyStore, Owner};
 use sterna_storage_kv::Transaction;
-use sterna_storage_types::{AccountId, MailboxId, MailboxKey, Result, Timestamp, Uid, boxed};
+use sterna_storage_types::{AccountId, BodyId, MailboxId, MailboxKey, Result, Timestamp, Uid, boxed};
 
 use super::copy_move::BATCH_OCTETS;
 use crate::mailstore::quota::QuotaHeadroom;
@@ -31,13 +31,25 @@ impl MailStore {
         messages: Vec<NewMessage>,
         limits: Quota,
     ) -> Result<AppendUid> {
-        let mailbox = MailboxKey { account, mailbox };
+        self.append_sparing(MailboxKey { account, mailbox }, messages, &[], limits).await
+    }
+
+    /// Like [`Self::append`], for a restore. The messages with the bodies in `spared` are
+    /// [spared](crate::mailstore::MessageMetadata::is_spared).
+    pub async fn append_sparing(
+        &self,
+        mailbox: MailboxKey,
+        messages: Vec<NewMessage>,
+        spared: &[BodyId],
+        limits: Quota,
+    ) -> Result<AppendUid> {
+        let account = mailbox.account;
         messages.iter().try_for_each(NewMessage::check)?;
         let octets: usize = messages.iter().map(NewMessage::written_octets).sum();
         let [most_octets, most_messages] = self.single_commit_limits();
         let most_messages = if self.inner.db.is_external() { most_messages } else { BATCH_MESSAGES };
         if octets > most_octets && messages.len() > 1 || messages.len() > most_messages {
-            return self.append_in_bulk(mailbox, &messages, limits).await;
+            return self.append_in_bulk(mailbox, &messages, spared, limits).await;
         }
         let _turn = self.inner.locks.lock(mailbox).await;
         self.commit_exactly_once(&[mailbox], async |tx| {
@@ -50,6 +62,7 @@ impl MailStore {
             let now = Timestamp::now();
             let mut uids = Vec::with_capacity(messages.len());
             for message in &messages {
+                edit.spares = spared.contains(&message.body.id());
                 uids.push(self.insert_message(tx, &mut edit, message, now).await?);
             }
             let uid_validity = edit.counters.uid_validity;
@@ -63,18 +76,24 @@ impl MailStore {
         &self,
         mailbox: MailboxKey,
         messages: &[NewMessage],
+        spared: &[BodyId],
         limits: Quota,
     ) -> Result<AppendUid> {
         let _turn = self.inner.bulk_insert_locks.lock(mailbox).await;
         let mut insert = self.begin_bulk_insert(mailbox, messages.len()).await?;
-        let filled = self.fill_with(&mut insert, messages).await;
+        let filled = self.fill_with(&mut insert, messages, spared).await;
         let first = insert.first_uid();
         let uid_validity = self.finish_bulk_insert(insert, filled, limits).await?;
         let uids = (first..).take(messages.len()).filter_map(Uid::new).collect();
         Ok(AppendUid { uid_validity, uids })
     }
 
-    async fn fill_with(&self, insert: &mut BulkInsert, mut messages: &[NewMessage]) -> Result<()> {
+    async fn fill_with(
+        &self,
+        insert: &mut BulkInsert,
+        mut messages: &[NewMessage],
+        spared: &[BodyId],
+    ) -> Result<()> {
         let now = Timestamp::now();
         while !messages.is_empty() {
             let part = &*insert;
@@ -87,7 +106,9 @@ impl MailStore {
                         let mailbox = part.mailbox_key();
                         let owner = Owner::Message { mailbox, uid: batch.next_uid() };
                         self.reference_body(tx, &message.body, owner).await?;
-                        let stored = StoredMessage { flags, ..StoredMessage::from_new(message, now) };
+                        let is_spared = spared.contains(&message.body.id());
+                        let stored =
+                            StoredMessage { flags, is_spared, ..StoredMessage::from_new(message, now) };
                         batch.put(tx, stored, encode_summary(&message.local_header, &message.summary));
                         if tx.written_octets() >= tx.batch_limit(BATCH_OCTETS) {
                             break;

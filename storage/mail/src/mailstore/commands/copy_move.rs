@@ -214,7 +214,7 @@ impl MailStore {
                     self.inner.bodies.add_reference(tx, message.body, owner);
                     batch.put(
                         tx,
-                        StoredMessage { flags, save_date: now, ..message.clone() },
+                        StoredMessage { flags, save_date: now, is_spared: false, ..message.clone() },
                         summary.clone(),
                     );
                 }

@@ -230,6 +230,7 @@ impl MailStore {
             flags.system = flags.system.minus(SystemFlags::EMPTY.with(SystemFlag::Deleted));
             let copy =
                 SharedCopy { message: &expunged.message, summary: &summary, flags: &flags, save_date: now };
+            edit.spares = expunged.message.is_spared;
             self.copy_one(tx, &mut edit, copy).await?;
             EXPUNGED_MESSAGES.at(from, uid.get()).set(tx, &ExpungedMessage { moved: true, ..expunged });
         }

@@ -151,6 +151,7 @@ impl MailStore {
                 } else {
                     let flags = keywords.decode_flags(&message.flags);
                     let copy = SharedCopy { message, summary: &summary, flags: &flags, save_date };
+                    edit.spares = message.is_spared;
                     let added = self.copy_one(tx, &mut edit, copy).await?;
                     releaser.released(tx, to, added).await?;
                     released.added += 1;

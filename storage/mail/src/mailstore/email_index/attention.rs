@@ -156,5 +156,6 @@ fn unstored(account: AccountId) -> MessageMetadata {
         size_octets: 0,
         local_header_octets: 0,
         body: BodyId([0; 16]),
+        is_spared: false,
     }
 }

@@ -28,6 +28,8 @@ pub struct MergedCopy {
     pub former_body: BodyId,
     /// The message, with a body of this installation.
     pub message: NewMessage,
+    /// See [`MessageMetadata::is_spared`](crate::mailstore::MessageMetadata::is_spared).
+    pub is_spared: bool,
     /// Its [`NewMessage::fingerprint`], if it was delivered.
     pub fingerprint: Option<OperationId>,
     /// What [`MailStore::first_body`] returns for the fingerprint in the former region.
@@ -115,6 +117,7 @@ impl MailStore {
         if let Err(error) = edit.encode_flags(tx, &message.flags).await {
             return if matches!(error, Error::TooLarge(_)) { Ok(Err(error)) } else { Err(error) };
         }
+        edit.spares = copy.is_spared;
         let uid = match hidden {
             Some(hidden) => self.insert_hidden(tx, edit, message, *hidden).await?,
             None => self.insert_message(tx, edit, message, Timestamp::now()).await?,

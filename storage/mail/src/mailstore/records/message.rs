@@ -164,6 +164,7 @@ impl StoredMessage {
             size_octets: self.size_octets,
             local_header_octets: self.prefix_octets,
             body: self.body,
+            is_spared: self.is_spared,
         }
     }
 }

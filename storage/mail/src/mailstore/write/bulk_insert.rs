@@ -130,7 +130,6 @@ impl BulkInsertBatch {
     ) {
         message.modseq = self.modseq;
         message.added = Some(self.since);
-        message.is_spared = false;
         MESSAGES.at(self.mailbox, self.next).set(tx, &message);
         tx.set(SUMMARIES.key(self.mailbox, self.next), summary);
         self.added.push((message.flags, message.size_octets));

@@ -102,7 +102,7 @@ pub(in crate::mailstore) struct MailboxEdit {
     touched: bool,
     has_own_changes: bool,
     // The value of `is_spared` for new messages.
-    spares: bool,
+    pub(in crate::mailstore) spares: bool,
 }
 
 impl MailboxEdit {
