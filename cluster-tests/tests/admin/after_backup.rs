@@ -294,4 +294,14 @@ fn snapshot_repeats_later_holds_and_erasures() {
     restore_all(&server, &["--skip-erasures"]).succeeded();
     server.run();
     assert_eq!(mail::count(&server, "ann"), 1);
+
+    let purges = || server.log().matches("removing the mail of a deleted").count();
+    let before = purges();
+    erase(&server, "ann");
+    wait_for("the purge", || (purges() > before).then_some(()));
+    await_listing(&server, &target, ["three", "four"]);
+    put_back(&mut server, &snapshot);
+    server.cli(&["restored", "--skip-erasures"]);
+    server.run();
+    assert!(exists(&server, "ann") && !server.data().join("skip-erasures").exists());
 }

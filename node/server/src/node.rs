@@ -397,7 +397,8 @@ impl NodeStart {
         self.sessions.readiness.set_startup_phase("opening the stores");
         recovery::protect_unmerged(config, &stores).await.context("recovering after a promotion")?;
         let backups = backup_service(live, &stores, self.cluster.as_ref());
-        old_copy::check(&backups, &stores).await.context("recovering an old copy of the data folder")?;
+        let checked = old_copy::check(&backups, &stores, &config.server.data).await;
+        checked.context("recovering an old copy of the data folder")?;
         recovery::note_losses(config, &stores).await?;
         recovery::end_sessions(config, &stores).await.context("ending the browser sessions")?;
         recovery::skip_lost_ids(&stores).await.context("recovering after data loss")?;

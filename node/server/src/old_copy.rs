@@ -1,12 +1,15 @@
 //! Notices that a single server runs on an old copy of its data folder, by the generation in its backup target. That
 //! counts as a data loss, so `recovery` skips the numbers that clients may have seen.
 
+use std::path::Path;
 use std::time::Duration;
+use std::{fs, io};
 
 use sterna_gateway_delivery::withheld::hold_outgoing;
 use sterna_node_cluster::stores::Stores;
 use sterna_node_operations::backups::BackupService;
 use sterna_storage_kv::data_loss::record_data_losses;
+use sterna_storage_kv::durable_fs;
 use sterna_storage_kv::shards::{FailureLog, Outcome, Shards, Work, Worker};
 use sterna_storage_types::{Error, Result, boxed};
 use tokio::time::timeout;
@@ -21,6 +24,15 @@ const HOLDS_TIMEOUT: Duration = Duration::from_secs(60);
 /// How often the generation is raised. A snapshot of a running server counts as old after this time, or after a stop.
 const GENERATION_INTERVAL: Duration = Duration::from_secs(60);
 
+/// The empty file in the data folder that `sterna restored --skip-erasures` leaves for the next start.
+const SKIP_ERASURES: &str = "skip-erasures";
+
+/// Lets the next start keep the erased accounts that the data folder has.
+pub(crate) fn note_skipped_erasures(data: &Path) -> io::Result<()> {
+    fs::File::create(data.join(SKIP_ERASURES))?;
+    durable_fs::sync_folder(data)
+}
+
 fn timed_out<T>() -> Result<T> {
     Err(Error::Unavailable("the backup target does not answer".into()))
 }
@@ -32,10 +44,19 @@ async fn raise(backups: &BackupService) -> Result<Option<u16>> {
 /// Records a data loss if the store is an old copy. After any loss, applies the holds and erasures that the target
 /// lists. Must precede the other steps of the recovery.
 #[boxed]
-pub(crate) async fn check(backups: &BackupService, stores: &Stores) -> Result<()> {
-    if !backups.has_generation() {
-        return Ok(());
+pub(crate) async fn check(backups: &BackupService, stores: &Stores, data: &Path) -> Result<()> {
+    let note = data.join(SKIP_ERASURES);
+    let skips_erasures = note.exists();
+    if backups.has_generation() {
+        compare(backups, stores, skips_erasures).await?;
     }
+    if skips_erasures {
+        fs::remove_file(note)?;
+    }
+    Ok(())
+}
+
+async fn compare(backups: &BackupService, stores: &Stores, skips_erasures: bool) -> Result<()> {
     let mut raised = raise(backups).await;
     if let Ok(Some(losses)) = raised {
         record_loss(stores, losses).await?;
@@ -47,7 +68,9 @@ pub(crate) async fn check(backups: &BackupService, stores: &Stores) -> Result<()
     }
     if stores.mail.has_lost_ids().await? {
         let followed = match raised {
-            Ok(_) => timeout(HOLDS_TIMEOUT, backups.follow_listed()).await.unwrap_or_else(|_| timed_out()),
+            Ok(_) => timeout(HOLDS_TIMEOUT, backups.follow_listed(skips_erasures))
+                .await
+                .unwrap_or_else(|_| timed_out()),
             Err(error) => Err(error),
         };
         match followed {

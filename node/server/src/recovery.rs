@@ -17,18 +17,21 @@ use sterna_storage_mail::mailstore::AccountAfterLoss;
 use sterna_storage_types::{Error, Result, boxed};
 
 use crate::migrate::Installation;
-use crate::{backup_region, noted_losses};
+use crate::{backup_region, noted_losses, old_copy};
 
 /// Marks the metadata as restored from a backup, and ends its browser sessions and links. No server may be running.
 /// Returns whether it has also accepted a shortened log.
 #[boxed]
-pub async fn mark_restored(config: &Config) -> anyhow::Result<bool> {
+pub async fn mark_restored(config: &Config, skips_erasures: bool) -> anyhow::Result<bool> {
     let is_shortened = config.metadata.engine == MetadataEngine::Local
         && crate::shortened_stores::accept_metadata(config).await?;
     if config.metadata.engine == MetadataEngine::Raft {
         bail!("with metadata.engine = \"raft\", run `sterna cluster recover --accept-loss` instead");
     }
     let installation = Installation::source(config).await?;
+    if skips_erasures {
+        old_copy::note_skipped_erasures(&config.server.data).context("writing to the data folder")?;
+    }
     let database = installation.databases().mail;
     let forgotten = forgotten_losses(config, &database).await.unwrap_or_else(|error| {
         // Meaning: `sterna restored` continues as if this were the first restore of the copy.

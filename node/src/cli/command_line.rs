@@ -162,6 +162,9 @@ pub enum Command {
         /// Only accept that the log of this store of a backup region has lost its end, such as holding
         #[arg(long, value_name = "FOLDER")]
         store: Option<String>,
+        /// Keep the accounts that were erased by a purge since the copy, to undo a mistake
+        #[arg(long, conflicts_with = "store")]
+        skip_erasures: bool,
     },
     /// Write all that is readable of a stopped single server with damaged metadata into a new data folder. The exit
     /// status is 3 if anything is lost

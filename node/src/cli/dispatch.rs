@@ -112,12 +112,12 @@ async fn run_on_node(options: &GlobalOptions, command: Command, output: Output) 
         Command::Bodies(BodiesCommand::Recover { folder, cluster_key }) => {
             return mail_export::recover(&config, cluster_key.as_deref(), folder, &output).await;
         }
-        Command::Restored { store: Some(store) } => {
+        Command::Restored { store: Some(store), .. } => {
             accept_store(&config.server.data, store).await?;
             return Ok(output.say(format!("The store {store} continues with what is left of its log."))?);
         }
-        Command::Restored { store: None } => {
-            if mark_restored(&config).await? {
+        Command::Restored { store: None, skip_erasures } => {
+            if mark_restored(&config, *skip_erasures).await? {
                 output.say(
                     "The log has lost its end. All mail, accounts and settings that were stored after that point \
                      are lost, which may be nearly all. A backup may have more.",

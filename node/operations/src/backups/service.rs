@@ -310,7 +310,10 @@ impl BackupService {
     }
 
     /// Applies the holds and erasures that the target lists, after a data loss. Returns the lines that name them.
-    pub async fn follow_listed(&self) -> Result<Vec<String>> {
+    pub async fn follow_listed(&self, skips_erasures: bool) -> Result<Vec<String>> {
+        if skips_erasures {
+            return self.listed_accounts().await?.apply_all(Erasures::Skipped).await;
+        }
         // A restore may have withdrawn erasures. Until the target knows that, none is repeated.
         self.list_changes().await?;
         let is_current = self.0.stores.mail.unlisted_changes(None).await?.is_empty();
