@@ -34,9 +34,7 @@ fn describe_remains(remains: &RemainsView) -> String {
         "hold" => format!("{detail}: keeps the account and its deleted mail"),
         "deleted_account" => "everything; a purge brings all dates forward".to_owned(),
         "bodies" => "messages and the search index, encrypted".to_owned(),
-        "orphans" => {
-            "perhaps messages, in objects from before a restore: see `sterna bodies verify`".to_owned()
-        }
+        "orphans" => "perhaps messages, in objects left by a restore: see `sterna bodies verify`".to_owned(),
         "metadata" => "subjects, addresses and keys, in the files of all nodes".to_owned(),
         "foundationdb" => "deleted values, until FoundationDB reuses their space".to_owned(),
         "trace" => "senders, recipients and subjects".to_owned(),
