@@ -6,6 +6,7 @@ use std::path::Path;
 use serde_json::Value;
 use sterna_cluster_tests::admin_api::ApiCaller;
 use sterna_cluster_tests::cluster::{TestCluster, node};
+use sterna_cluster_tests::dns::NameServer;
 use sterna_cluster_tests::fake_clock::FakeClock;
 use sterna_cluster_tests::host::wait_for;
 use sterna_cluster_tests::programs::{Run, run, run_with};
@@ -161,7 +162,9 @@ fn default_backups_yield_to_mail() {
 
 #[test]
 fn doctor_asks_for_second_place_and_recovery_code() {
-    let server = TestServer::start_with(&[], &defaults());
+    // Without a name server, each run of the checks waits for a timeout.
+    let names = NameServer::start();
+    let server = TestServer::start_with(&[], &Options { name_server: Some(names.address()), ..defaults() });
     let problems = || {
         let findings = ApiCaller::token(&server).get("/checks?hosts=false");
         let findings = findings.as_array().expect("a list");

@@ -167,12 +167,11 @@ pub(in crate::cli) fn key(config: &Config, output: &Output) -> anyhow::Result<()
     let text = cluster_key::encode(&key);
     output.document(&json!({ "key": text.as_str(), "fingerprint": key.fingerprint() }))?;
     output.say(text.as_str())?;
-    Ok(output.warn(format!(
+    output.warn(
         "This is the recovery code, the content of cluster.key. Keep it secret, and store a copy elsewhere: without \
-         it, no message in the bucket or folder can be read. Then confirm that:\n  \
-         sterna config set backup.saved_key {}",
-        key.fingerprint()
-    ))?)
+         it, no message in the bucket or folder can be read. Then confirm that:",
+    )?;
+    Ok(output.warn(format!("  sterna config set backup.saved_key {}", key.fingerprint()))?)
 }
 
 fn own_address(config: &Config) -> anyhow::Result<&NodeAddress> {

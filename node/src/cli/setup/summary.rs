@@ -148,10 +148,13 @@ pub(super) fn show_recovery_code(config: &Config, report: &mut Report) -> anyhow
     let key = cluster_key::load(&config.server.data.join("cluster.key"))?;
     let code = cluster_key::encode(&key);
     report.document["recovery_code"] = json!(code.as_str());
-    Ok(report.output.say(format!(
-        "  4. Store this recovery code away from this machine. Without it, no mail or backup can be read:\n       \
-         {}\n     Then confirm that: sudo sterna config set backup.saved_key {}",
-        code.as_str(),
+    let output = &report.output;
+    output.say(
+        "  4. Store this recovery code away from this machine. Without it, no mail or backup can be read:",
+    )?;
+    output.say(format!("       {}", code.as_str()))?;
+    Ok(output.say(format!(
+        "     Then confirm that: sudo sterna config set backup.saved_key {}",
         key.fingerprint()
     ))?)
 }
