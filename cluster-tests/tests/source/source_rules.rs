@@ -152,6 +152,10 @@ const WALL_CLOCK: &[(&str, &str)] = &[
     ("storage/mail/src/mailstore/commands/hold.rs", "the history of legal holds, for display"),
     ("gateway/delivery/src/queue/release.rs", "the time of release, for display; can only delay a release"),
     ("gateway/delivery/src/withheld/release.rs", "queue ids; return paths that expire"),
+    (
+        "gateway/delivery/src/withheld/restored.rs",
+        "the time of a hold; whether scheduled mail may have been sent",
+    ),
     ("gateway/delivery/src/scripts/mail_filter.rs", "return paths that expire"),
     ("gateway/delivery/src/scripts/notices.rs", "Date"),
     ("gateway/delivery/src/inbound/meeting_mail.rs", "Date"),
@@ -218,6 +222,7 @@ const WALL_CLOCK: &[(&str, &str)] = &[
     ("node/operations/src/doctor/tokens.rs", "the expiry of API tokens"),
     ("node/provision/src/status.rs", "when a sync has ended, for display"),
     ("storage/transfer/src/backup/holds.rs", "the age of a hold, whose writer may have no store"),
+    ("storage/transfer/src/backup/listed_accounts.rs", "stands in for the date of a purge"),
     ("storage/transfer/src/backup/run.rs", "the time of a backup, for display"),
     ("storage/transfer/src/backup/state.rs", "when a backup failed, and the downtime since the last one"),
     ("gateway/delivery/src/inbound/receive.rs", "Received, INTERNALDATE"),
