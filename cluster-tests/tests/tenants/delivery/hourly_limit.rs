@@ -334,6 +334,8 @@ fn scripts_count_other_customers_and_members() {
 fn replies_to_confirmed_senders_count_apart() {
     require!(needs::program("smtp-sink"));
     let customers = Customers::start(&["bob"], "recipients_per_hour = 4\n");
+    // SPF is not checked for this machine by default.
+    customers.server.cli(&["config", "set", "policy.unchecked_networks", "[]"]);
     let bob = address("bob");
     put_script(&customers.server, &bob, "require \"vacation\"; vacation \"Away.\";");
     customers.names.add_text("away.test", "v=spf1 ip4:127.0.0.0/8 -all");
