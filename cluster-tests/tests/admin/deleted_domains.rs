@@ -41,7 +41,7 @@ fn undeleted_domain_has_all_but_what_was_taken() {
         "domain add-name alias.test example.test",
         "alias add info@example.test ann@example.test eve@other.test",
         "alias add sales@other.test ann@example.test",
-        "group add team@example.test",
+        "group add team@example.test --owner ann@example.test",
         "group add-member team@example.test ann@example.test",
     ] {
         cli(&server, line);
