@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 
 use sterna_cluster_tests::admin_api::ApiCaller;
 use sterna_cluster_tests::cluster::{add, join_command, refused};
+use sterna_cluster_tests::dns::NameServer;
 use sterna_cluster_tests::host::{TIMEOUT, wait_for, wait_within};
 use sterna_cluster_tests::programs::run;
 use sterna_cluster_tests::server::{TestServer, address};
@@ -140,6 +141,9 @@ fn administrators_hear_of_mail_stuck_on_backup_node() {
     let objects = long_objects(&north.data().join("holding/bodies"));
     let [object] = &objects[..] else { panic!("{objects:?}") };
     fs::write(object, vec![0; fs::read(object).expect("a file").len()]).expect("damaged");
+    // Without a name server, each run of the doctor would wait for its timeouts.
+    let names = NameServer::start();
+    south.reconfigure("[\"127.0.0.1:9\"]", &format!("[\"{}\"]", names.address()));
     south.run();
     north.run();
     let id = wait_within(2 * TIMEOUT, "the refused message", || {
