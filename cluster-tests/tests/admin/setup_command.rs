@@ -120,7 +120,7 @@ fn confirm_key(machine: &ScratchMachine, shown: &str) {
     assert_eq!(machine.run("find /var/lib/sterna -type f -name 'cluster*key*'").succeeded().stdout, "");
     let hint = machine.run("sterna cluster key").succeeded().stderr;
     machine.run(hint.lines().last().expect("a command")).succeeded();
-    machine.run("sterna config set backup.second_place false").succeeded();
+    machine.run("sterna config set backup.second_place no").succeeded();
 }
 
 fn exchange_mail(machine: &ScratchMachine, far: &Host) {

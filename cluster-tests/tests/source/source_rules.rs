@@ -221,6 +221,7 @@ const WALL_CLOCK: &[(&str, &str)] = &[
     ("node/operations/src/doctor/sync.rs", "the age of the last sync, for a finding"),
     ("node/operations/src/doctor/tokens.rs", "the expiry of API tokens"),
     ("node/provision/src/status.rs", "when a sync has ended, for display"),
+    ("storage/transfer/src/backup/beside_bodies.rs", "the age of a backup, which has only a date"),
     ("storage/transfer/src/backup/holds.rs", "the age of a hold, whose writer may have no store"),
     ("storage/transfer/src/backup/listed_accounts.rs", "stands in for the date of a purge"),
     ("storage/transfer/src/backup/run.rs", "the time of a backup, for display"),

@@ -72,7 +72,7 @@ pub fn check_safekeeping(backups: &BackupService) -> Vec<Finding> {
         let state = if config.second_place { State::Problem } else { State::Optional };
         let text = text!("the backups are beside the bodies, and would be lost with them");
         let cure = text!(
-            "set [backup], or refuse with `sterna config set backup.second_place false`: see docs/operate/backup.md"
+            "set [backup], or refuse with `sterna config set backup.second_place no`: see docs/operate/backup.md"
         );
         findings.push(Finding::new(SERVER, &text!("second place"), state, text).with_cure(cure));
     }

@@ -327,7 +327,7 @@ impl ApiCommands {
                     warn_of_inexact(&self.output, "this backup")?;
                 }
                 Ok(self.output.warn(
-                    "Without cluster.key from the data folder, no backup can be read. Keep a copy of it in another place.",
+                    "No backup can be read without the recovery code. Keep it in another place: `sterna cluster key` prints it.",
                 )?)
             }
             BackupCommand::List => {
