@@ -8,6 +8,7 @@ use sterna_cluster_tests::server::{Options, Service, TestServer, address};
 use sterna_cluster_tests::store_clock::pass_days;
 use sterna_storage_kv::lsm::salvage::files_with;
 
+use crate::support::incoming::json;
 use crate::support::mail;
 
 const DAY: Duration = Duration::from_secs(24 * 60 * 60);
@@ -20,7 +21,7 @@ const TIMEOUT: Duration = Duration::from_secs(120);
 fn no_file_keeps_mail_of_purged_account() {
     let environment = vec![
         ("STERNA_TEST_LIMITS", "log_file_octets=1048576,value_scan_seconds=1"),
-        ("STERNA_TEST_INTERVALS", "expiry=1,cleanup=1,store_clock=1"),
+        ("STERNA_TEST_INTERVALS", "expiry=1,cleanup=1,store_clock=1,mailbox_tasks=1,garbage_collection=1"),
     ];
     let settings = "[metadata]\nengine = \"local\"\n".to_owned();
     let mut server =
@@ -33,7 +34,7 @@ fn no_file_keeps_mail_of_purged_account() {
     wait_for("the trace", || is_traced(&server).then_some(()));
     server.cli(&["account", "delete", &ann]);
     server.cli(&["account", "purge", &ann, "--yes"]);
-    wait_for("the purge", || server.log().contains("removing the mail of a deleted account").then_some(()));
+    wait_for("the purge", || (json(&server, &["bodies", "verify"])["bodies"] == 1).then_some(()));
     assert!(!files_with(&server.data(), SUBJECT).expect("reads").is_empty());
 
     pass_days(&mut server, 31);

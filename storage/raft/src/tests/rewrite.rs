@@ -5,7 +5,7 @@ use std::time::Duration;
 use sterna_storage_kv::lsm::salvage::files_with;
 use sterna_storage_kv::{Database, VALUE_SEPARATION_OCTETS};
 
-use super::{Cluster, NodeId, wait_for};
+use super::{Cluster, NodeId, count_surely, wait_for};
 
 const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 const ERASED: &str = "erased value";
@@ -53,7 +53,8 @@ async fn deleted_values_leave_files_of_all_members() {
         cluster.kill(node);
         cluster.open(node).await.expect("opens");
     }
-    cluster.assert_equal().await;
     let database = cluster.database(cluster.leader().await);
+    count_surely(&database, 0).await;
+    cluster.assert_equal().await;
     assert_eq!(database.run(async |tx| tx.get(b"kept").await).await.expect("reads"), Some(kept.into()));
 }
