@@ -327,7 +327,7 @@ fn complete_restores_hold_their_backup() {
         let settings = backup_settings(folder.path(), 1);
         let mut copy = TestServer::prepare(&Options { settings, ..Options::default() });
         let key = server.data().join("cluster.key");
-        let mut restore = copy.command(&["backup", "restore", "--all", flag]);
+        let mut restore = copy.command(&["backup", "restore", "--all", "--skip-erasures", flag]);
         let mut restore = restore.arg("--cluster-key").arg(key).spawn().expect("runs");
         let id = restore.id().to_string();
         let signal = |name: &str| run(std::process::Command::new("kill").args([name, &id])).succeeded();
