@@ -305,3 +305,26 @@ fn snapshot_repeats_later_holds_and_erasures() {
     server.run();
     assert!(exists(&server, "ann") && !server.data().join("skip-erasures").exists());
 }
+
+#[test]
+fn undone_erasure_is_not_repeated() {
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    let [target, outdated] = ["backups", "outdated"].map(|name| folder.path().join(name));
+    let mut server = TestServer::start_with(&["ann"], &options(&target));
+    back_up(&server);
+    erase(&server, "ann");
+    let list = target.join("accounts");
+    let entry = wait_for("the listing", || {
+        let mut paths = fs::read_dir(&list).ok()?.flatten().map(|one| one.path());
+        paths.find(|path| !path.to_string_lossy().contains('#'))
+    });
+    copy(&entry, &outdated);
+    server.cli(&["backup", "restore", "--account", &address("ann"), "--skip-erasures"]);
+    back_up(&server);
+    lose(&mut server);
+    // The server is lost before it has withdrawn the erasure.
+    copy(&outdated, &entry);
+    restore_all(&server, &[]).succeeded();
+    server.run();
+    assert!(exists(&server, "ann"));
+}

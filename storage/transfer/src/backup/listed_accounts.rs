@@ -161,7 +161,13 @@ impl ListedAccounts<'_> {
         let mut lines = Vec::new();
         let accounts = self.directory.accounts_from(original).await?;
         let Some((first, _)) = accounts.first() else { return Ok(lines) };
-        let Some(entry) = self.read(original).await? else { return Ok(vec![unreadable(first)]) };
+        let Some(mut entry) = self.read(original).await? else { return Ok(vec![unreadable(first)]) };
+        // A state that knows the purge has undone it, perhaps too briefly before the loss for the list to say so.
+        if let Some((id, _)) = entry.erasure
+            && self.directory.purge_of(id).await?.is_some()
+        {
+            entry.erasure = None;
+        }
         // The purge of one of two accounts says nothing of the other.
         let purged = entry.erasure.map(|(id, _)| id).filter(|id| accounts.iter().any(|one| one.0.id == *id));
         for (account, is_closed) in &accounts {
