@@ -35,6 +35,10 @@ impl Operator {
         let is_held = self.model.live().any(|account| account.domain() == name && account.is_held);
         ensure!(is_kept == is_held, "{name} is kept: {is_kept}; it has a hold: {is_held}");
         if !is_kept {
+            self.ask(Server::New, "POST /deleted-domains/{name}/restore", &[name], Value::Null).await?;
+            let restored = self.ask(Server::New, "GET /domains/{name}", &[name], Value::Null).await?;
+            ensure!(restored.is_some_and(|domain| domain["enabled"] == true), "{name} is not undeleted");
+            self.ask(Server::New, "DELETE /domains/{name}?accounts=true", &[name], Value::Null).await?;
             self.ask(Server::New, "DELETE /deleted-domains/{name}", &[name], Value::Null).await?;
             self.model.domains.remove(name);
             let accounts = self.model.accounts.iter_mut().filter(|account| account.domain() == name);
