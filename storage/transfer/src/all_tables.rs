@@ -46,7 +46,7 @@ mod tests {
             &[
                 (request::BACKUP_REQUESTS.key(1), b"kr\0\0\0\0\0\0\0\x01"),
                 (state::BACKUP_STATE.key(), b"ks"),
-                (state::BACKUP_GENERATION.key(), b"kg"),
+                (state::BACKUP_GENERATION.key(), b"lg"),
                 (state::BACKUP_LEASE.key(), b"kh"),
                 (state::BACKUP_SCRUB.key(), b"kc"),
                 (state::BACKUP_SCRUB_LEASE.key(), b"kl"),

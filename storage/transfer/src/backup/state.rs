@@ -52,7 +52,7 @@ tables! {
     }
     /// How often a single server has raised its generation.
     pub(crate) BACKUP_GENERATION: u64 {
-        key: [b"kg"],
+        key: [b"lg"],
         database: Mail, stripe: Subspace, owner: Installation,
         ..presets::INTERNAL
     }

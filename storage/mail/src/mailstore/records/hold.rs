@@ -26,7 +26,7 @@ tables! {
     }
     /// The accounts with a change of their holds, or a purge, that the backup target does not list yet.
     pub(in crate::mailstore) UNLISTED_ACCOUNTS: UnlistedChange {
-        key: [b"ka", account: AccountId],
+        key: [b"la", account: AccountId],
         database: Mail, stripe: Subspace, owner: Installation,
         ..presets::INTERNAL
     }

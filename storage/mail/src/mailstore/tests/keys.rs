@@ -45,7 +45,7 @@ fn of_accounts() -> Samples {
         (mailbox::NAMES_REVISIONS.key(ANN), b"Aaccount1\x03"),
         (hold::LEGAL_HOLDS.key(ANN), b"Aaccount1\x04"),
         (hold::NAMED_HOLDS.key(ANN), b"Aaccount1\x18"),
-        (hold::UNLISTED_ACCOUNTS.key(ANN), b"kaaccount1"),
+        (hold::UNLISTED_ACCOUNTS.key(ANN), b"laaccount1"),
         (retain::DAILY_UPLOADS.key(ANN), b"Aaccount1\x05"),
         (logins::LOGIN_HISTORIES.key(ANN), b"Aaccount1\x06"),
         (push::PUSH_SUBSCRIPTIONS.key(ANN), b"Aaccount1\x07"),
