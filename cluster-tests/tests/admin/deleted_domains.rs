@@ -127,3 +127,31 @@ fn renamed_account_keeps_aliases_without_old_domain() {
     }
     assert_eq!(ApiCaller::token(&server).get("/resolve/sales@new.test")["accounts"], json!(["ann@new.test"]));
 }
+
+#[test]
+fn groups_skip_deleted_domain_and_forget_purged_one() {
+    let server = TestServer::start(&["ann"]);
+    for line in [
+        "domain add other.test",
+        "account add eve@other.test --generate",
+        "alias add info@example.test ann@example.test eve@other.test",
+        "group add team@example.test --owner ann@example.test",
+        "group add-member team@example.test ann@example.test eve@other.test",
+        "domain delete other.test --with-accounts",
+    ] {
+        cli(&server, line);
+    }
+    for recipient in ["info@example.test", "team@example.test"] {
+        mail::submit(&server, "ann", &[recipient], &format!("Subject: to {recipient}\r\n\r\nText\r\n"));
+    }
+    mail::wait_for_messages(&server, "ann", 2);
+    mail::wait_for_empty_queue(&server);
+    assert_eq!(mail::count(&server, "ann"), 2, "no bounce, as for a deleted account");
+    let api = ApiCaller::token(&server);
+    assert_eq!(api.get("/groups/team@example.test/members")["items"][1]["bounces"], 0);
+
+    cli(&server, "domain purge other.test --yes");
+    cli(&server, "domain add other.test");
+    let warnings = server.cli(&["account", "add", "eve@other.test", "--generate"]).stderr;
+    assert!(!warnings.contains("already"), "{warnings}");
+}

@@ -225,6 +225,8 @@ impl Worker {
                     ..ResolvedRecipient::local(address, accounts, &forwards, addressees)
                 })
             }
+            // The member's domain is deleted. Bounces would suspend the member beyond an undelete.
+            Resolution::Unknown if directory.receiving_domain(member.domain()).await?.is_none() => None,
             Resolution::Unknown => {
                 list_bounces::record(directory, group, member).await;
                 None

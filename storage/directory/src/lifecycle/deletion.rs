@@ -14,6 +14,7 @@ use crate::accounts::account::{held_error, insert_account};
 use crate::accounts::{old_server, revocation};
 use crate::domains::domain::domain_in;
 use crate::domains::left_addresses;
+use crate::groups::group_references::Spellings;
 use crate::linked::Linked;
 use crate::model::{Account, DeletedAccount, Page};
 use crate::records::{AccountRecord, AddressRecord, CacheKey, DeletedAccountRecord, Fate, PurgedAccount};
@@ -95,11 +96,15 @@ impl Directory {
         .await
     }
 
-    /// Like [`Directory::delete_account`], and puts the placeholder in the places that have led to the account. They
-    /// may be in other domains, which outlast its own.
+    /// Like [`Directory::delete_account`], and removes the account from groups, and puts the placeholder in the places
+    /// that have led to it. They may be in other domains, which outlast its own.
     pub async fn delete_account_with_domain(&self, account: &Account) -> Result<()> {
         self.bypass_former_addresses(account).await?;
         self.delete_account(account.id).await?;
+        let mut places =
+            self.places_in_groups(&Spellings::new(self, account.domain, &account.address)).await?;
+        places.retain(|place| place.domain != account.domain);
+        self.replace_places(&places, None).await?;
         self.vacate_targets(account).await.map(drop)
     }
 
