@@ -342,6 +342,30 @@ fn administrator_recalls_by_link_in_own_domains() {
 }
 
 #[test]
+fn recall_of_search_stays_where_it_searched() {
+    let (server, token) = start(&["ann", "bob"]);
+    let [ann, bob] = ["ann", "bob"].map(address);
+    token.ok("POST", "/domains", &json!({ "name": "other.test" }));
+    token.ok("POST", "/accounts", &json!({ "address": EVE, "password": PASSWORD }));
+    let id = send(&server, STRANGER, &[&ann, &bob, EVE], &message("wave", "text/plain", "Zeppelin"));
+    mail::wait_for_empty_queue(&server);
+    let counts =
+        || [&ann[..], &bob[..], EVE].map(|one| token.get(&format!("/accounts/{one}"))["messages"].take());
+    for (place, left) in [(format!("--account {ann}"), [0, 1, 1]), (format!("--domain {DOMAIN}"), [0, 0, 1])]
+    {
+        let search = find(&server, &format!("--word zeppelin {place}"));
+        server.cli(&["recall", "--search", &search]);
+        assert_eq!(counts(), left, "{place}");
+        server.cli(&["recall", "--restore", "--search", &search]);
+        assert_eq!(counts(), [1, 1, 1], "{place}");
+        // The console names the messages of its preview.
+        token.ok("POST", "/recalls", &json!({ "search": search, "ids": [id] }));
+        assert_eq!(counts(), left, "{place}");
+        server.cli(&["recall", "--restore", &id]);
+    }
+}
+
+#[test]
 fn recall_of_search_reaches_queued_mail() {
     let (server, token) = start(&["ann", "bob"]);
     for (subject, host) in [("wave", "evil.test"), ("harmless", "good.test")] {

@@ -8,14 +8,15 @@ use super::moment;
 use super::text_schemas::AddressText;
 use super::typed_address::TypedAddress;
 
-/// Selects the messages to recall or to restore: by `ids`, by `search`, or by `message_id` and `sender`.
+/// Selects the messages to recall or to restore: by `ids`, by `search`, or by `message_id` and `sender`. With
+/// `ids`, a `search` only says where.
 #[derive(Debug, Clone, Default, Serialize, Deserialize, clap::Args, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct RecallRequest {
     /// Queue ids, as the message trace shows them.
     #[arg(value_name = "ID", value_parser = queue_id, conflicts_with_all = ["message_id", "sender", "since", "until"])]
     pub ids: Vec<String>,
-    /// Id of a search across accounts. Selects the messages of its hits, also their copies in other accounts.
+    /// Id of a search across accounts. Selects the messages of its hits, and only their copies where it has searched.
     #[arg(long, value_name = "ID", value_parser = queue_id, conflicts_with_all = ["ids", "message_id", "sender", "since", "until"])]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub search: Option<String>,

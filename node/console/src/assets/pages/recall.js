@@ -96,14 +96,15 @@ function groupChoice([{ id, at, from, to, subject }, ...others]) {
  * Shows what the recall would remove, and runs it for the messages that the user leaves ticked.
  * @param {Schema<'RecallView'>} preview
  * @param {() => void} done
+ * @param {string} [search] The search whose accounts the recall stays in.
  */
-export function ask({ messages, copies, queued, waiting, selected = [], older_ids: olderIds = [] }, done) {
+export function ask({ messages, copies, queued, waiting, selected = [], older_ids: olderIds = [] }, done, search) {
   const groups = grouped(selected);
   const submit = async (/** @type {FormValues} */ given) => {
     const ids = groups.filter(([{ id }]) => given[id]).flat().map(({ id }) => id);
     if (selected.length && !ids.length) throw new Error(t('Choose at least one message.'));
     // A repeated search would also select mail that has arrived since the preview.
-    const body = { ids: ids.length === selected.length ? [...ids, ...olderIds] : ids, reason: given.reason };
+    const body = { ids: ids.length === selected.length ? [...ids, ...olderIds] : ids, search, reason: given.reason };
     report(await follow('POST /recalls', { body }), (count) => t('Copies removed: {count}', { count }));
     done();
   };

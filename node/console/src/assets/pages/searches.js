@@ -114,7 +114,7 @@ function searchList() {
 async function showOne(id, session) {
   const search = await call('GET /searches/{id}', { path: { id } });
   const isLegal = holds(session, 'legal');
-  const recall = () => attempt(async () => ask(await follow('POST /recalls', { body: { search: id, dry_run: true } }), reloadPage));
+  const recall = () => attempt(async () => ask(await follow('POST /recalls', { body: { search: id, dry_run: true } }), reloadPage, id));
   const actions = search.done ? [
     search.hits > 0 && (isLegal || (isServerAdmin(session) && session.role.mail_access)) && button(t('Hold the accounts'), () => hold(id)),
     !isLegal && button(t('Recall'), recall),

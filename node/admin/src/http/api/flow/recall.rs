@@ -21,7 +21,7 @@ use tokio::time::timeout;
 
 use super::mail_owners::MailOwners;
 use super::recall_queue::Waiting;
-use super::recall_search::{Selection, Wanted, select};
+use super::recall_search::{Selection, Wanted, reach_of, select};
 use super::withheld::{self, MESSAGES_CONCURRENCY, Reach, Selected, Window};
 use super::{trace, withheld_list};
 use crate::http::author::Author;
@@ -103,7 +103,7 @@ pub(crate) async fn recall(
         let text = format!("the reason exceeds {RECALL_REASON_OCTETS} octets or has control characters");
         return Err(ApiError::invalid(text).in_field("reason"));
     }
-    let reach = Reach::of(&state, author.caller.clone(), request.domain.as_ref()).await?;
+    let reach = Box::pin(reach_of(&state, &author.caller, &request)).await?;
     let wanted = Wanted::ArrivedSince(Timestamp::now().minus(RECALL_WINDOW));
     let change = if request.dry_run { Change::Count } else { Change::Recall(reason) };
     Job { state, author, reach, wanted, change }.start(request).await
@@ -119,7 +119,7 @@ pub(crate) async fn restore(
     if request.dry_run {
         return Err(ApiError::invalid("dry_run is for a recall").in_field("dry_run"));
     }
-    let reach = Reach::of(&state, author.caller.clone(), request.domain.as_ref()).await?;
+    let reach = Box::pin(reach_of(&state, &author.caller, &request)).await?;
     Job { state, author, reach, wanted: Wanted::Recalled, change: Change::Restore }.start(request).await
 }
 
@@ -225,7 +225,7 @@ impl Job {
         let Self { state, reach, wanted, change, .. } = self;
         let waiting = wanted.waiting(state, reach, id).await?;
         let message = wanted.read(state, reach, id).await?;
-        let has_account = |_, domain| reach.includes(domain);
+        let has_account = |account, domain| reach.has_account(account, domain);
         let filter = CopyFilter { has_account: &has_account, is_archived: is_archive_copy };
         match change {
             Change::Count => {

@@ -12,9 +12,11 @@ use sterna_storage_types::{DomainId, Error, QueueId, Result, Timestamp};
 use super::recall_finder::RecallSearch;
 use super::recall_queue::Waiting;
 use super::trace_origin::{SENT_ON_STEPS, earlier_id};
-use super::withheld::{MESSAGES_CONCURRENCY, Reach, Selected};
+use super::withheld::{MESSAGES_CONCURRENCY, Reach, Searched, Selected};
+use crate::http::api::mail_search::accounts;
 use crate::http::api::mail_search::results::PAGE_RESULTS;
 use crate::http::api::mail_search::searches::load_finished;
+use crate::http::caller::Caller;
 use crate::http::error::{ApiError, ApiResult, InField as _};
 use crate::http::state::ApiState;
 
@@ -97,6 +99,37 @@ pub(in crate::http::api) struct Selection {
     pub(in crate::http::api) waiting: BTreeSet<QueueId>,
 }
 
+/// Returns where a request may change mail. With a search, that is only where it has searched.
+pub(in crate::http::api) async fn reach_of(
+    state: &ApiState,
+    caller: &Caller,
+    request: &RecallRequest,
+) -> ApiResult<Reach> {
+    let reach = Reach::of(state, caller.clone(), request.domain.as_ref()).await?;
+    let Some(search) = &request.search else { return Ok(reach) };
+    let (_, view) = load_finished(state, caller, search).await.in_field("search")?;
+    let mut named = view.request;
+    if named.domains.is_empty() && named.accounts.is_empty() {
+        return Ok(reach);
+    }
+    let mut searched = Searched::default();
+    for name in std::mem::take(&mut named.domains) {
+        let domain = state.directory.domain(&name).await?;
+        searched.domains.extend(domain.map(|domain| domain.id));
+    }
+    if !named.accounts.is_empty() {
+        let (ids, _) = Box::pin(accounts::select(state, caller, &named)).await?;
+        for page in ids.chunks(RECALL_PAGE_MESSAGES) {
+            let reads: Vec<_> = page.iter().map(|id| state.mail.last_domain(*id)).collect();
+            let domains: Vec<Option<DomainId>> =
+                stream::iter(reads).buffered(MESSAGES_CONCURRENCY).try_collect().await?;
+            searched.domains_of_accounts.extend(domains.into_iter().flatten());
+        }
+        searched.accounts = ids;
+    }
+    Ok(reach.within(searched))
+}
+
 /// Returns the messages that a request selects.
 pub(in crate::http::api) async fn select(
     state: &ApiState,
@@ -125,8 +158,8 @@ pub(in crate::http::api) async fn select(
             };
             Box::pin(finder.search(&conditions, *since)).await?;
         }
-        (false, true, None) if ids.len() > RECALLED_MESSAGES => return Err(too_many()),
-        (false, true, None) if !has_times => {
+        (false, true, _) if ids.len() > RECALLED_MESSAGES => return Err(too_many()),
+        (false, true, _) if !has_times => {
             let ids =
                 ids.iter().map(|text| text.parse()).collect::<Result<Vec<QueueId>>>().in_field("ids")?;
             finder.add_named(&ids).await?;

@@ -53,6 +53,18 @@ impl Window {
 pub(in crate::http::api) struct Reach {
     caller: Caller,
     only: Option<DomainId>,
+    searched: Option<Arc<Searched>>,
+}
+
+/// What a search across accounts has named.
+#[derive(Default)]
+pub(in crate::http::api) struct Searched {
+    /// The domains, with all their accounts.
+    pub(in crate::http::api) domains: BTreeSet<DomainId>,
+    /// Further accounts, sorted.
+    pub(in crate::http::api) accounts: Vec<AccountId>,
+    /// The domains of these accounts.
+    pub(in crate::http::api) domains_of_accounts: BTreeSet<DomainId>,
 }
 
 impl Reach {
@@ -62,10 +74,15 @@ impl Reach {
         caller: Caller,
         name: Option<&DomainName>,
     ) -> ApiResult<Self> {
-        let Some(name) = name else { return Ok(Self { caller, only: None }) };
+        let Some(name) = name else { return Ok(Self { caller, only: None, searched: None }) };
         caller.check_domain(state, name).await.in_field("domain")?;
         let only = Some(load_or_404(state, name).await.in_field("domain")?.id);
-        Ok(Self { caller, only })
+        Ok(Self { caller, only, searched: None })
+    }
+
+    /// Leaves out what a search has not named.
+    pub(in crate::http::api) fn within(self, searched: Searched) -> Self {
+        Self { searched: Some(Arc::new(searched)), ..self }
     }
 
     pub(in crate::http::api) fn caller(&self) -> &Caller {
@@ -74,7 +91,7 @@ impl Reach {
 
     /// Returns one domain, for a handler that has checked by itself which copies its caller may change.
     pub(in crate::http::api) fn of_domain(domain: DomainId) -> Self {
-        Self { caller: Caller::Token, only: Some(domain) }
+        Self { caller: Caller::Token, only: Some(domain), searched: None }
     }
 
     /// Returns the domains, or `None` if all are within reach.
@@ -83,7 +100,17 @@ impl Reach {
     }
 
     pub(in crate::http::api) fn includes(&self, domain: DomainId) -> bool {
-        self.caller.administers(domain) && self.only.is_none_or(|only| only == domain)
+        let is_searched = self.searched.as_ref().is_none_or(|searched| {
+            searched.domains.contains(&domain) || searched.domains_of_accounts.contains(&domain)
+        });
+        is_searched && self.caller.administers(domain) && self.only.is_none_or(|only| only == domain)
+    }
+
+    pub(in crate::http::api) fn has_account(&self, account: AccountId, domain: DomainId) -> bool {
+        self.includes(domain)
+            && self.searched.as_ref().is_none_or(|searched| {
+                searched.domains.contains(&domain) || searched.accounts.binary_search(&account).is_ok()
+            })
     }
 }
 
@@ -201,8 +228,9 @@ pub(in crate::http::api) async fn release(
     kind: WithheldKind,
     accounts: &[AccountId],
 ) -> Result<CopyCounts> {
-    let has_account =
-        |account, domain| reach.includes(domain) && (accounts.is_empty() || accounts.contains(&account));
+    let has_account = |account, domain| {
+        reach.has_account(account, domain) && (accounts.is_empty() || accounts.contains(&account))
+    };
     let filter = CopyFilter { has_account: &has_account, is_archived: is_archive_copy };
     let stores = ReleaseStores {
         directory: &state.directory,
