@@ -100,11 +100,11 @@ impl Directory {
     /// that have led to it. They may be in other domains, which outlast its own.
     pub async fn delete_account_with_domain(&self, account: &Account) -> Result<()> {
         self.bypass_former_addresses(account).await?;
-        self.delete_account(account.id).await?;
         let mut places =
             self.places_in_groups(&Spellings::new(self, account.domain, &account.address)).await?;
         places.retain(|place| place.domain != account.domain);
         self.replace_places(&places, None).await?;
+        self.delete_account(account.id).await?;
         self.vacate_targets(account).await.map(drop)
     }
 
