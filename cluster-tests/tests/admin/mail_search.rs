@@ -363,6 +363,11 @@ fn recall_of_search_stays_where_it_searched() {
         assert_eq!(counts(), left, "{place}");
         server.cli(&["recall", "--restore", &id]);
     }
+    server.cli(&["recall", &id]);
+    server.cli(&["recall", "--restore", "--search", &find(&server, &format!("--account {ann}"))]);
+    assert_eq!(counts(), [1, 0, 0]);
+    server.cli(&["recall", "--restore", &id]);
+    assert_eq!(counts(), [1, 1, 1]);
 }
 
 #[test]

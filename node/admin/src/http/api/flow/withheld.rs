@@ -243,7 +243,9 @@ pub(in crate::http::api) async fn release(
         let bodies: Vec<DeliveredBody> =
             message.bodies.iter().copied().filter(|body| body.domain == domain).collect();
         let mut counts = CopyCounts::default();
-        let waiting = holders(state, &bodies, kind, accounts).await?;
+        let is_partial = !accounts.is_empty()
+            || reach.searched.as_ref().is_some_and(|searched| !searched.domains.contains(&domain));
+        let waiting = holders(state, &bodies, kind, is_partial).await?;
         let releaser = MessageRelease::new(stores, message.id, domain);
         // The time for a recall begins only now.
         if kind == WithheldKind::Quarantined {
@@ -252,7 +254,7 @@ pub(in crate::http::api) async fn release(
         for body in &bodies {
             counts += state.mail.release(*body, kind, filter, &releaser).await?;
         }
-        let left = holders(state, &bodies, kind, accounts).await?;
+        let left = holders(state, &bodies, kind, is_partial).await?;
         let is_left = !left.is_empty();
         // The message stays listed after a failure, so that the request can be repeated.
         if counts.failed == 0 && !is_left {
@@ -282,15 +284,15 @@ pub(in crate::http::api) async fn release(
     Ok(total)
 }
 
-/// Returns all accounts that have a withheld copy of these bodies. Reads none unless a request has `named` some.
+/// Returns all accounts that have a withheld copy of these bodies. Reads none unless a request is for only some accounts.
 async fn holders(
     state: &ApiState,
     bodies: &[DeliveredBody],
     kind: WithheldKind,
-    named: &[AccountId],
+    is_partial: bool,
 ) -> Result<BTreeSet<AccountId>> {
     let mut found = BTreeSet::new();
-    if !named.is_empty() {
+    if is_partial {
         for body in bodies {
             found.extend(state.mail.withheld_accounts(*body, kind).await?);
         }
