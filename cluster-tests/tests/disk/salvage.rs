@@ -332,7 +332,9 @@ fn salvage_fills_gaps_from_backup() {
     server.cli(&["backup", "run"]);
     let backed_up = record_bounds(&fs::read(server.data().join(LOG)).expect("a log"));
     deliver(&server, 3..5);
-    let before = files_of(backups.path());
+    let mut before = files_of(backups.path());
+    // The server raises its generation at each stop and start.
+    before.retain(|name, _| !name.to_string_lossy().starts_with("node-"));
     let path = backups.path().to_owned();
     let mut original = Original::stop(server, backups, |_| {});
     let damage = |files: &mut Files| {
