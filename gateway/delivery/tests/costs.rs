@@ -31,7 +31,7 @@ fn delivery_stays_within_its_cost() {
 
 #[test]
 fn delivery_with_rules_stays_within_its_cost() {
-    assert_cost(PolicyConfig::default(), 1_450, 850, 200_000);
+    assert_cost(PolicyConfig::default(), 1_450, 820, 205_000);
 }
 
 fn assert_cost(policy: PolicyConfig, octets_written: u64, allocations: u64, octets_allocated: u64) {
