@@ -178,7 +178,8 @@ await withBrowser(async (page) => {
   await visit(page, '#/domains');
   await press('Delete permanently', row('new.test'));
   await dialog.getByRole('textbox').fill('new.test');
-  await save('Delete permanently', dialog);
+  await press('Delete permanently', dialog);
+  await page.getByText('No domain was deleted in the last 14 days.').waitFor();
   assert.deepEqual((await api('GET', '/deleted-domains')).items, []);
 
   await page.route('**/pages/doctor.js', (route) => route.abort(), { times: 1 });
