@@ -151,8 +151,6 @@ async function checkRecall(page) {
   await waitFor('the trace', async () => JSON.stringify(await api('GET', '/trace')).includes('released'));
   await send({ from: '=win@partner.test', to: ann, subject: 'Honest offer' });
   await waitFor('the honest mail', async () => (await api('POST', '/recalls', { sender: '=win@partner.test', dry_run: true })).copies === 2);
-  // The preview takes subjects from the trace, which is stored later than the message.
-  await waitFor('its trace', async () => JSON.stringify(await api('GET', '/trace')).includes('Honest offer'));
   await visit(page, '#/recall');
   await page.getByLabel('Sender').fill('=win@partner.test');
   await button(page, 'Find copies').click();

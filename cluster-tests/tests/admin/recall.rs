@@ -77,7 +77,6 @@ fn message_is_recalled_everywhere_and_restored() {
 
     // Ann has two copies, and Bob none.
     let expected = json!({ "messages": 1, "copies": recipients, "failed": 0, "over_quota": 0 });
-    trace_with(&server, &id, "accepted");
     let mut preview = json(&server, &["recall", "--message-id", "<1@phish.test>", "--dry-run"]);
     let listed = preview.as_object_mut().and_then(|fields| fields.remove("selected")).expect("a list");
     assert_eq!(preview, expected);
@@ -168,11 +167,22 @@ fn recall_by_sender_needs_no_trace() {
     let [ann, boss] = ["ann", "boss"].map(address);
     token.ok("POST", "/domains", &json!({ "name": "other.test" }));
     token.ok("POST", "/accounts", &json!({ "address": EVE, "password": PASSWORD }));
-    token.ok("PUT", &format!("/accounts/{boss}/role"), &json!({ "domains": [DOMAIN] }));
     send(&server, PHISHER, &[&ann, EVE], MESSAGE);
     send(&server, PHISHER, &[EVE], MESSAGE);
     mail::wait_for_empty_queue(&server);
-    let boss = ApiCaller::log_in(&server, &boss);
+    let preview = |caller: &ApiCaller, sender: &str| {
+        let done = caller.ok("POST", "/recalls", &json!({ "sender": sender, "dry_run": true }));
+        json!(["from", "to", "subject"].map(|field| &done["result"]["selected"][0][field]))
+    };
+    assert_eq!(preview(&token, PHISHER), json!([PHISHER, EVE, "Password"]));
+    let log_in_with = |mail_access: bool| {
+        let role = json!({ "domains": [DOMAIN], "mail_access": mail_access });
+        token.ok("PUT", &format!("/accounts/{boss}/role"), &role);
+        ApiCaller::log_in(&server, &boss)
+    };
+    assert_eq!(preview(&log_in_with(true), PHISHER), json!([PHISHER, ann, "Password"]));
+    let boss = log_in_with(false);
+    assert_eq!(preview(&boss, PHISHER), json!([PHISHER, ann, null]));
     let done = boss.ok("POST", "/recalls", &json!({ "sender": PHISHER }));
     assert_eq!(done["result"], json!({ "messages": 1, "copies": 1, "failed": 0, "over_quota": 0 }));
     assert_eq!([count(&token, &ann), count(&token, EVE)], [0, 2]);
@@ -182,6 +192,9 @@ fn recall_by_sender_needs_no_trace() {
     schedule(&server, &["friend@far.test"], 3600);
     let refused = run(&mut server.command(&["recall", "--sender", &ann])).failed();
     assert!(refused.stderr.contains("sterna queue cancel"), "{}", refused.stderr);
+    schedule(&server, &[&address("boss")], 3600);
+    assert_eq!(preview(&token, &ann), json!([ann, address("boss"), "later"]));
+    assert_eq!(preview(&boss, &ann), json!([ann, address("boss"), null]));
 }
 
 #[test]
