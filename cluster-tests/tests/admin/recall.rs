@@ -186,7 +186,7 @@ fn recall_by_sender_needs_no_trace() {
     let done = boss.ok("POST", "/recalls", &json!({ "sender": PHISHER }));
     assert_eq!(done["result"], json!({ "messages": 1, "copies": 1, "failed": 0, "over_quota": 0 }));
     assert_eq!([count(&token, &ann), count(&token, EVE)], [0, 2]);
-    assert!(boss.get("/audit").to_string().contains("POST /recalls"));
+    assert!(boss.get("/audit").to_string().contains("Removes messages from all mailboxes"));
     assert_eq!(json(&server, &["recall", "--restore", "--message-id", "<1@phish.test>"])["copies"], 1);
 
     schedule(&server, &["friend@far.test"], 3600);

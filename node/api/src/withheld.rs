@@ -74,7 +74,7 @@ pub struct RecallView {
     pub older_ids: Vec<String>,
 }
 
-/// A message that a recall would remove, with what the caller sees of it in the trace.
+/// A message that a recall would remove.
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 pub struct SelectedView {
     /// Its queue id.

@@ -116,7 +116,8 @@ impl<'a> Forwards<'a> {
         if let Some(holders) = self.holders.get() {
             return Ok(holders.contains(&account));
         }
-        let holders = self.mail.accounts_with_copy(self.original).await?;
+        let holders: BTreeSet<AccountId> =
+            self.mail.accounts_with_copy(self.original).await?.into_keys().collect();
         let has_copy = holders.contains(&account);
         // Another copy's release may have read them meanwhile.
         let _ = self.holders.set(holders);

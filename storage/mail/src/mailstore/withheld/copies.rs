@@ -1,6 +1,6 @@
 //! Visits the copies of a body in all mailboxes, page by page. The work follows the number of copies.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::AddAssign;
 
 use futures::future::BoxFuture;
@@ -154,18 +154,20 @@ impl MailStore {
         Ok(copies.into_iter().map(|(mailbox, _)| mailbox.account).collect())
     }
 
-    /// Returns the accounts that have a copy of a message, also if it is withheld or deleted.
-    pub async fn accounts_with_copy(&self, id: QueueId) -> Result<BTreeSet<AccountId>> {
+    /// Returns the accounts that have a copy of a message, also if it is withheld or deleted, and one such copy of each.
+    pub async fn accounts_with_copy(&self, id: QueueId) -> Result<BTreeMap<AccountId, (MailboxKey, Uid)>> {
         let mut bodies = self.delivered_bodies(id).await?;
         self.add_copied_bodies(&mut bodies).await?;
-        let mut accounts = BTreeSet::new();
+        let mut accounts = BTreeMap::new();
         for body in bodies {
             for kind in [Owner::MESSAGE, Owner::EXPUNGED] {
                 let mut after = None;
                 loop {
                     let mut tx = self.inner.db.begin();
                     let owners = BodyStore::owners(&mut tx, body.body, kind, after, COPIES_PAGE).await?;
-                    accounts.extend(batches(&owners).into_iter().map(|batch| batch.mailbox.account));
+                    for CopyBatch { mailbox, uids } in batches(&owners) {
+                        accounts.entry(mailbox.account).or_insert((mailbox, uids[0]));
+                    }
                     if owners.len() < COPIES_PAGE {
                         break;
                     }

@@ -12,6 +12,7 @@ pub(in crate::http::api) mod queue_of_account;
 pub(in crate::http::api) mod queue_scope;
 pub(crate) mod recall;
 pub(in crate::http::api) mod recall_finder;
+pub(in crate::http::api) mod recall_preview;
 pub(in crate::http::api) mod recall_queue;
 pub(in crate::http::api) mod recall_search;
 pub(crate) mod trace;

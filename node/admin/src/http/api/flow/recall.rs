@@ -7,23 +7,18 @@ use axum::Json;
 use futures::future::BoxFuture;
 use futures::{FutureExt as _, StreamExt as _, TryStreamExt as _, stream};
 use sterna_gateway_delivery::deliver::journal::is_archive_copy;
-use sterna_gateway_delivery::trace::steps::SUBJECT;
-use sterna_node_api::{
-    Page, PageQuery, RecallRequest, RecallView, RecalledQuery, SelectedView, WithheldView,
-};
+use sterna_node_api::{Page, PageQuery, RecallRequest, RecallView, RecalledQuery, WithheldView};
 use sterna_node_operations::audit_log::RecordedChange;
-use sterna_node_operations::log_views::trace_scope::detail;
 use sterna_storage_groupware::Recall;
 use sterna_storage_kv::test_limits::lowered;
 use sterna_storage_mail::mailstore::{CopyCounts, CopyFilter, RECALL_WINDOW, WithheldKind};
 use sterna_storage_types::{DomainName, QueueId, Result, Timestamp};
 use tokio::time::timeout;
 
-use super::mail_owners::MailOwners;
 use super::recall_queue::Waiting;
 use super::recall_search::{Selection, Wanted, reach_of, select};
 use super::withheld::{self, MESSAGES_CONCURRENCY, Reach, Selected, Window};
-use super::{trace, withheld_list};
+use super::{recall_preview, withheld_list};
 use crate::http::author::Author;
 use crate::http::caller::Caller;
 use crate::http::error::{ApiError, ApiResult};
@@ -191,34 +186,12 @@ impl Job {
             withheld::follow_page(works, &progress, &mut done).await?;
         }
         if matches!(self.change, Change::Count) {
-            done.selected = self.describe(&self.author, &ids).boxed().await?;
+            let newest = ids.iter().rev().take(LISTED_RECALL_MESSAGES).copied().collect();
+            done.selected =
+                recall_preview::describe(&self.state, &self.author, &self.reach, newest).boxed().await?;
             done.older_ids = ids.iter().rev().skip(LISTED_RECALL_MESSAGES).map(QueueId::to_string).collect();
         }
         Ok(done)
-    }
-
-    /// Describes the newest of the messages. The trace decides what the author sees, and records its look at subjects.
-    async fn describe(&self, author: &Author, ids: &[QueueId]) -> ApiResult<Vec<SelectedView>> {
-        let newest = ids.iter().rev().take(LISTED_RECALL_MESSAGES);
-        let reads: Vec<_> =
-            newest.clone().map(|id| trace::shown_steps(&self.state, &author.caller, *id).boxed()).collect();
-        let mut traces = stream::iter(reads).buffered(MESSAGES_CONCURRENCY);
-        let mut owners = MailOwners::default();
-        let mut views = Vec::new();
-        for id in newest {
-            let steps = traces.try_next().await?.flatten().unwrap_or_default();
-            trace::note_subject(&author.caller, &steps, &mut owners);
-            let first = |name: &str| steps.iter().find_map(|step| detail(step, name)).map(str::to_owned);
-            views.push(SelectedView {
-                id: id.to_string(),
-                at: id.time(),
-                from: first("author").or_else(|| first("sender")),
-                to: first("recipients").or_else(|| first("recipient")),
-                subject: first(SUBJECT),
-            });
-        }
-        owners.record_subjects(&self.state, author).await?;
-        Ok(views)
     }
 
     async fn change_one(&self, id: QueueId) -> Result<CopyCounts> {

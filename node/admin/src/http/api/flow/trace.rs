@@ -191,11 +191,7 @@ pub(in crate::http::api) async fn read(
 }
 
 /// Returns what the caller may see of a message's steps, if any. Pass the result to [`note_subject`].
-pub(super) async fn shown_steps(
-    state: &ApiState,
-    caller: &Caller,
-    id: QueueId,
-) -> ApiResult<Option<Vec<Step>>> {
+async fn shown_steps(state: &ApiState, caller: &Caller, id: QueueId) -> ApiResult<Option<Vec<Step>>> {
     match state.logs.trace.steps(id).await {
         Err(Error::NotFound(_)) => Ok(None),
         steps => visible(state, caller, &mut caller.scope(&state.directory), id, steps?).await,
@@ -203,7 +199,7 @@ pub(super) async fn shown_steps(
 }
 
 /// Adds the owners of a message if an administrator gets its subject.
-pub(super) fn note_subject(caller: &Caller, steps: &[Step], owners: &mut MailOwners) {
+fn note_subject(caller: &Caller, steps: &[Step], owners: &mut MailOwners) {
     if caller.is_admin() && steps.iter().any(|step| trace_scope::detail(step, SUBJECT).is_some()) {
         owners.add_trace(steps);
     }
