@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::fmt;
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -36,7 +36,8 @@ pub struct S3Server {
     address: SocketAddr,
     plan: Arc<S3Faults>,
     uploads: Arc<Mutex<BTreeSet<String>>>,
-    folder: TempDir,
+    folder: PathBuf,
+    temporary: Option<TempDir>,
     runtime: Option<tokio::runtime::Runtime>,
 }
 
@@ -67,10 +68,17 @@ impl S3Server {
     /// As [`Self::start`], at this address of the host.
     pub fn start_at(address: Ipv4Addr, buckets: &[&str]) -> Self {
         let folder = tempfile::tempdir().expect("a temporary folder");
-        buckets.iter().for_each(|name| std::fs::create_dir(folder.path().join(name)).expect("a folder"));
+        let mut server = Self::start_in(folder.path(), address, buckets);
+        server.temporary = Some(folder);
+        server
+    }
+
+    /// As [`Self::start_at`], with the buckets in a folder that outlasts the server.
+    pub fn start_in(folder: &Path, address: Ipv4Addr, buckets: &[&str]) -> Self {
+        buckets.iter().for_each(|name| std::fs::create_dir_all(folder.join(name)).expect("a folder"));
         let plan = Arc::<S3Faults>::default();
         let uploads = Arc::<Mutex<BTreeSet<String>>>::default();
-        let store = Store::new(folder.path().to_owned(), plan.clone(), uploads.clone());
+        let store = Store::new(folder.to_owned(), plan.clone(), uploads.clone());
         let mut service = S3ServiceBuilder::new(store);
         service.set_auth(SimpleAuth::from_single(ACCESS_KEY, SECRET_KEY));
         let listener = TcpListener::bind((address, 0)).expect("a free port");
@@ -79,7 +87,7 @@ impl S3Server {
         let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build();
         let runtime = runtime.expect("a runtime");
         runtime.spawn(accept(listener, service.build(), plan.clone()));
-        Self { address, plan, uploads, folder, runtime: Some(runtime) }
+        Self { address, plan, uploads, folder: folder.to_owned(), temporary: None, runtime: Some(runtime) }
     }
 
     /// Returns the server's URL.
@@ -99,7 +107,7 @@ impl S3Server {
 
     /// Returns the folder that holds a bucket's objects as files.
     pub fn folder(&self, bucket: &str) -> PathBuf {
-        self.folder.path().join(bucket)
+        self.folder.join(bucket)
     }
 }
 
@@ -108,6 +116,7 @@ impl Drop for S3Server {
         if let Some(runtime) = self.runtime.take() {
             runtime.shutdown_background();
         }
+        drop(self.temporary.take());
     }
 }
 

@@ -2,6 +2,8 @@
 //! different errors for a missing bucket and a missing object, and a list of open uploads.
 
 use std::collections::{BTreeSet, HashMap};
+use std::fs::File;
+use std::os::unix::fs::FileExt as _;
 use std::path::PathBuf;
 use std::sync::Arc;
 
@@ -51,7 +53,17 @@ impl S3 for Store {
 
     async fn get_object(&self, req: S3Request<GetObjectInput>) -> S3Result<S3Response<GetObjectOutput>> {
         self.exists(&req.input.bucket)?;
-        self.files.get_object(req).await
+        let path = self.root.join(&req.input.bucket).join(&req.input.key);
+        let range = req.input.range;
+        let mut response = self.files.get_object(req).await?;
+        // The crate takes a turn on the blocking pool for each 4 KiB, which would dominate a benchmark.
+        if let (Some(Range::Int { first, .. }), Some(length)) = (range, response.output.content_length) {
+            let mut octets = vec![0; length as usize];
+            if File::open(path).and_then(|file| file.read_exact_at(&mut octets, first)).is_ok() {
+                response.output.body = Some(s3s::Body::from(octets).into());
+            }
+        }
+        Ok(response)
     }
 
     async fn head_object(&self, req: S3Request<HeadObjectInput>) -> S3Result<S3Response<HeadObjectOutput>> {
