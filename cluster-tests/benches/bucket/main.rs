@@ -4,7 +4,10 @@
 
 #![allow(clippy::print_stdout, reason = "a benchmark prints its results")]
 
-use sterna_cluster_tests::distant_bucket::{Company, Measurement, ROWS, Site, Sizes};
+use std::path::PathBuf;
+use std::time::Instant;
+
+use sterna_cluster_tests::distant_bucket::{Company, CompanySize, Measurement, ROWS, Site, Sizes};
 use sterna_cluster_tests::s3::Distance;
 
 const SIZES: Sizes = Sizes {
@@ -43,7 +46,16 @@ fn search_across_accounts() {
         std::env::var(name).map_or(default, |text| text.parse().expect("a number"))
     };
     let accounts = size("STERNA_BENCH_ACCOUNTS", 10_000);
-    let mut company = Company::filled(accounts, size("STERNA_BENCH_MESSAGES", 1_000_000) / accounts);
+    let messages = size("STERNA_BENCH_MESSAGES", 1_000_000) / accounts;
+    let has_short_mail = size("STERNA_BENCH_SHORT", 0) == 1;
+    let temporary = tempfile::tempdir().expect("a folder");
+    let folder =
+        std::env::var_os("STERNA_BENCH_STORE").map_or_else(|| temporary.path().to_owned(), PathBuf::from);
+    let begun = Instant::now();
+    let mut company = Company::delivered(&folder, CompanySize { accounts, messages, has_short_mail });
+    println!("delivered after {} s", begun.elapsed().as_secs());
+    company.index();
+    println!("indexed after {} s", begun.elapsed().as_secs());
     println!(
         "{:>9}{:>9}{:>10}{:>10}{:>9}{:>10}",
         "hits", "seconds", "requests", "in a row", "floor", "peak MiB"

@@ -39,6 +39,14 @@ pub fn message(number: usize) -> String {
     text + if number.is_multiple_of(10) { SEARCHED_WORD } else { "end" } + "\r\n"
 }
 
+/// Returns [`message`] without the fields that servers add, and with a tenth of its words.
+pub(super) fn short_message(number: usize) -> String {
+    let whole = message(number);
+    let (_, text) = whole.split_once("\r\n\r\n").expect("a header");
+    let lines: String = text.split_inclusive('\n').take(5).collect();
+    format!("{}\r\n{lines}", header(number))
+}
+
 /// Returns this many random octets in lines of base64, without the last line end.
 pub(super) fn attachment(number: usize, octets: usize) -> String {
     let mut noise = vec![0; octets];

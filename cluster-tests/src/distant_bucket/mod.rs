@@ -11,7 +11,7 @@ mod rows;
 mod site;
 
 pub use client::{ImapClient, Responses};
-pub use company::Company;
+pub use company::{Company, CompanySize};
 pub use mail::message;
 pub use rows::{Measurement, ROWS, Row};
 pub use site::{Site, Sizes};

@@ -1,6 +1,8 @@
 //! One server with its bucket, filled so that neighbours in a mailbox are apart in the bucket.
 
+use std::net::Ipv4Addr;
 use std::ops::Range;
+use std::path::Path;
 use std::time::{Duration, Instant};
 
 use serde_json::Value;
@@ -52,18 +54,21 @@ impl Site {
     pub fn start() -> Self {
         let s3 = S3Server::start(&["mail"]);
         let backups = tempfile::tempdir().expect("a folder");
-        let settings = format!(
-            "[bodies]\nstore = \"s3\"\nbucket = \"mail\"\nendpoint = \"{}\"\nplain_http = true\n\
-             segment_age_seconds = 1\n[backup]\nstore = \"folder\"\nfolder = {:?}\ninterval_seconds = 0\n",
-            s3.endpoint(),
-            backups.path()
-        );
-        let environment = vec![("AWS_ACCESS_KEY_ID", ACCESS_KEY), ("AWS_SECRET_ACCESS_KEY", SECRET_KEY)];
-        let options =
-            Options { settings, environment, log_filter: Some("info".into()), ..Options::default() };
-        let server = TestServer::start_with(&["ann"], &options);
+        let backup =
+            format!("[backup]\nstore = \"folder\"\nfolder = {:?}\ninterval_seconds = 0\n", backups.path());
+        let server = TestServer::start_with(&["ann"], &options(&s3, &backup));
         ImapClient::log_in(&server).run("CREATE Other");
         Self { server, s3, is_repacked: false, backups }
+    }
+
+    /// Starts a server without trace and backups. Its data and its bucket stay in `folder`, which may have them already.
+    pub(super) fn start_in(folder: &Path) -> Self {
+        let s3 = S3Server::start_in(&folder.join("s3"), Ipv4Addr::LOCALHOST, &["mail"]);
+        let data = Some(folder.join("data"));
+        let sections = "[policy]\nunchecked_networks = [\"127.0.0.1\"]\n[trace]\ndays = 0\n";
+        let mut server = TestServer::prepare(&Options { data, ..options(&s3, sections) });
+        server.run();
+        Self { server, s3, is_repacked: false, backups: tempfile::tempdir().expect("a folder") }
     }
 
     /// Starts a server with all mail of the rows, indexed and backed up.
@@ -176,9 +181,20 @@ impl Site {
         serde_json::from_str(&self.server.cli(&[arguments, &["--json"]].concat()).stdout).expect("JSON")
     }
 
-    fn wait_until_packed(&self) {
+    pub(super) fn wait_until_packed(&self) {
         wait_within(RESPONSE_TIMEOUT, "packing", || {
             (self.json(&["bodies", "status"])["staged"] == 0).then_some(())
         });
     }
+}
+
+/// Returns the options of a server with this bucket, and these further sections.
+fn options(s3: &S3Server, sections: &str) -> Options {
+    let settings = format!(
+        "[bodies]\nstore = \"s3\"\nbucket = \"mail\"\nendpoint = \"{}\"\nplain_http = true\n\
+         segment_age_seconds = 1\n{sections}",
+        s3.endpoint()
+    );
+    let environment = vec![("AWS_ACCESS_KEY_ID", ACCESS_KEY), ("AWS_SECRET_ACCESS_KEY", SECRET_KEY)];
+    Options { settings, environment, log_filter: Some("info".into()), ..Options::default() }
 }
