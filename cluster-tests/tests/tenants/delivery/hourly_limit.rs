@@ -323,6 +323,14 @@ fn scripts_count_other_customers_and_members() {
     targets.iter().for_each(|target| customers.deliver("x@away.test", &bob, target));
     assert_eq!(ApiCaller::token(server).get(&format!("/accounts/{EVE}"))["messages"], 3);
     assert!(customers.subjects("bob").contains(&targets[2]), "the message is kept instead");
+    // A script that names its addresses has the other half of the limit too.
+    let notify = "notify \"mailto:eve+4@other.test,eve+5@other.test,eve+6@other.test\";";
+    put_script(server, &bob, &format!("require \"enotify\"; {notify}"));
+    customers.deliver("x@away.test", &bob, "notified");
+    wait_for("the trace of the third notification", || {
+        let traced = server.cli(&["trace", "--recipient", &bob, "--json"]).stdout;
+        (traced.contains("no automatic message") && traced.contains("eve+6@other.test")).then_some(())
+    });
 
     customers.add_group(&news, &outsiders(3), &[]);
     put_script(server, &cid, REDIRECT);
