@@ -7,15 +7,17 @@ use sterna_gateway_message::header;
 use sterna_gateway_sieve::{Action, DuplicateKey, Notification, Outcome, Reply, ScriptError, apply_edits};
 use sterna_gateway_smtp::codec::{ReversePath, SmtpAddress};
 use sterna_storage_directory::{Account, FilterScript};
-use sterna_storage_types::{AccountId, Timestamp};
+use sterna_storage_types::{AccountId, QueueId, Timestamp};
 
 use super::personal::Original;
 use crate::deliver::PreparedMessage;
-use crate::deliver::envelope::{Envelope, Recipient};
+use crate::deliver::envelope::Recipient;
 
 /// The delivery that caused a follow-up.
 #[derive(Debug, Clone)]
 pub(super) struct Received {
+    /// The message, if a script has run on it.
+    pub(super) id: Option<QueueId>,
     pub(super) sender: ReversePath,
     pub(super) recipient: SmtpAddress,
     pub(super) account: Arc<Account>,
@@ -52,8 +54,10 @@ pub(super) enum Task {
 }
 
 impl Received {
-    pub(super) fn new(envelope: &Envelope, recipient: &Recipient, account: Arc<Account>) -> Self {
+    pub(super) fn new(message: &PreparedMessage, recipient: &Recipient, account: Arc<Account>) -> Self {
+        let envelope = &message.envelope;
         Self {
+            id: Some(message.id),
             sender: envelope.sender.clone(),
             recipient: recipient.address.clone(),
             account,

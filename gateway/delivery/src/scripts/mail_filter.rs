@@ -330,7 +330,7 @@ impl MailFilter {
             redirect_octets: round.redirect_octets,
         };
         let ChainResult { decision, outcome, results } = run_chain(scripts, &lookups, &plan, &facts).await?;
-        let received = Received::new(envelope, recipient, account.clone());
+        let received = Received::new(message, recipient, account.clone());
         for (script, result) in &results {
             self.record(message.id, &account, *script, result);
             if let ScriptResult::Failed(error) = result

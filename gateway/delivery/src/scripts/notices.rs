@@ -51,7 +51,8 @@ impl Notices {
         let fields = [("To", &*to.to_string())];
         let language = self.language(account).await;
         let message = AutomaticMessage { fields: &fields, ..self.notice(&author, language, subject, text) };
-        self.queue(account, Route::for_account(DeliveryPath::Notice, account.id, None), &to, &message).await
+        let route = Route::for_account(DeliveryPath::Notice, account.id, None);
+        self.queue(account, route, &to, &message).await.map(drop)
     }
 
     /// Queues a text for the postmaster of a domain. Returns `false` if that address leads nowhere.
@@ -91,19 +92,21 @@ impl Notices {
     }
 
     /// Queues a message with the null reverse-path, signed by its author's domain. Scripts do not run on it.
+    /// Returns `false` if a limit is reached or the address does not exist.
     pub(super) async fn queue(
         &self,
         account: &Account,
         route: Route,
         to: &SmtpAddress,
         message: &AutomaticMessage<'_>,
-    ) -> Result<()> {
-        if let Some(id) = self.queue_in(account.domain, route, to, message).await? {
+    ) -> Result<bool> {
+        let queued = self.queue_in(account.domain, route, to, message).await?;
+        if let Some(id) = queued {
             // Meaning: the server has queued a message of its own under `id`: a reply or notification from a
             // mail filter script, or a notice to the user.
             tracing::info!(%id, account = %account.address, "automatic message queued");
         }
-        Ok(())
+        Ok(queued.is_some())
     }
 
     /// Queues the message with the key of `body_domain`. Returns what [`AutomaticMail::queue`] returns.

@@ -16,6 +16,7 @@ use super::mail_filter::MailFilter;
 use super::notices::Notices;
 use super::personal::{Original, is_program};
 use super::plan::may_redirect;
+use crate::deliver::forwarding::not_forwarded_because;
 use crate::deliver::paths::DeliveryPath;
 use crate::deliver::routes::Route;
 
@@ -269,7 +270,14 @@ impl MailFilter {
         let route = Route::for_account(path, received.account.id, received.submitter);
         let mut notices = self.notices();
         notices.answers_confirmed = path == DeliveryPath::Vacation && received.is_sender_confirmed;
-        notices.queue(&received.account, route, to, message).await
+        if !notices.queue(&received.account, route, to, message).await?
+            && let Some(id) = received.id
+        {
+            let reason = "no automatic message: a limit is reached, or the address does not exist";
+            let step = not_forwarded_because(&received.recipient, std::iter::once(to.to_string()), reason);
+            self.deliverer.trace().record(step.of(id));
+        }
+        Ok(())
     }
 
     pub(super) fn notices(&self) -> Notices {

@@ -45,6 +45,7 @@ impl MailFilter {
             language.translate_with("Your mailbox is {percent} % full", &[("percent", &percent.to_string())]);
         let to = SmtpAddress::from(&account.address);
         let received = Received {
+            id: None,
             is_sender_confirmed: false,
             account: account.clone(),
             sender: None,
