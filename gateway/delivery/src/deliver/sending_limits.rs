@@ -4,8 +4,8 @@
 use sterna_gateway_smtp::codec::SmtpAddress;
 use sterna_storage_directory::Directory;
 use sterna_storage_kv::Transaction;
-use sterna_storage_mail::queue::{Queue, RecipientCounter, RecipientLimit};
-use sterna_storage_types::{AccountId, OperationId, QueueId, Result, boxed};
+use sterna_storage_mail::queue::{Queue, RecipientCounter, RecipientLimit, ScriptCount};
+use sterna_storage_types::{AccountId, QueueId, Result, boxed};
 
 use super::envelope::Envelope;
 use super::metrics;
@@ -99,7 +99,7 @@ pub(crate) async fn are_named(
 
 /// Returns a hash of a script's target that is the same on all nodes.
 pub(crate) fn target(address: &SmtpAddress) -> u64 {
-    u128::from_be_bytes(OperationId::derived(&[address.to_string().as_bytes()]).0) as u64
+    ScriptCount::digest(address.to_string().as_bytes())
 }
 
 /// Counts a submitted message against its account's hourly limit. Returns `false` if it puts the entry on hold

@@ -64,7 +64,7 @@ pub struct HourlyCount {
 pub struct ScriptCount<'a> {
     /// The account.
     pub account: AccountId,
-    /// A hash of each address.
+    /// The [`Self::digest`] of each address.
     pub targets: &'a [u64],
     /// As in [`HourlyCount`].
     pub max: u32,
@@ -93,6 +93,11 @@ impl HourlyCount {
 
 #[boxed]
 impl ScriptCount<'_> {
+    /// Returns the hash by which an hourly count remembers an address or a message. It is the same on all nodes.
+    pub fn digest(octets: &[u8]) -> u64 {
+        u128::from_be_bytes(OperationId::derived(&[octets]).0) as u64
+    }
+
     /// Counts recipients of mail that others have sent to the account. Returns how many of the first may have it now.
     ///
     /// Anybody can cause such mail, and must not keep the account from sending. So it begins no hold, each address
@@ -259,7 +264,7 @@ impl Queue {
     ) -> Result<bool> {
         let account = count.account;
         let now = tx.now().await?;
-        let hash = u128::from_be_bytes(OperationId::derived(&[original.0.as_slice()]).0) as u64;
+        let hash = ScriptCount::digest(&original.0);
         let stored = HOURLY_PERIODS.at(account, NEWSLETTER).get(tx).await?;
         if stored.as_ref().is_some_and(|last| last.targets.contains(&hash))
             || self.count_submitted(tx, count).await?
