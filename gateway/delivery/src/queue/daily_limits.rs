@@ -113,13 +113,12 @@ impl Worker {
         Some(due)
     }
 
-    /// Counts as many recipients as the limits allow, and records them in the entry.
-    async fn count(
+    /// Returns the limits for the uncounted recipients of each route.
+    async fn wanted<'a>(
         &self,
-        claim: &Claim,
         envelope: &Envelope,
-        uncounted: &[(&Route, Vec<usize>)],
-    ) -> Result<Tally> {
+        uncounted: &'a [(&Route, Vec<usize>)],
+    ) -> Result<Vec<Wanted<'a>>> {
         let parts = &self.inner.parts;
         let settings = parts.deliverer.limits();
         let mut wanted = Vec::with_capacity(uncounted.len());
@@ -142,6 +141,18 @@ impl Worker {
             let limits = settings.of(&parts.directory, route).await?;
             wanted.push(Wanted { positions, limits, hourly, is_named });
         }
+        Ok(wanted)
+    }
+
+    /// Counts as many recipients as the limits allow, and records them in the entry.
+    async fn count(
+        &self,
+        claim: &Claim,
+        envelope: &Envelope,
+        uncounted: &[(&Route, Vec<usize>)],
+    ) -> Result<Tally> {
+        let parts = &self.inner.parts;
+        let wanted = self.wanted(envelope, uncounted).await?;
         // The entries of one group take turns, because many transactions at once would exceed the limit or
         // conflict with each other.
         let mut hasher = DefaultHasher::new();

@@ -103,9 +103,7 @@ pub(super) async fn record(
     }
     let action = format!("{} {}", request.method(), route.path);
     let path = request.uri().path().to_owned();
-    let client =
-        request.extensions().get::<Client>().map(|client| client.peer.ip().to_canonical().to_string());
-    let client = (client.unwrap_or_default(), client_name(request.headers()));
+    let client = client_of(&request);
     let given = parameter_values(&parameters, route.rules, request.uri());
     let body = request.extensions().get::<JsonBody>().cloned().unwrap_or_default();
     if route.rules.previews && body.0["dry_run"] == true {
@@ -123,10 +121,7 @@ pub(super) async fn record(
         after.extend(body.0.get("address").map(|address| ("address".to_owned(), address.clone())));
     }
     let summary = response.extensions().get::<AuditSummary>().map_or(route.summary, |summary| summary.0);
-    let of_handler = response.extensions_mut().remove::<AuditObjects>();
-    let others =
-        of_handler.into_iter().flat_map(|objects| objects.0).filter(|one| Some(one) != named.as_ref());
-    let objects: Vec<String> = named.iter().cloned().chain(others).collect();
+    let parts = objects_by_entry(named.as_deref(), response.extensions_mut().remove::<AuditObjects>());
     let actor = caller.name();
     let mut values = changed_values(&before, &after, &body.0);
     if route.rules.is_private {
@@ -141,9 +136,6 @@ pub(super) async fn record(
     // Parameters must not displace changed fields from the entry.
     let free = AUDIT_VALUES.saturating_sub(values.len());
     values.extend(given.into_iter().take(free).map(|(name, value)| (name, (None, Some(value)))));
-    // An account sees only the entries that name it, so many objects take several entries.
-    let mut parts: Vec<Vec<String>> = objects.chunks(AUDIT_VALUES).map(<[String]>::to_vec).collect();
-    parts.resize(parts.len().max(1), Vec::new());
     let mut writes = Vec::with_capacity(parts.len());
     for objects in parts {
         let change = RecordedChange {
@@ -159,6 +151,24 @@ pub(super) async fn record(
     }
     futures::future::join_all(writes).await;
     response
+}
+
+/// Returns the address and the name of the client that has sent a request.
+fn client_of(request: &Request) -> (String, String) {
+    let address =
+        request.extensions().get::<Client>().map(|client| client.peer.ip().to_canonical().to_string());
+    (address.unwrap_or_default(), client_name(request.headers()))
+}
+
+/// Returns the objects of each entry, for at least one entry. An account sees only the entries that name it, so many
+/// objects take several entries.
+fn objects_by_entry(named: Option<&str>, of_handler: Option<AuditObjects>) -> Vec<Vec<String>> {
+    let others =
+        of_handler.into_iter().flat_map(|objects| objects.0).filter(|one| Some(one.as_str()) != named);
+    let objects: Vec<String> = named.map(str::to_owned).into_iter().chain(others).collect();
+    let mut parts: Vec<Vec<String>> = objects.chunks(AUDIT_VALUES).map(<[String]>::to_vec).collect();
+    parts.resize(parts.len().max(1), Vec::new());
+    parts
 }
 
 /// Hides the values of a private object. `given` is the body of the request, or `null` if the account itself has
