@@ -335,6 +335,31 @@ async fn mailbox_short_of_uids_is_renumbered() {
     fixture.check().await;
 }
 
+#[tokio::test]
+async fn imported_trash_outlasts_renumbering() {
+    let fixture = Fixture::new().await;
+    let store = &fixture.store;
+    let old = store.mailbox(ACCOUNT, &named("Trash")).await.expect("exists").id;
+    let id = ImportId([1; 16]);
+    let message = Some(fixture.message("imported", seen()).await);
+    let imported = [ImportedMessage { copy: id, source: id, content: id, message, flags: seen() }];
+    store.import(ACCOUNT, old, &imported, Quota::default()).await.expect("imports");
+    fixture.set_next_uid(old, u32::MAX - 1).await;
+    fixture.append(old, 1, &seen()).await;
+    store.run_due_tasks(Timestamp::now()).await.expect("works");
+    let new = store.mailbox(ACCOUNT, &named("Trash")).await.expect("exists").id;
+    assert_ne!(new, old);
+    let end = Timestamp::from_millis(i64::MAX);
+    let expire = async || store.expire(ACCOUNT, new, ExpiryTime { wall: end, store: end }, true).await;
+    assert_eq!(expire().await.expect("expires"), 1, "only the message that was not imported");
+
+    // Its user deletes it again.
+    for (from, to) in [(new, fixture.inbox), (fixture.inbox, new)] {
+        store.move_messages(ACCOUNT, from, to, &UidSet::all()).await.expect("moves");
+    }
+    assert_eq!(expire().await.expect("expires"), 1);
+}
+
 /// The user renames INBOX before the background task has renumbered it.
 #[tokio::test]
 async fn renamed_inbox_without_uids_accepts_mail() {
