@@ -5,12 +5,14 @@
 use bytes::Bytes;
 use sterna_storage_bodies::Owner;
 use sterna_storage_kv::Transaction;
+use sterna_storage_kv::table::Counter;
 use sterna_storage_types::{
     AccountId, Error, FlagMask, Flags, MailboxId, MailboxKey, Result, Timestamp, Uid, UidSet, boxed,
 };
 
 use super::acts::note_removal;
 use crate::mailstore::quota::QuotaHeadroom;
+use crate::mailstore::records::deferred_task::RENUMBER_TASKS;
 use crate::mailstore::records::message::{StoredMessage, decode_summary};
 use crate::mailstore::search_index::schedule::schedule_copied_documents;
 use crate::mailstore::snapshots::commit_delta::CommitDeltas;
@@ -325,8 +327,12 @@ impl MailStore {
         let moved = cursor.mailbox.account == to.mailbox.account;
         let now = Timestamp::now();
         let gone = ExpungeInfo { at: tx.now().await?, moved };
+        let keeps_spared = moved
+            && load.messages.iter().any(|(_, message)| message.is_spared)
+            && is_renumbered_to(tx, cursor.mailbox, to.mailbox.mailbox).await?;
         for ((uid, message), summary) in load.messages.iter().zip(&load.summaries) {
             let into = target.as_mut().unwrap_or(&mut source);
+            into.spares = keeps_spared && message.is_spared;
             let flags = to.flags.restrict(&load.flags(&message.flags));
             let copy = SharedCopy { message, summary, flags: &flags, save_date: now };
             copied.target.push(self.copy_one(tx, into, copy).await?);
@@ -342,6 +348,11 @@ impl MailStore {
         deltas.extend(target.and_then(|target| target.finish(tx, domain)));
         Ok(((copied, rest), deltas))
     }
+}
+
+/// Returns whether `new` replaces `old`, which has used up its UIDs. A move between them is no act of the user.
+async fn is_renumbered_to(tx: &mut Transaction, old: MailboxKey, new: MailboxId) -> Result<bool> {
+    Ok(RENUMBER_TASKS.at(old).get(tx).await?.is_some_and(|Counter(id)| id == new.0))
 }
 
 const TOO_MANY: &str = "more messages than one transaction copies";

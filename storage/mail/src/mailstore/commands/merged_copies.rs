@@ -165,6 +165,8 @@ impl MailStore {
             for (at, summary) in summaries.iter().enumerate() {
                 let (source, flags) = route[at];
                 let copy = SharedCopy { message: &source.message, summary, flags, save_date };
+                // The move in the former region may have been a renumbering, or that of an import.
+                edit.spares = source.message.is_spared;
                 targets.push(self.copy_one(tx, edit, copy).await?);
             }
             own_seen_transfer::transfer(tx, from, &sources, edit, &targets).await?;

@@ -130,7 +130,8 @@ async fn derive(
         body,
         // Rules for the age of mail count from now.
         added: Some(mail.now().await?),
-        is_spared: false,
+        // It may have been imported.
+        is_spared: true,
     };
     Ok((message, stored.is_some()))
 }
