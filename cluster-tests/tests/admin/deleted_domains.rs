@@ -1,4 +1,4 @@
-//! A deleted domain waits 14 days, and can be undeleted with all that it had.
+//! A deleted domain waits 14 days, and can be undeleted. Its accounts lose what a deleted account loses.
 
 use std::time::Duration;
 
@@ -43,6 +43,9 @@ fn undeleted_domain_has_all_but_what_was_taken() {
         "alias add sales@other.test ann@example.test",
         "group add team@example.test --owner ann@example.test",
         "group add-member team@example.test ann@example.test",
+        "account role bob@example.test --domains example.test",
+        "account token bob@example.test --add script",
+        "account app-password ann@example.test --add phone",
     ] {
         cli(&server, line);
     }
@@ -77,6 +80,10 @@ fn undeleted_domain_has_all_but_what_was_taken() {
     let api = ApiCaller::token(&server);
     assert!(!api.get("/resolve/info@example.test").to_string().contains("eve@"), "the newcomer gets no mail");
     assert_eq!(api.get("/accounts/bob@example.test")["enabled"], false);
+    assert!(!cli(&server, "account role").contains("bob@"), "the role has returned");
+    for path in ["/accounts/bob@example.test/tokens", "/accounts/ann@example.test/app-passwords"] {
+        assert_eq!(api.get(path)["items"], json!([]), "{path}");
+    }
 }
 
 #[test]

@@ -243,6 +243,42 @@ fn access_taken_away_in_gap_stays_away() {
     assert_eq!(json(&north, &["region", "merges"])["items"], json!([]));
 }
 
+#[test]
+fn deleted_domains_outlast_promotion_and_merge() {
+    let places = Places::new();
+    let (mut south, [mut north]) = places.start();
+    let cli = |node: &TestServer, line: &str| node.cli(&Vec::from_iter(line.split(' '))).stdout;
+    for line in [
+        "domain add waiting.test",
+        "domain add back.test",
+        "domain add late.test",
+        "account add boss@back.test --generate",
+        "account role boss@back.test --domains back.test",
+        "domain delete waiting.test",
+        "domain delete back.test --with-accounts",
+    ] {
+        cli(&south, line);
+    }
+    begin_gap(&mut north);
+    cli(&south, "domain undelete back.test");
+    cli(&south, "domain delete late.test");
+    take_over(&mut south, &mut north);
+    let deleted = || cli(&north, "domain list --deleted");
+    assert!(deleted().contains("waiting.test") && deleted().contains("back.test"));
+    rejoin(&mut south, &north);
+    await_pass(&south);
+
+    // No purge destroys what either region still has in use, and the merge gives no access.
+    let is_enabled =
+        |name: &str| ApiCaller::token(&north).get(&format!("/domains/{name}"))["enabled"] == true;
+    assert!(!is_enabled("back.test") && !is_enabled("late.test"));
+    assert!(!cli(&north, "account role").contains("boss@"), "the role has returned");
+    let (_, lines) = report(&north);
+    assert!(lines.iter().any(|line| line.starts_with("domain late.test")), "{lines:?}");
+    cli(&north, "domain undelete waiting.test");
+    assert!(is_enabled("waiting.test"));
+}
+
 /// Merges the folder of the stopped node by hand. Returns what the command prints.
 pub(super) fn merge(north: &TestServer, south: &TestServer) -> String {
     north.cli(&["region", "merge", south.data().to_str().expect("a path")]).all()
