@@ -49,7 +49,10 @@ impl ApiCommands {
     pub(super) async fn undelete_domain(&self, name: &DomainName) -> anyhow::Result<()> {
         let restored = self.client.send(&requests::restore_domain(name)).await?;
         let state = if restored.what.enabled { "" } else { " It stays disabled." };
-        self.changed(&format!("Domain {name} is restored.{state}"), &restored)
+        self.changed(
+            &format!("Domain {name} is restored, without its users' roles, tokens and app passwords.{state}"),
+            &restored,
+        )
     }
 
     pub(super) async fn purge_domain(&self, name: &DomainName, consent: &Consent) -> anyhow::Result<()> {

@@ -10,7 +10,8 @@ use crate::model::Account;
 use crate::records::{AccountRecord, CacheKey};
 use crate::store::Directory;
 use crate::tables::{
-    ACCOUNTS, API_TOKEN_HASHES, APP_PASSWORD_HASHES, BROWSER_SESSIONS, PASSWORD_LINKS, RECOVERY_ADDRESSES,
+    ACCOUNTS, ADMIN_ROLES, API_TOKEN_HASHES, APP_PASSWORD_HASHES, BROWSER_SESSIONS, LOGIN_LINKS,
+    PASSWORD_LINKS, RECOVERY_ADDRESSES,
 };
 
 /// Returns whether a change ends all sessions of the account. These changes can be undone, so a session that
@@ -58,6 +59,18 @@ pub(crate) fn withdraw(account: &mut Account) {
     tenure::end(account);
     account.temporary_password = None;
     account.drop_old_scram_keys();
+}
+
+/// Ends what no undelete of an account or of its domain returns: its role, its sessions, and all credentials but
+/// its password and second factor. The caller writes the account's record.
+pub(crate) fn end_with_deletion(tx: &mut Transaction, account: &mut Account) {
+    ADMIN_ROLES.at(account.id).clear(tx);
+    LOGIN_LINKS.at(account.id).clear(tx);
+    tx.clear_range(BROWSER_SESSIONS.of(account.id).range());
+    clear_credentials(tx, account.id);
+    account.session_epoch += 1;
+    account.revocations += 1;
+    withdraw(account);
 }
 
 #[boxed]

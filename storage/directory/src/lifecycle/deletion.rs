@@ -20,9 +20,8 @@ use crate::model::{Account, DeletedAccount, Page};
 use crate::records::{AccountRecord, AddressRecord, CacheKey, DeletedAccountRecord, Fate, PurgedAccount};
 use crate::store::{DIRECTORY_PAGE, Directory};
 use crate::tables::{
-    ACCOUNTS, ACTIVE_ACCOUNT_SCRIPTS, ADMIN_ROLES, API_TOKEN_HASHES, APP_PASSWORD_HASHES, BROWSER_SESSIONS,
-    DELETED_ACCOUNTS, DOMAIN_ACCOUNTS, FORMER_ADDRESSES, FORMER_PLACES, HELD_ACCOUNTS, LAST_ACCESSES,
-    LOGIN_LINKS, PASSWORD_LINKS, PERSONAL_ALIASES_BY_OWNER, PURGED_ACCOUNTS, RECOVERY_ADDRESSES,
+    ACCOUNTS, ACTIVE_ACCOUNT_SCRIPTS, DELETED_ACCOUNTS, DOMAIN_ACCOUNTS, FORMER_ADDRESSES, FORMER_PLACES,
+    HELD_ACCOUNTS, LAST_ACCESSES, LOGIN_LINKS, PASSWORD_LINKS, PERSONAL_ALIASES_BY_OWNER, PURGED_ACCOUNTS,
     RESTORABLE_ACCOUNTS, RESTORABLE_ACCOUNTS_BY_TIME, SECOND_FACTORS, UNFINISHED_RESTORES,
     UNSETTLED_ACCOUNTS, address_of, folded, restorable_account, restorable_at, scripts_of,
 };
@@ -126,11 +125,7 @@ impl Directory {
             self.bypass_former_addresses(&account).await?;
         }
         self.change(async |tx| {
-            let (mut account, touched) = self.remove_account(tx, id).await?;
-            // No session may become valid again when the account is restored.
-            account.session_epoch += 1;
-            account.revocations += 1;
-            revocation::withdraw(&mut account);
+            let (account, touched) = self.remove_account(tx, id).await?;
             let due = tx.now().await?.plus(ACCOUNT_RETENTION);
             last_access::record_deletion(tx, &account, Fate::Closed(due)).await?;
             let key = restorable_account(account.domain, &account.address, due, id).key();
@@ -146,7 +141,7 @@ impl Directory {
     /// affected cache keys.
     async fn remove_account(&self, tx: &mut Transaction, id: AccountId) -> Result<(Account, Vec<CacheKey>)> {
         let missing = || Error::NotFound(format!("account {id}").into());
-        let account: Account = ACCOUNTS.at(id).get(tx).await?.ok_or_else(missing)?.into();
+        let mut account: Account = ACCOUNTS.at(id).get(tx).await?.ok_or_else(missing)?.into();
         self.precondition.check("the account", &account)?;
         if HELD_ACCOUNTS.at(id).exists(tx).await? {
             return Err(held_error(&account.address));
@@ -161,13 +156,7 @@ impl Directory {
         }
         left_addresses::record(tx, domain, &account.address, id).await?;
         DOMAIN_ACCOUNTS.at(domain, id).clear(tx);
-        ADMIN_ROLES.at(id).clear(tx);
-        PASSWORD_LINKS.at(id).clear(tx);
-        LOGIN_LINKS.at(id).clear(tx);
-        RECOVERY_ADDRESSES.at(id).clear(tx);
-        tx.clear_range(BROWSER_SESSIONS.of(id).range());
-        tx.clear_range(APP_PASSWORD_HASHES.of(id).range());
-        tx.clear_range(API_TOKEN_HASHES.of(id).range());
+        revocation::end_with_deletion(tx, &mut account);
         tx.clear_range(FORMER_ADDRESSES.of(id).range());
         let address = CacheKey::Address(domain, folded(account.address.local_part()));
         Ok((account, vec![address, CacheKey::Account(id), CacheKey::Members(domain)]))

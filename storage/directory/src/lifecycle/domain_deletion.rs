@@ -1,15 +1,20 @@
 //! Deletes domains so that they can be undeleted. Such a domain is disabled, and keeps its names and all of its records
 //! until it is purged. So revocations, merges and the deletion of other accounts still reach them (invariant I13).
 
+use sterna_storage_kv::{PageOptions, Pager, Transaction};
 use sterna_storage_types::{DomainId, DomainName, Error, Result, Timestamp, boxed};
 
 use super::deletion::ACCOUNT_RETENTION;
+use crate::accounts::revocation;
 use crate::change_log;
 use crate::domains::domain::{check_no_accounts, check_not_deleted, domain_in, replace_default};
-use crate::model::{Domain, DomainDeletion, Page};
-use crate::records::CacheKey;
+use crate::model::{Account, Domain, DomainDeletion, Page};
+use crate::records::{AccountRecord, CacheKey};
 use crate::store::{DIRECTORY_PAGE_ITEMS, Directory};
-use crate::tables::{DOMAINS, RESTORABLE_DOMAINS};
+use crate::tables::{ACCOUNTS, DOMAIN_ACCOUNTS, DOMAINS, RESTORABLE_DOMAINS};
+
+/// The accounts that an undelete changes in one transaction.
+const UNDELETE_PAGE: PageOptions = PageOptions::pairs(50);
 
 /// A deleted domain that is not yet purged.
 #[derive(Debug, Clone)]
@@ -72,12 +77,37 @@ impl Directory {
         }
     }
 
-    /// Undeletes a domain. Fails with `NotFound` if it is not deleted, or its purge has begun.
+    /// Takes from the accounts of a deleted domain what a deleted account loses.
+    #[boxed]
+    async fn end_access_in(&self, id: DomainId, name: &DomainName) -> Result<()> {
+        let mut pager = Pager::new(DOMAIN_ACCOUNTS.of(id).range(), UNDELETE_PAGE);
+        while let Some(pairs) = pager.next(&self.shared.database).await? {
+            self.change(async |tx| {
+                waiting_deletion(tx, id, name).await?;
+                let mut touched = Vec::new();
+                for (key, _) in &pairs {
+                    let record = ACCOUNTS.at(DOMAIN_ACCOUNTS.parse(key)?.1).get(tx).await?;
+                    if let Some(mut account) = record.map(Account::from).filter(|one| one.domain == id) {
+                        revocation::end_with_deletion(tx, &mut account);
+                        ACCOUNTS.at(account.id).set(tx, &AccountRecord::from(&account));
+                        touched.push(CacheKey::Account(account.id));
+                    }
+                }
+                change_log::append(tx, touched).await
+            })
+            .await?;
+        }
+        self.shared.cache.forget(&[CacheKey::Roles]);
+        Ok(())
+    }
+
+    /// Undeletes a domain, without the roles, tokens and app passwords of its accounts. It stays deleted until the last
+    /// of them has ended. Fails with `NotFound` if it is not deleted, or its purge has begun.
     pub async fn reopen_domain(&self, name: &DomainName) -> Result<()> {
+        let id = domain_in(&mut self.shared.database.begin(), name).await?;
+        self.end_access_in(id, name).await?;
         self.change(async |tx| {
-            let id = domain_in(tx, name).await?;
-            let deletion = DOMAINS.at(id).get(tx).await?.and_then(|record| record.deletion);
-            let deletion = deletion.filter(|deletion| !deletion.is_purging).ok_or_else(|| missing(name))?;
+            let deletion = waiting_deletion(tx, id, name).await?;
             let reopen = move |domain: &mut Domain| {
                 domain.deletion = None;
                 domain.enabled = deletion.was_enabled;
@@ -127,6 +157,12 @@ impl Directory {
         })
         .await
     }
+}
+
+/// Returns the state of a deleted domain that can be undeleted, or fails with `NotFound`.
+async fn waiting_deletion(tx: &mut Transaction, id: DomainId, name: &DomainName) -> Result<DomainDeletion> {
+    let deletion = DOMAINS.at(id).get(tx).await?.and_then(|record| record.deletion);
+    deletion.filter(|deletion| !deletion.is_purging).ok_or_else(|| missing(name))
 }
 
 fn missing(name: &DomainName) -> Error {
