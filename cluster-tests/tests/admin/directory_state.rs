@@ -309,6 +309,25 @@ fn apply_revives_no_account() {
 }
 
 #[test]
+fn apply_records_nothing_for_deleted_domain() {
+    let site = Site { server: TestServer::start(&[]) };
+    for line in [
+        "domain add gone.test",
+        "account add boss@gone.test --generate",
+        "domain delete gone.test --with-accounts",
+    ] {
+        site.server.cli(&Vec::from_iter(line.split(' ')));
+    }
+    let file = r#"accounts."boss@gone.test".role.domains = ["gone.test"]"#;
+    let (_, refusal) = site.try_apply("directory.toml", file, &[]);
+    site.cli("domain undelete gone.test");
+    // This is the first run for an existing account, which grants no role.
+    let (shown, _) = site.try_apply("directory.toml", file, &[]);
+    assert_eq!(shown["changes"], json!([]));
+    assert!(refusal.contains("gone.test is deleted"), "{refusal}");
+}
+
+#[test]
 fn unapplied_export_revives_no_account() {
     let site = Site { server: TestServer::start(&["ann", "bob", "cid"]) };
     let export = site.server.cli(&["export", "--directory"]).stdout;
