@@ -1,6 +1,6 @@
 //! Prints the steps, and applies them with requests to the API.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::Context as _;
 use futures::{StreamExt, stream};
@@ -15,7 +15,7 @@ use sterna_node_provision::applied::{ConfigRun, Decision, Run, exported_accounts
 use sterna_node_provision::model::DirectoryState;
 use sterna_node_provision::plan::{Action, Difference, Kind, Removal, Step, domains, plan};
 use sterna_storage_directory::{GROUP_MEMBERS_BATCH, RELAY_RECIPIENTS_BATCH};
-use sterna_storage_types::Address;
+use sterna_storage_types::{Address, DomainName};
 
 use super::arguments::ApplyArgs;
 use super::config::AppliedConfig;
@@ -115,6 +115,7 @@ impl ApiCommands {
         place_new_accounts(&found, &mut target);
         let (steps, kept) = plan(&found, &target, removal)?;
         steps.iter().try_for_each(check_quota)?;
+        self.check_deleted_domains(&steps).await?;
         if !dry_run {
             record::write(&self.client, &last, &before).await.context("nothing is changed")?;
         }
@@ -157,6 +158,25 @@ impl ApiCommands {
             }
             _ => anyhow::bail!("{failed} changes failed: run the same command again to retry them"),
         }
+    }
+
+    /// Fails if a step creates a deleted domain or something in it. Such an entry would be recorded as new, and replace
+    /// the values of the object that an undelete returns.
+    async fn check_deleted_domains(&self, steps: &[Step]) -> anyhow::Result<()> {
+        let created = steps.iter().filter(|step| step.action == Action::Create);
+        let names: BTreeSet<DomainName> =
+            created.filter_map(|step| step.name.rsplit('@').next()?.parse().ok()).collect();
+        if names.is_empty() {
+            return Ok(());
+        }
+        for domain in self.client.list(&requests::deleted_domains()).await? {
+            anyhow::ensure!(
+                !names.contains(&domain.name),
+                "nothing is changed: {} is deleted: undelete or purge it, or remove its entries",
+                domain.name
+            );
+        }
+        Ok(())
     }
 
     /// Records those changes of a run that the server has. A step that has failed can have made some of its changes.
