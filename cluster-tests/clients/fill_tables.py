@@ -442,7 +442,7 @@ def gap() -> None:
         f"account delete {DORA} --yes",
         "alias delete info@example.test",
         f"group delete-member team@example.test {BOB}",
-        "group delete club@other.test",
+        "group delete --yes club@other.test",
         "domain set other.test --no-external-forwarding",
         "domain add-name gap.test other.test",
         f"settings set --postmaster {BOB}",

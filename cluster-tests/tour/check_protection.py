@@ -99,7 +99,7 @@ def retention(installation: Installation) -> None:
         assert "hold" in str(error), error
     else:
         raise AssertionError("an account under a legal hold was deleted")
-    installation.sterna(f"account hold {user.address} --release", node=2)
+    installation.sterna(f"account hold {user.address} --release --yes", node=2)
     installation.sterna(f"account delete {user.address} --yes")
     assert not user.can_log_in()
     installation.sterna(f"account undelete {user.address}", node=2)

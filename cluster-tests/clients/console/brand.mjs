@@ -31,7 +31,7 @@ async function apiChecksContent(page) {
   }
   await assert.rejects(api('PUT', PATH, { image_base64: btoa('<svg onload="alert(1)"/>') }), { status: 400, message: /PNG, JPEG or WebP/ });
   await assert.rejects(api('PUT', PATH, { image_base64: await page.evaluate(noise, ['image/png', 150]) }), { status: 413 });
-  await sterna(['domain', 'delete-logo', DOMAIN]);
+  await sterna(['domain', 'delete-logo', '--yes', DOMAIN]);
   assert.equal((await api('GET', PATH)).logo, null);
 }
 

@@ -182,7 +182,7 @@ fn restore_repeats_later_holds_and_erasures() {
     let first = utc(back_up(&server));
 
     for account in [&erased, &freed] {
-        server.cli(&["account", "hold", account, "--release"]);
+        server.cli(&["account", "hold", account, "--release", "--yes"]);
     }
     erase(&server, "erased");
     server.cli(&["account", "purge", &closed, "--yes"]);

@@ -113,7 +113,7 @@ fn expired_domain_is_purged_unless_held() {
     assert!(refusal(&server, "domain purge example.test --yes").contains("legal hold"));
     pass(&mut server, DAY * 15);
     wait_for("the attempt", || server.log().contains("cannot purge a deleted domain").then_some(()));
-    cli(&server, "account hold ann@example.test --release");
+    cli(&server, "account hold ann@example.test --release --yes");
     let api = ApiCaller::token(&server);
     wait_for("the purge", || (api.get("/deleted-domains")["items"] == json!([])).then_some(()));
     cli(&server, "domain add example.test");

@@ -161,6 +161,6 @@ fn legal_hold_keeps_account_and_its_deleted_mail() {
     let audit = server.cli(&["audit", "--object", &ann]).stdout;
     assert!(audit.contains("case 17") && audit.contains("Exports deleted messages"), "{audit}");
 
-    server.cli(&["account", "hold", &ann, "--release"]);
+    server.cli(&["account", "hold", &ann, "--release", "--yes"]);
     server.cli(&["account", "delete", &ann, "--yes"]);
 }

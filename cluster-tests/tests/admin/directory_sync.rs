@@ -569,7 +569,7 @@ fn approval_applies_only_the_plan_shown() {
         [&status(&server)["waiting"], &account(&server, "u19")["enabled"]],
         [&Value::Null, &false.into()]
     );
-    server.cli(&["sync", "forget", "ldap"]);
+    server.cli(&["sync", "forget", "--yes", "ldap"]);
     assert_eq!([&status(&server)["accounts"], &account(&server, "u0")["source"]], [&0.into(), &Value::Null]);
 }
 

@@ -68,7 +68,7 @@ fn command_names_what_is_left_of_person() {
     wait_for("a backup", || run(&mut server.command(&["backup", "run"])).status.success().then_some(()));
     server.cli(&["account", "hold", &ann, "--name", "Case 7"]);
     assert_eq!(at("hold").expect("a hold")["detail"], "Case 7");
-    server.cli(&["account", "hold", &ann, "--release"]);
+    server.cli(&["account", "hold", &ann, "--release", "--yes"]);
     server.cli(&["account", "delete", &ann]);
     assert!(at("hold").is_none() && at("account").is_none());
     let waiting = until("metadata") - until("deleted_account");

@@ -27,9 +27,12 @@ fn account_stays_held_until_its_last_release() {
     for _ in 0..2 {
         server.cli(&["account", "hold", &ann, &bob, "--reason", "case-2"]);
     }
-    let refusal = refused(&["account", "hold", &ann, "--release"]);
+    let refusal = refused(&["account", "hold", &ann, "--release", "--yes"]);
     assert!(refusal.contains("case-1") && refusal.contains("case-2"), "{refusal}");
-    assert!(refused(&["account", "hold", &ann, "--release", "--name", "case-3"]).contains("no legal hold"));
+    assert!(
+        refused(&["account", "hold", &ann, "--release", "--yes", "--name", "case-3"])
+            .contains("no legal hold")
+    );
     assert_eq!(
         listed(&["--name", "case-2"]),
         ["ann@, case-2, admin token, -", "bob@, case-2, admin token, -"]
@@ -42,8 +45,8 @@ fn account_stays_held_until_its_last_release() {
     assert!(refused(&["account", "delete", &anna, "--yes"]).contains("under a legal hold"));
     assert_eq!(listed(&[]), ["anna@, case-1, admin token, -", "bob@, case-2, admin token, -"]);
 
-    server.cli(&["account", "hold", &bob, "--release", "--name", "case-2"]);
-    server.cli(&["account", "hold", &anna, "--release"]);
+    server.cli(&["account", "hold", &bob, "--release", "--yes", "--name", "case-2"]);
+    server.cli(&["account", "hold", &anna, "--release", "--yes"]);
     let history = [
         "anna@, case-1, admin token, admin token",
         "anna@, case-2, admin token, legal@",

@@ -124,7 +124,7 @@ fn many_accounts_are_changed(server: &TestServer, token: &ApiCaller) {
     server.cli(&["account", "hold", &ann, &cem, "--reason", "case 4"]);
     assert_eq!(of_all("/hold", "held"), json!([true, false, true]));
     assert_eq!(server.cli(&["account", "hold", &ann, &bob]).stdout.matches("case 4").count(), 1);
-    server.cli(&["account", "hold", &ann, &cem, "--release"]);
+    server.cli(&["account", "hold", &ann, &cem, "--release", "--yes"]);
     assert_eq!(of_all("/hold", "held"), json!([false, false, false]));
 }
 

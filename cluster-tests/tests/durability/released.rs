@@ -120,7 +120,7 @@ fn released_hold_gets_name_and_outlasts_another() {
     };
     let stored = hold(&[]);
     assert_eq!(hold(&["--reason", "later"])["reason"], "later; sample");
-    let left = hold(&["--release", "--name", "later"]);
+    let left = hold(&["--release", "--yes", "--name", "later"]);
     assert_eq!((&left["reason"], &left["created"]), (&json!("sample"), &stored["created"]));
     assert_eq!(left["holds"][0], stored["holds"][0]);
 }

@@ -368,7 +368,7 @@ fn deleted_nested_group_cancels_nothing() {
     ann.put(&path(&ann, "m"), &meeting("m", &people("ann", "team"))).expect(201);
     sees(&ann, "m", "SCHEDULE-STATUS=1.2");
     sees(&cat, "m", "SUMMARY:Plan");
-    server.cli(&["group", "delete", &inner]);
+    server.cli(&["group", "delete", "--yes", &inner]);
     ann.put(&path(&ann, "m"), &meeting("m", &people("ann", "team")).replace("Plan", "Next")).expect(204);
     // An account's tasks keep their order.
     calendars::invite(&server, "last");

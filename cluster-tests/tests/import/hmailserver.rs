@@ -78,7 +78,7 @@ fn rules_filter_mail_and_replace_no_script() {
     assert_eq!(scene.active_script(), None, "the import must not reactivate the script");
     scene.put(SCRIPT, &script().replace("offer", "invoice"), &[]);
     assert!(import().contains("was edited on this server") && script().contains("invoice"));
-    scene.server.cli(&["sieve", "delete", ANN, SCRIPT]);
+    scene.server.cli(&["sieve", "delete", "--yes", ANN, SCRIPT]);
     scene.put("own", "keep;", &["--activate"]);
     assert!(import().contains("\"own\" stays the active one") && script().contains("offer"));
     assert_eq!(scene.active_script().as_deref(), Some("own"));

@@ -569,7 +569,7 @@ fn with_group() -> TestServer {
 fn mail_of_deleted_group_reaches_no_successor() {
     let server = with_group();
     let id = schedule_and_hold(&server, "hr");
-    server.cli(&["group", "delete", &address("hr")]);
+    server.cli(&["group", "delete", "--yes", &address("hr")]);
     rename(&server, "bob", "hr");
     assert_eq!((release_and_count_waiting(&server, &id), held(&server, "hr").as_str()), (1, ""));
 }
@@ -592,7 +592,7 @@ fn bounce_of_deleted_group_reaches_its_writer() {
     let server = with_group();
     server.cli(&["group", "set", &address("hr"), "--send-as", "owners"]);
     let id = send_as_and_hold(&server, "hr", "HOLDFOR=6");
-    server.cli(&["group", "delete", &address("hr")]);
+    server.cli(&["group", "delete", "--yes", &address("hr")]);
     server.add_account("hr");
     release_and_count_waiting(&server, &id);
     mail::wait_for_empty_queue(&server);

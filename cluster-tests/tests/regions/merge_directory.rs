@@ -174,7 +174,7 @@ fn access_taken_away_in_gap_stays_away() {
         "account share ann@ --with boss@",
         "account rename maiden@ married@",
         "account hold ann@ --reason north",
-        "account hold ann@ --release --name old",
+        "account hold ann@ --release --yes --name old",
     ] {
         cli(&north, line);
     }
@@ -237,8 +237,8 @@ fn access_taken_away_in_gap_stays_away() {
     assert!(logs_in(&north, "gone", PASSWORD) && cli(&north, "account role").contains("boss@"));
     assert!(!south.log().contains(DELETED));
     assert!(cli(&south, "region merges").contains(&format!("sterna region confirm {id}")));
-    assert!(refused(&north, &["region", "confirm", "0123456789ab"]).contains("not found"));
-    north.cli(&["region", "confirm", &id]);
+    assert!(refused(&north, &["region", "confirm", "--yes", "0123456789ab"]).contains("not found"));
+    north.cli(&["region", "confirm", "--yes", &id]);
     await_merge(&south);
     assert_eq!(json(&north, &["region", "merges"])["items"], json!([]));
 }
@@ -557,7 +557,7 @@ fn mail_of_account_created_in_gap_waits_visibly() {
     ];
     assert_eq!(lines, expected);
     assert_eq!(mail::count(&north, "bob"), 0);
-    let shown = run(&mut north.command(&["region", "confirm", &id])).failed().all();
+    let shown = run(&mut north.command(&["region", "confirm", "--yes", &id])).failed().all();
     assert!(shown.contains("mail that would be lost"), "{shown}");
 
     cli(&north, "account rename bob@ robert@");

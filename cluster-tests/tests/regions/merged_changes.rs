@@ -238,7 +238,7 @@ fn conflicts_lose_nothing_and_are_reported() {
     ];
     let is_expected = lines.iter().zip(expected).all(|(line, start)| line.starts_with(start));
     assert!(is_expected && lines.len() == expected.len(), "{lines:#?}");
-    north.cli(&["region", "confirm", &id]);
+    north.cli(&["region", "confirm", "--yes", &id]);
     await_merge(&south);
 }
 

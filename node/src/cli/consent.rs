@@ -1,4 +1,11 @@
-//! The confirmation of commands that destroy mail, keys or other data that cannot be entered again.
+//! The confirmation of commands that cannot be undone.
+//!
+//! A command needs [`Consent`] if it destroys what one further command cannot put back: mail, a key, the members of a
+//! group, the text of a script. These need none:
+//!
+//! - what can be undeleted, or entered again in one line, such as an account or an alias;
+//! - the revocation of a credential, which must not fail in a script, and which a new credential makes up for;
+//! - a replacement, such as `sieve put`, and an option that names the loss, such as `--accept-loss` or `--prune`.
 
 use std::io::{self, IsTerminal as _};
 

@@ -119,7 +119,7 @@ fn finish_merge(returned: &TestServer, primary: &TestServer, new_accounts: &[Str
         assert!(begun.elapsed() < 2 * TIMEOUT, "the merge does not end: {report}");
         if let Some(id) = report["report"].as_str().filter(|_| report["loses_mail"] == false) {
             // This fails if the report has just changed.
-            run(&mut primary.command(&["region", "confirm", id]));
+            run(&mut primary.command(&["region", "confirm", "--yes", id]));
         }
         let is_past = |entry: fs::DirEntry| entry.file_name().to_string_lossy().starts_with("removed-");
         let is_merged = returned.log().contains("former state is merged and deleted");

@@ -175,7 +175,7 @@ fn share_with_group_ends_with_group() {
     let mut bob = mail::log_in(&server, "bob");
     let status = format!("STATUS {} (MESSAGES)", of_ann("INBOX"));
     assert!(is_ok(&ask(&mut bob, &status)));
-    server.cli(&["group", "delete", &team]);
+    server.cli(&["group", "delete", "--yes", &team]);
     assert!(!is_ok(&ask(&mut bob, &status)));
     assert!(shares().contains("deleted group"));
     server.cli(&["account", "shares", &ann, "--repair"]);

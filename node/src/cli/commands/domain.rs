@@ -78,6 +78,9 @@ pub enum DomainCommand {
     DeleteLogo {
         /// Domain name
         name: DomainName,
+        /// Confirmation.
+        #[command(flatten)]
+        consent: Consent,
     },
     /// Print the DNS records to publish
     Dns {
@@ -220,7 +223,7 @@ impl ApiCommands {
             DomainCommand::Undelete { name } => self.undelete_domain(&name).await,
             DomainCommand::Purge { name, consent } => self.purge_domain(&name, &consent).await,
             DomainCommand::SetLogo { name, file } => self.set_logo(&name, &file).await,
-            DomainCommand::DeleteLogo { name } => self.delete_logo(&name).await,
+            DomainCommand::DeleteLogo { name, consent } => self.delete_logo(&name, &consent).await,
             DomainCommand::Dns { name, all, stage } => self.dns(&name, all, stage).await,
             DomainCommand::Publish(given) => self.publish(config, &given).await,
             DomainCommand::Recipients { name } => self.list_recipients(&name).await,
@@ -346,7 +349,8 @@ impl ApiCommands {
         self.change(&requests::set_logo(name, &new), &format!("The logo of {name} is set.")).await
     }
 
-    async fn delete_logo(&self, name: &DomainName) -> anyhow::Result<()> {
+    async fn delete_logo(&self, name: &DomainName, consent: &Consent) -> anyhow::Result<()> {
+        consent.require(&format!("the logo of {name}"))?;
         self.change(&requests::delete_logo(name), &format!("The logo of {name} is removed.")).await
     }
 }

@@ -14,6 +14,7 @@ use sterna_storage_types::{Address, DomainName};
 
 use super::setting_change::{SettingChange, ensure_given, given_addresses};
 use crate::cli::api_commands::ApiCommands;
+use crate::cli::consent::Consent;
 use crate::cli::output::{Column, columns};
 
 /// `sterna group`
@@ -43,6 +44,9 @@ pub enum GroupCommand {
     Delete {
         /// Address of the group
         address: Address,
+        /// Confirmation.
+        #[command(flatten)]
+        consent: Consent,
     },
     /// List the members of a group
     Members {
@@ -127,7 +131,8 @@ impl ApiCommands {
                 self.print_outcome(&self.change_settings(change, &requests::group(&address), write).await?)?;
                 self.warn_of_missing(&given_addresses(&settings, &["owners"])?).await
             }
-            GroupCommand::Delete { address } => {
+            GroupCommand::Delete { address, consent } => {
+                consent.require(&format!("the group {address} with its list of members"))?;
                 self.change(&requests::delete_group(&address), &format!("Group {address} is deleted.")).await
             }
             GroupCommand::Members { address } => {

@@ -9,6 +9,7 @@ use sterna_storage_types::Address;
 use super::many_accounts::ManyAccounts;
 use super::setting_change::Outcome;
 use crate::cli::api_commands::ApiCommands;
+use crate::cli::consent::Consent;
 use crate::cli::output::{Column, columns, time};
 
 /// `sterna account hold`
@@ -24,6 +25,9 @@ pub struct HoldArgs {
     /// permanently within 16 days
     #[arg(long)]
     pub release: bool,
+    /// Confirmation of a release.
+    #[command(flatten)]
+    pub consent: Consent,
 }
 
 const COLUMNS: &[Column<AccountHoldView>] = columns![
@@ -41,7 +45,10 @@ impl ApiCommands {
     }
 
     pub(super) async fn hold(&self, arguments: HoldArgs) -> anyhow::Result<()> {
-        let HoldArgs { accounts, reason, release } = arguments;
+        let HoldArgs { accounts, reason, release, consent } = arguments;
+        if release {
+            consent.require("the mail that only this hold keeps")?;
+        }
         if let Some(address) = accounts.single().filter(|_| reason.is_none() && !release) {
             let view = self.client.send(&requests::hold(address)).await?;
             self.print_outcome(&outcome(address, &view))?;

@@ -81,6 +81,9 @@ pub enum RegionCommand {
         /// Also if the report names mail, which is then lost
         #[arg(long)]
         accept_loss: bool,
+        /// Confirmation.
+        #[command(flatten)]
+        consent: Consent,
     },
     /// List the messages that this node holds for the primary region, oldest first
     Held,
@@ -109,7 +112,10 @@ impl ApiCommands {
             }
             RegionCommand::Merge { data, dry_run } => self.region_merge(&data, dry_run).await,
             RegionCommand::Merges => self.region_merges().await,
-            RegionCommand::Confirm { report, accept_loss } => {
+            RegionCommand::Confirm { report, accept_loss, consent } => {
+                if !accept_loss {
+                    consent.require(&format!("the unmerged changes of the report {report}"))?;
+                }
                 self.change(
                     &requests::confirm_merge(&report, accept_loss),
                     &format!("Report {report} is confirmed. Its nodes delete their former state."),

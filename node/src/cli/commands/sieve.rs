@@ -11,6 +11,7 @@ use sterna_node_api::{ActiveScriptChange, DomainScriptsChange, ScriptEntryView, 
 
 use super::owner::Owner;
 use crate::cli::api_commands::ApiCommands;
+use crate::cli::consent::Consent;
 use crate::cli::output::{Column, Output, columns, shown};
 
 /// `sterna sieve`
@@ -60,6 +61,9 @@ pub enum SieveCommand {
         owner: Owner,
         /// Name of the script
         name: String,
+        /// Confirmation.
+        #[command(flatten)]
+        consent: Consent,
     },
     /// Check a script without storing it; needs no server
     Check {
@@ -124,7 +128,8 @@ impl ApiCommands {
                 }
             }
             SieveCommand::Activate { owner, name, after } => self.activate(&owner, name, after).await,
-            SieveCommand::Delete { owner, name } => {
+            SieveCommand::Delete { owner, name, consent } => {
+                consent.require(&format!("the script {name}"))?;
                 let request = match &owner {
                     Owner::Account(address) => requests::delete_script(address, &name),
                     Owner::Domain(domain) => requests::delete_domain_script(domain, &name),

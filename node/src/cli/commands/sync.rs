@@ -9,6 +9,7 @@ use sterna_node_api::{SyncApproval, SyncPlanView, SyncProblemView, SyncSourceVie
 use sterna_storage_types::Address;
 
 use crate::cli::api_commands::ApiCommands;
+use crate::cli::consent::Consent;
 use crate::cli::output::{Column, columns, format_value};
 
 /// `sterna sync`
@@ -43,6 +44,9 @@ pub enum SyncCommand {
     Forget {
         /// Name of the source
         source: String,
+        /// Confirmation.
+        #[command(flatten)]
+        consent: Consent,
     },
 }
 
@@ -101,7 +105,8 @@ impl ApiCommands {
                 self.client.send(&requests::release_account(&address)).await?;
                 Ok(self.output.say(format!("{address} no longer follows an entry."))?)
             }
-            SyncCommand::Forget { source } => {
+            SyncCommand::Forget { source, consent } => {
+                consent.require(&format!("the links of accounts and groups to {source}"))?;
                 self.client.send(&requests::forget_sync_source(&source)).await?;
                 Ok(self.output.say(format!("No account or group follows {source} any more."))?)
             }
