@@ -52,6 +52,44 @@ fn restore_holds_outgoing_mail_and_reports_it() {
     assert_ne!(entry(&server, &old)["state"], "held");
 }
 
+#[test]
+fn restore_holds_outside_recipients_of_mixed_message() {
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    let mut options = options(folder.path());
+    options.settings +=
+        &format!("[[outbound.route]]\ndomain = \"*\"\nhost = \"127.0.0.1\"\nport = {}\n", free_port());
+    let mut server = TestServer::start_with(&["ann", "bob"], &options);
+    let bob = address("bob");
+    // Scheduled mail waits in the queue for a full mailbox.
+    ApiCaller::token(&server).ok("PATCH", &format!("/accounts/{bob}"), &json!({ "quota_octets": 10 }));
+    let recipients = [bob.as_str(), "far@elsewhere.test"];
+    mail::submit_with(&server, "ann", "HOLDFOR=1", &recipients, "Subject: both\r\n\r\nHello.\r\n");
+    let listed = |server: &TestServer, filter: &str| {
+        let listed = ApiCaller::token(server).get(&format!("/queue?{filter}"));
+        listed["items"][0]["id"].as_str().map(str::to_owned)
+    };
+    let id = wait_for("the first attempt", || listed(&server, "state=waiting&error=4.4"));
+    back_up(&server);
+    lose(&mut server);
+    let printed = restore_all(&server, &[]).succeeded().stderr;
+    assert!(printed.contains("1 outgoing messages are on hold"), "{printed}");
+
+    server.run();
+    assert_eq!((mail::count(&server, "bob"), listed(&server, "state=held")), (0, None));
+    server.cli(&["account", "set", &bob, "--no-quota"]);
+    let held = wait_for("the hold", || {
+        // The command fails once the message is on hold.
+        run(&mut server.command(&["queue", "retry", &id]));
+        listed(&server, "state=held&error=restored")
+    });
+    assert_eq!((held.as_str(), mail::count(&server, "bob")), (id.as_str(), 1));
+    server.cli(&["queue", "release", "--state", "held", "--error", "restored"]);
+    wait_for("an attempt after the release", || {
+        server.cli(&["queue", "retry", &id]);
+        listed(&server, "error=4.4")
+    });
+}
+
 fn copy(from: &Path, to: &Path) {
     run(Command::new("cp").arg("-a").args([from, to])).succeeded();
 }
