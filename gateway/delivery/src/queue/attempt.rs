@@ -32,6 +32,7 @@ use crate::deliver::{DueCopies, EndBackoff, LocalMessage, RecipientFailure, rese
 use crate::deliver::{forwarding, marking, metrics, parties, quarantine, submission_status};
 use crate::outbound::content::QUEUE_MEMORY_TIMEOUT;
 use crate::trace::{Trace, steps};
+use crate::withheld::restored::{awaits_hold, begin_hold};
 
 /// Backoff for a queue entry that only nodes with a newer release can read. A node with the old release
 /// postpones the entry by this time, and may claim and postpone it again whenever it is due. The backoff is
@@ -125,6 +126,9 @@ impl Worker {
         let lost = || tracing::warn!(%id, "claim on queue entry lost, attempt stopped");
         if envelope.is_scheduled() && !Box::pin(self.release(&mut claim, &mut envelope)).await {
             return;
+        }
+        if begin_hold(&mut envelope) {
+            return self.hold(&claim, &envelope.payload(), false).await;
         }
         let retry_requested = self.retry_requested(&claim.entry, &envelope);
         let routed = Box::pin(self.route_due(&claim, &mut envelope)).await;
@@ -397,7 +401,7 @@ impl Worker {
         for at in 0..envelope.recipients.len() {
             let recipient = &mut envelope.recipients[at];
             let schedule = self.schedule_for(&envelope.sender, recipient, servers);
-            if recipient.is_final() || !schedule.is_expired(claim.entry.created, now) {
+            if !is_open(recipient) || !schedule.is_expired(claim.entry.created, now) {
                 continue;
             }
             let last = recipient.last_failure.take();
@@ -493,7 +497,10 @@ impl Worker {
         envelope: &Envelope,
         servers: &MailboxServers,
     ) -> Option<Timestamp> {
-        let pending = envelope.recipients.iter().filter(|one| !one.is_final());
+        if envelope.recipients.iter().any(awaits_hold) && !envelope.recipients.iter().any(is_open) {
+            return Some(self.inner.parts.queue.now());
+        }
+        let pending = envelope.recipients.iter().filter(|one| is_open(one));
         let next = pending.map(|one| {
             let expiry = self.schedule_for(&envelope.sender, one, servers).expiry(claim.entry.created);
             // If a directory lookup has failed, it is unknown whether the longer schedule for mailbox servers
@@ -531,10 +538,15 @@ impl Worker {
     }
 }
 
+/// Returns whether the recipient gets further attempts.
+fn is_open(recipient: &Recipient) -> bool {
+    !recipient.is_final() && !awaits_hold(recipient)
+}
+
 /// Returns the recipients to try now: normally those that are due. If the entry was made due early and no
-/// recipient is due yet, returns all recipients without a final result.
+/// recipient is due yet, returns all open recipients.
 fn recipients_to_try(envelope: &Envelope, now: Timestamp) -> Vec<usize> {
-    let left = || (0..envelope.recipients.len()).filter(|at| !envelope.recipients[*at].is_final());
+    let left = || (0..envelope.recipients.len()).filter(|at| is_open(&envelope.recipients[*at]));
     let due: Vec<usize> = left().filter(|at| envelope.recipients[*at].next_attempt <= now).collect();
     if due.is_empty() { left().collect() } else { due }
 }

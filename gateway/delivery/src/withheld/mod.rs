@@ -10,7 +10,7 @@ mod forwards;
 mod own;
 mod readers;
 mod release;
-mod restored;
+pub(crate) mod restored;
 mod texts;
 mod unseen;
 

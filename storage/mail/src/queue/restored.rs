@@ -7,10 +7,10 @@ use sterna_storage_types::{Error, Result, boxed};
 use super::entry::{self, EntryHeader};
 use super::former::entry_ids;
 
-/// Gets an entry's payload, and returns the new one if the entry is to be held.
-type HoldChoice<'a> = &'a (dyn Fn(&Bytes) -> Option<Bytes> + Send + Sync);
+/// Gets an entry's payload. To select the entry, returns the new payload, and whether the hold begins at once.
+type HoldChoice<'a> = &'a (dyn Fn(&Bytes) -> Option<(Bytes, bool)> + Send + Sync);
 
-/// Puts the entries on hold that `choose` selects among those that are not held. Returns their number. A worker
+/// Changes the entries that `choose` selects among those that are not held. Returns their number. A worker
 /// that has claimed one loses its claim.
 #[boxed]
 pub async fn hold_restored(database: &Database, choose: HoldChoice<'_>) -> Result<u64> {
@@ -24,8 +24,8 @@ pub async fn hold_restored(database: &Database, choose: HoldChoice<'_>) -> Resul
             let hold = async |tx: &mut Transaction| {
                 let before = entry::head(tx, id).await?;
                 let stored = entry::payload(tx, id).await?;
-                let Some(payload) = choose(&stored).filter(|_| !before.held) else { return Ok(0) };
-                let head = EntryHeader { held: true, claim: None, is_announced: false, ..before.clone() };
+                let Some((payload, held)) = choose(&stored).filter(|_| !before.held) else { return Ok(0) };
+                let head = EntryHeader { held, claim: None, is_announced: false, ..before.clone() };
                 head.replace(tx, id, Some(&before));
                 entry::set_payload(tx, id, &payload, false).map(|()| 1_u64)
             };
