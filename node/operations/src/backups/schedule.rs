@@ -48,12 +48,7 @@ pub fn workers(backups: BackupService) -> Vec<Worker> {
     gauge!("sterna_backup_enabled").set(f64::from(u8::from(backups.is_configured())));
     publish(&BackupState::default(), None);
     publish_points(false);
-    let former = Worker::calling("backup_expiry", FORMER_CHECK_INTERVAL, backups.clone(), |backups, _| {
-        Box::pin(async move { backups.expire_former().await.map(|()| Outcome::CAUGHT_UP) })
-    })
-    .in_background()
-    .waiting_first()
-    .on_failure(FailureLog::Debug("cannot delete former backups beside the bodies, will be retried"));
+    let former = expiry_worker(backups.clone());
     if !backups.is_configured() {
         return vec![former];
     }
@@ -66,18 +61,7 @@ pub fn workers(backups: BackupService) -> Vec<Worker> {
         extra_backup: None,
         awaits_point: false,
     };
-    let tasks = backups.shares_work().then(|| {
-        Worker::new(
-            "backup_tasks",
-            TASK_RETRY_INTERVAL,
-            Box::new(Tasks { backups: backups.clone(), watch: None }),
-        )
-        .on_duty(Duty::BackupCopies)
-        .in_background()
-        // Meaning: the node that makes or verifies the backup does this work itself, which takes longer.
-        // Remedy: see `error`. All nodes need the same `[backup]`, and a folder must be mounted on all of them.
-        .on_failure(FailureLog::WarnUnlessTemporary("cannot take part in the backup of another node"))
-    });
+    let tasks = backups.shares_work().then(|| tasks_worker(backups.clone()));
     let workers = [
         Worker::new("backup", BACKUP_CHECK_INTERVAL, Box::new(schedule))
             .on_duty(Duty::Backup)
@@ -93,21 +77,7 @@ pub fn workers(backups: BackupService) -> Vec<Worker> {
         )
         .on_failure(FailureLog::Debug("cannot note a data loss in the backup target, will be retried")),
         listing_worker(backups.clone()),
-        Worker::calling(
-            "backup_scrub",
-            SCRUB_CHECK_INTERVAL,
-            (backups.clone(), None),
-            |(backups, scrub), _| {
-                Box::pin(async move {
-                    Ok(if backups.scrub(scrub).await? { Outcome::MORE } else { Outcome::CAUGHT_UP })
-                })
-            },
-        )
-        .in_background()
-        .waiting_first()
-        // Meaning: damage in the backups is found late.
-        // Remedy: see `error`, and run `sterna backup verify`.
-        .on_failure(FailureLog::WarnUnlessTemporary("the scrub of backups failed, will be retried")),
+        scrub_worker(backups.clone()),
         Worker::calling("backup_requests", REQUEST_CHECK_INTERVAL, backups, |backups, shards| {
             Box::pin(serve_request(backups, shards))
         })
@@ -116,6 +86,40 @@ pub fn workers(backups: BackupService) -> Vec<Worker> {
         .on_failure(FailureLog::Debug("serving a request for a backup failed")),
     ];
     workers.into_iter().chain(tasks).chain([former]).collect()
+}
+
+/// Returns the worker that deletes outdated backups in places that get no new ones.
+fn expiry_worker(backups: BackupService) -> Worker {
+    Worker::calling("backup_expiry", FORMER_CHECK_INTERVAL, backups, |backups, _| {
+        Box::pin(async move { backups.expire_former().await.map(|()| Outcome::CAUGHT_UP) })
+    })
+    .in_background()
+    .waiting_first()
+    .on_failure(FailureLog::Debug("cannot delete former backups beside the bodies, will be retried"))
+}
+
+/// Returns the worker that takes part in the backups of other nodes.
+fn tasks_worker(backups: BackupService) -> Worker {
+    Worker::new("backup_tasks", TASK_RETRY_INTERVAL, Box::new(Tasks { backups, watch: None }))
+        .on_duty(Duty::BackupCopies)
+        .in_background()
+        // Meaning: the node that makes or verifies the backup does this work itself, which takes longer.
+        // Remedy: see `error`. All nodes need the same `[backup]`, and a folder must be mounted on all of them.
+        .on_failure(FailureLog::WarnUnlessTemporary("cannot take part in the backup of another node"))
+}
+
+/// Returns the worker that looks for damage in the backups.
+fn scrub_worker(backups: BackupService) -> Worker {
+    Worker::calling("backup_scrub", SCRUB_CHECK_INTERVAL, (backups, None), |(backups, scrub), _| {
+        Box::pin(
+            async move { Ok(if backups.scrub(scrub).await? { Outcome::MORE } else { Outcome::CAUGHT_UP }) },
+        )
+    })
+    .in_background()
+    .waiting_first()
+    // Meaning: damage in the backups is found late.
+    // Remedy: see `error`, and run `sterna backup verify`.
+    .on_failure(FailureLog::WarnUnlessTemporary("the scrub of backups failed, will be retried"))
 }
 
 /// Returns the worker that lists legal holds and erasures in the target.
