@@ -10,12 +10,13 @@ use sterna_cluster_tests::background::Background;
 use sterna_cluster_tests::binary;
 use sterna_cluster_tests::cluster::node;
 use sterna_cluster_tests::host::{TIMEOUT, free_port, wait_for, wait_within};
-use sterna_cluster_tests::server::{Options, Service, TestServer, address};
+use sterna_cluster_tests::server::{INTERVALS, Options, Service, TestServer, address};
 use tempfile::TempDir;
 
 use super::backup_mx::{found, join};
 use super::loss::stated_lag;
 use crate::disk::full::incompressible;
+use crate::support::incoming::json;
 use crate::support::mail::{self, send_text};
 
 /// The folders of bodies and the secrets of two regions.
@@ -54,6 +55,15 @@ impl Places {
         }
     }
 
+    /// Like [`Self::options`], with the default backups, which are beside the bodies of the primary region.
+    pub(super) fn options_with_default_backups(&self, region: &str) -> Options {
+        let mut options = self.options(region);
+        let (_, rest) = options.settings.split_once("[bodies]").expect("a section");
+        options.settings = format!("[backup]\npoint_interval_seconds = 1\n[bodies]{rest}");
+        options.environment.push((INTERVALS, "backup=1,backup_listing=1,backup_losses=1"));
+        options
+    }
+
     /// Starts a primary region `south` of one node, and `N` standbys in `north`.
     pub(super) fn start<const N: usize>(&self) -> (TestServer, [TestServer; N]) {
         Self::start_nodes(|region| self.options(region))
@@ -69,7 +79,9 @@ impl Places {
         })
     }
 
-    fn start_nodes<const N: usize>(options: impl Fn(&str) -> Options) -> (TestServer, [TestServer; N]) {
+    pub(super) fn start_nodes<const N: usize>(
+        options: impl Fn(&str) -> Options,
+    ) -> (TestServer, [TestServer; N]) {
         let mut south = node(&options("south"));
         found(&mut south);
         let mut north = [(); N].map(|()| node(&options("north")));
@@ -132,4 +144,20 @@ pub(super) fn await_subjects(node: &TestServer, expected: &[&str]) {
     found.sort_unstable();
     expected.sort_unstable();
     assert_eq!(found, expected);
+}
+
+/// Waits for a backup or restore point in the node's target that has begun after this call. Returns its time in seconds.
+pub(super) fn await_restore_point(node: &TestServer) -> i64 {
+    let newest = || {
+        let list = json(node, &["backup", "list"]);
+        let backups = list["items"].as_array().into_iter().flatten().map(|item| &item["at"]);
+        let points = list["restore_points"].as_array().into_iter().flatten();
+        backups.chain(points).filter_map(serde_json::Value::as_i64).max()
+    };
+    // The next one may be under way already.
+    let mut last = newest();
+    for _ in 0..2 {
+        last = Some(wait_for("a restore point", || newest().filter(|at| Some(*at) > last)));
+    }
+    last.expect("a time") / 1000
 }

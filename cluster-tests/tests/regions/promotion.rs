@@ -10,7 +10,7 @@ use sterna_cluster_tests::host::{TIMEOUT, wait_for, wait_within};
 use sterna_cluster_tests::programs::run;
 use sterna_cluster_tests::server::{TestServer, address};
 
-use super::pair::{Places, await_copies, await_subjects, is_primary, send};
+use super::pair::{Places, await_copies, await_restore_point, await_subjects, is_primary, send};
 use crate::support::calendars::{accept, invite};
 use crate::support::incoming::json;
 use crate::support::mail;
@@ -18,10 +18,14 @@ use crate::support::mail;
 #[test]
 fn three_promoted_standbys_survive_loss_of_one() {
     let places = Places::new();
-    let (mut south, mut north) = places.start::<3>();
+    let (mut south, mut north) =
+        Places::start_nodes::<3>(|region| places.options_with_default_backups(region));
     send(&south, "long").expect("accepted");
     invite(&south, "meeting");
+    await_restore_point(&south);
     north.iter().for_each(await_copies);
+    let backups = places.path("north").join("metadata-backups");
+    assert!(!backups.exists(), "a standby makes no backups");
     south.kill();
     fs::remove_dir_all(places.path("south")).expect("a folder");
     wait_for("the standby to hold mail", || send(&north[2], "held").ok());
@@ -34,6 +38,8 @@ fn three_promoted_standbys_survive_loss_of_one() {
     wait_for("the other two to accept mail", || send(&north[1], "after").ok());
     await_subjects(&north[1], &["long", "held", "after"]);
     accept(&north[2], "meeting");
+    await_restore_point(&north[1]);
+    assert!(backups.exists(), "the backups follow the bodies");
 }
 
 #[test]

@@ -6,11 +6,12 @@ use std::process::Command;
 use sterna_cluster_tests::cluster::node;
 use sterna_cluster_tests::host::wait_for;
 use sterna_cluster_tests::programs::run;
-use sterna_cluster_tests::server::TestServer;
+use sterna_cluster_tests::server::{Options, TestServer, address};
 
 use super::backup_mx::join;
-use super::pair::{Places, await_copies, await_subjects, is_primary, send};
+use super::pair::{Places, await_copies, await_restore_point, await_subjects, is_primary, send};
 use crate::support::incoming::json;
+use crate::support::mail;
 
 /// Makes a backup before and after a switch to `north`, and loses all nodes. Returns the time of the first backup.
 fn switch_and_lose_nodes(places: &Places) -> String {
@@ -23,12 +24,16 @@ fn switch_and_lose_nodes(places: &Places) -> String {
     send(&north, "long in north").expect("accepted");
     north.cli(&["backup", "run"]);
     fs::copy(north.data().join("cluster.key"), places.path("cluster.key")).expect("copied");
+    utc(seconds)
+}
+
+fn utc(seconds: i64) -> String {
     let date = run(Command::new("date").args(["-u", "-d", &format!("@{seconds}"), "+%FT%T"])).succeeded();
     date.stdout.trim().to_owned()
 }
 
-fn restore(places: &Places, region: &str, more: &[&str]) -> TestServer {
-    let mut restored = node(&places.options(region));
+fn restore(places: &Places, options: &Options, more: &[&str]) -> TestServer {
+    let mut restored = node(options);
     let key = places.path("cluster.key");
     let arguments = ["backup", "restore", "--all", "--cluster-key", key.to_str().expect("a path")];
     restored.cli(&[&arguments[..], more].concat());
@@ -40,7 +45,7 @@ fn restore(places: &Places, region: &str, more: &[&str]) -> TestServer {
 fn restore_after_switch_uses_bucket_of_backup() {
     let places = Places::new();
     switch_and_lose_nodes(&places);
-    let north = restore(&places, "north", &[]);
+    let north = restore(&places, &places.options("north"), &[]);
     send(&north, "long, restored").expect("accepted");
     await_subjects(&north, &["long in south", "long in north", "long, restored"]);
     north.cli(&["backup", "run"]);
@@ -56,8 +61,44 @@ fn restore_after_switch_uses_bucket_of_backup() {
 fn restore_from_before_switch_continues_backups() {
     let places = Places::new();
     let before = switch_and_lose_nodes(&places);
-    let south = restore(&places, "south", &["--at", &before]);
+    let south = restore(&places, &places.options("south"), &["--at", &before]);
     await_subjects(&south, &["long in south"]);
     south.cli(&["backup", "run"]);
     south.cli(&["backup", "verify"]);
+}
+
+#[test]
+fn default_backups_reach_back_before_promotion() {
+    let places = Places::new();
+    let options = |region: &str| places.options_with_default_backups(region);
+    let (mut south, [north]) = Places::start_nodes(options);
+    send(&south, "long in south").expect("accepted");
+    await_subjects(&south, &["long in south"]);
+    let before = utc(await_restore_point(&south));
+    await_copies(&north);
+    south.kill();
+    north.cli(&["region", "promote", "--accept-loss"]);
+    wait_for("the new primary", || is_primary(&north).then_some(()));
+    wait_for("mail to be accepted", || send(&north, "long in north").ok());
+    await_subjects(&north, &["long in south", "long in north"]);
+    let [_, next_uid, _] = mail::numbers(&north, "ann");
+    await_restore_point(&north);
+    north.cli(&["backup", "restore", "--account", &address("ann"), "--at", &before]);
+
+    let bob = address("bob");
+    for command in ["delete", "purge"] {
+        north.cli(&["account", command, &bob, "--yes"]);
+    }
+    wait_for("the listing", || {
+        let mut entries =
+            fs::read_dir(places.path("north").join("metadata-backups/accounts")).ok()?.flatten();
+        entries.find(|one| !one.file_name().to_string_lossy().contains('#'))
+    });
+    fs::copy(north.data().join("cluster.key"), places.path("cluster.key")).expect("copied");
+    drop(north);
+
+    let restored = restore(&places, &options("south"), &["--at", &before]);
+    await_subjects(&restored, &["long in south"]);
+    run(&mut restored.command(&["account", "show", &bob])).failed();
+    assert!(mail::numbers(&restored, "ann")[1] >= next_uid, "the UIDs of north are skipped");
 }
