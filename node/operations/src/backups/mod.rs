@@ -13,4 +13,4 @@ mod target;
 pub use restore::{read_uncopied_in_backup, restore_worker};
 pub use schedule::{describe_metrics, workers};
 pub use service::{BackupService, RestoreOutcome};
-pub use target::{open_newest_target, open_target};
+pub use target::{open_restore_targets, open_target};

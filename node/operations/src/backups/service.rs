@@ -21,7 +21,7 @@ use sterna_storage_transfer::migrate::InstallationDatabases;
 use sterna_storage_types::{ClusterKey, Error, Result, Timestamp, boxed};
 use tokio::sync::{Mutex, OnceCell, watch};
 
-use super::target::{open_target, with_cause};
+use super::target::{open_other_target, open_target, with_cause};
 
 /// Backups of this installation; cheap to clone.
 #[derive(Clone)]
@@ -297,7 +297,7 @@ impl BackupService {
 
     async fn listed_accounts(&self) -> Result<ListedAccounts<'_>> {
         let Stores { directory, mail, .. } = &self.0.stores;
-        Ok(ListedAccounts { target: self.target().await?, directory, mail })
+        Ok(ListedAccounts { target: self.target().await?, other: None, directory, mail })
     }
 
     /// Lists new holds and erasures in the target.
@@ -427,6 +427,18 @@ impl BackupService {
         lease.hold(scrub.repair(self.octets_per_second())).await.map(|()| true)
     }
 
+    /// Returns the target with the last backup up to `at`. The other region's does not count while it fails.
+    async fn target_at(&self, at: Option<Timestamp>) -> Result<BackupTarget> {
+        let target = self.target().await?;
+        let config = self.0.config.current();
+        if let Ok(Some(other)) = open_other_target(&config, target, self.0.cluster_key.clone()).await
+            && other.has_later_state(target, at).await.unwrap_or(false)
+        {
+            return Ok(other);
+        }
+        Ok(target.clone())
+    }
+
     /// Restores an account's missing data from the last backup or restore point at or before `at`.
     ///
     /// Without `at`, uses the newest backup: the newest restore point soon lacks what was deleted, and may hold the
@@ -441,7 +453,7 @@ impl BackupService {
         let _restoring = self.0.restoring.lock().await;
         let target = self.target().await?;
         let (backup, later_point) = match at {
-            Some(_) => (target.open(at).await?, None),
+            Some(_) => (self.target_at(at).await?.open(at).await?, None),
             None => target
                 .open_last_backup()
                 .await?

@@ -2,7 +2,7 @@
 
 use sterna_node_config::{BackupLocation, BackupSection, BackupStore, Config, body_storage};
 use sterna_storage_transfer::backup::BackupTarget;
-use sterna_storage_types::{ClusterKey, Error, Result, boxed};
+use sterna_storage_types::{ClusterKey, Error, Result, Timestamp, boxed};
 
 use crate::folder_access::SystemUser;
 
@@ -35,23 +35,38 @@ pub async fn open_target(whole: &Config, cluster_key: ClusterKey) -> Result<Back
     Ok(if config.is_read_only { target.read_only() } else { target })
 }
 
-/// Like [`open_target`], for a complete restore. After a switch of regions, the newest backups beside the bodies are
-/// in `standby.bodies`.
+/// Opens the backups beside the other region's bodies, if `target` is beside this region's. A switch or promotion
+/// leaves the earlier backups there.
 #[boxed]
-pub async fn open_newest_target(config: &Config, cluster_key: ClusterKey) -> Result<BackupTarget> {
-    let target = open_target(config, cluster_key.clone()).await?;
+pub(super) async fn open_other_target(
+    config: &Config,
+    target: &BackupTarget,
+    cluster_key: ClusterKey,
+) -> Result<Option<BackupTarget>> {
     if target.copies_bodies() {
-        return Ok(target);
+        return Ok(None);
     }
-    let Some(bodies) = body_storage::open_other(config).await? else { return Ok(target) };
-    let other = BackupTarget::beside_bodies(bodies, config.body_store(), cluster_key);
+    let bodies = body_storage::open_other(config).await?;
+    Ok(bodies.map(|bodies| BackupTarget::beside_bodies(bodies, config.body_store(), cluster_key)))
+}
+
+/// Opens the target for a complete restore to the time `at`. If both regions have one, also returns the other.
+#[boxed]
+pub async fn open_restore_targets(
+    config: &Config,
+    cluster_key: ClusterKey,
+    at: Option<Timestamp>,
+) -> Result<(BackupTarget, Option<BackupTarget>)> {
+    let target = open_target(config, cluster_key.clone()).await?;
+    let Some(other) = open_other_target(config, &target, cluster_key).await? else {
+        return Ok((target, None));
+    };
     let explain = |error: Error| {
         let hint = "if the bucket of a region is lost, name the other in [bodies], and remove standby.bodies";
         Error::Unavailable(format!("{error}: {hint}").into())
     };
-    let own_time = target.newest_time().await.map_err(explain)?;
-    let other_time = other.newest_time().await.map_err(explain)?;
-    Ok(if other_time > own_time { other } else { target })
+    let is_later = other.has_later_state(&target, at).await.map_err(explain)?;
+    Ok(if is_later { (other, Some(target)) } else { (target, Some(other)) })
 }
 
 /// Replaces the error by one that names the folder and the user, if the folder for backups is not writable.

@@ -8,7 +8,7 @@ use anyhow::{Context, bail};
 use sterna_gateway_delivery::withheld::hold_outgoing;
 use sterna_node_config::{Config, MetadataEngine, body_storage, cluster_key, trial};
 use sterna_node_groupware::record_restore;
-use sterna_node_operations::backups::open_newest_target;
+use sterna_node_operations::backups::open_restore_targets;
 use sterna_storage_bodies::objects::{BucketOwnerId, set_owner};
 use sterna_storage_bodies::{Bucket, UncopiedObjects};
 use sterna_storage_directory::end_restored_sessions;
@@ -77,9 +77,18 @@ pub struct RestoredInstallation {
     pub probe_failure: Option<String>,
 }
 
+/// What a restore reads.
+struct Source<'a> {
+    target: &'a BackupTarget,
+    /// The target beside the other region's bodies.
+    other: Option<&'a BackupTarget>,
+    key: &'a ClusterKey,
+}
+
 /// A restore whose backup is open, and whose place for the bodies is chosen.
 struct Restore<'a> {
     target: &'a BackupTarget,
+    other: Option<&'a BackupTarget>,
     backup: &'a BackupContents,
     bodies: Bucket,
     /// The id for the marker in `bodies`.
@@ -149,9 +158,10 @@ pub async fn restore_all(
     let key = cluster_key::load(&file).with_context(|| {
         format!("backups can only be read with the cluster key: put your copy of it at {}", file.display())
     })?;
-    let target = open_newest_target(config, key.clone()).await.map_err(into_anyhow)?;
+    let (target, other) = open_restore_targets(config, key.clone(), options.at).await.map_err(into_anyhow)?;
     let target = if options.skips_unreadable { target.accepting_gaps() } else { target };
-    match Box::pin(restore_from(&target, &key, config, options, progress)).await {
+    let source = Source { target: &target, other: other.as_ref(), key: &key };
+    match Box::pin(restore_from(source, config, options, progress)).await {
         Err(error)
             if matches!(error.downcast_ref::<Error>(), Some(Error::Corrupt(_) | Error::NotFound(_))) =>
         {
@@ -185,12 +195,12 @@ fn advice(sound: Option<Timestamp>) -> String {
 }
 
 async fn restore_from(
-    target: &BackupTarget,
-    key: &ClusterKey,
+    source: Source<'_>,
     config: &Config,
     options: RestoreOptions,
     progress: &(dyn Fn(u64) + Send + Sync),
 ) -> anyhow::Result<RestoredInstallation> {
+    let Source { target, other, key } = source;
     let backup = target.open(options.at).await.map_err(into_anyhow)?;
     let restore = async {
         let mut owner = backup.bucket_owner().await.map_err(into_anyhow)?;
@@ -204,7 +214,7 @@ async fn restore_from(
             false => refuse_live_writer(&bodies, target.storage()).await?,
         };
         let installation = Installation::target(config, key).await?;
-        let restore = Restore { target, backup: &backup, bodies, owner, config, options };
+        let restore = Restore { target, other, backup: &backup, bodies, owner, config, options };
         let restored = restore.fill(&installation.databases(), progress).await;
         installation.close().await;
         let Filled { lost, caught_up, deferred_objects, is_counted } = restored?;
@@ -293,11 +303,19 @@ impl Restore<'_> {
             true => Erasures::Skipped,
             false => Erasures::RepeatedAfter(self.backup.summary.at),
         };
-        let listed = ListedAccounts { target: self.target, directory: &directory, mail: &mail };
+        let listed =
+            ListedAccounts { target: self.target, other: self.other, directory: &directory, mail: &mail };
         let holds_and_erasures = listed.apply_all(erasures).await?;
         let held_outgoing =
             if self.config.is_trial { 0 } else { hold_outgoing(&databases.mail, &mail).await? };
         Ok(CaughtUp { holds_and_erasures, held_outgoing })
+    }
+
+    /// Returns the number of data losses after the backup. The other region's target has those of its promotion.
+    async fn later_losses(&self, databases: &InstallationDatabases) -> Result<u16, Error> {
+        let own = self.target.losses_since(&databases.mail).await?;
+        let Some(other) = self.other else { return Ok(own) };
+        Ok(own.max(other.losses_since(&databases.mail).await?))
     }
 
     /// Copies bodies and metadata.
@@ -355,7 +373,7 @@ impl Restore<'_> {
             }
         }
         let caught_up = Box::pin(self.catch_up(databases)).await.map_err(into_anyhow)?;
-        let losses = target.losses_since(&databases.mail).await.map_err(into_anyhow)?.saturating_add(1);
+        let losses = self.later_losses(databases).await.map_err(into_anyhow)?.saturating_add(1);
         record_data_losses(&databases.mail, losses).await?;
         if !databases.mail.same_engine(&databases.config) {
             record_data_losses(&databases.config, losses).await?;

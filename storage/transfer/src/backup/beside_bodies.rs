@@ -7,7 +7,7 @@ use sterna_storage_bodies::{BACKUPS_FOLDER, BodyStoreConfig, Bucket, is_short_of
 use sterna_storage_kv::Database;
 use sterna_storage_types::{ClusterKey, Error, Result, Timestamp, boxed};
 
-use super::moment::Moment;
+use super::moment::{Moment, choose};
 use super::target::{BackupTarget, BesideBodies};
 
 /// Days (UTC) with backups beside the bodies. Each day's first backup reads all metadata, so no value is older.
@@ -65,8 +65,23 @@ impl BackupTarget {
     }
 
     /// Returns the time of the backup or restore point that was made last. Gives up soon if the target fails.
-    pub async fn newest_time(&self) -> Result<Option<Timestamp>> {
+    async fn newest_time(&self) -> Result<Option<Timestamp>> {
         Ok(self.with_brief_retries().moments().await?.pop().map(|moment| moment.at))
+    }
+
+    /// Returns whether this target has a later state than `other` for a restore to the time `at`. A state that follows
+    /// a promotion is later than any of the former primary region, which may have gone on making backups.
+    pub async fn has_later_state(&self, other: &Self, at: Option<Timestamp>) -> Result<bool> {
+        let [own, other] = [self, other].map(|target| target.with_brief_retries().with_spares());
+        let ours = choose(&own.restorable_moments().await?, at);
+        let theirs = choose(&other.restorable_moments().await?, at);
+        let (Some(ours), Some(theirs)) = (ours, theirs) else { return Ok(ours.is_some()) };
+        let our_losses = own.losses_at(ours).await.ok();
+        let their_losses = other.losses_at(theirs).await.ok();
+        Ok(match our_losses.zip(their_losses) {
+            Some((our_losses, their_losses)) => (our_losses, ours.at) > (their_losses, theirs.at),
+            None => ours.at > theirs.at,
+        })
     }
 
     /// Returns whether the installation with the database `db` has backups here that have reached their age, and has

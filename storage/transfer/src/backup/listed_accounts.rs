@@ -50,6 +50,8 @@ pub enum Erasures {
 pub struct ListedAccounts<'a> {
     /// Has the list.
     pub target: &'a BackupTarget,
+    /// The target beside the other region's bodies, which lists the changes of that region's time as the primary one.
+    pub other: Option<&'a BackupTarget>,
     /// The installation's accounts.
     pub directory: &'a Directory,
     /// The installation's holds.
@@ -126,22 +128,35 @@ impl ListedAccounts<'_> {
         Ok(())
     }
 
-    /// Reads an entry or its spare. Returns an empty one if there is neither, and `None` if they are damaged.
+    fn targets(&self) -> Vec<&BackupTarget> {
+        std::iter::once(self.target).chain(self.other).collect()
+    }
+
+    /// Reads an entry or its spare from each target. Returns an empty one if there is none, and `None` if one is damaged.
     async fn read(&self, original: Original) -> Result<Option<Entry>> {
         let path = path_of(original);
-        match self.target.with_brief_retries().with_spares().read(&path).await {
-            Err(Error::NotFound(_)) => Ok(Some(Entry::default())),
-            Err(error) if is_damage(&error) => Ok(None),
-            content => Entry::decode(&content?).map(Some),
+        let mut entry = Entry::default();
+        for target in self.targets() {
+            let listed = match target.with_brief_retries().with_spares().read(&path).await {
+                Err(Error::NotFound(_)) => continue,
+                Err(error) if is_damage(&error) => return Ok(None),
+                content => Entry::decode(&content?)?,
+            };
+            entry.holds.absorb(&listed.holds.list);
+            entry.erasure = entry.erasure.into_iter().chain(listed.erasure).max_by_key(|(_, date)| *date);
         }
+        Ok(Some(entry))
     }
 
     /// Applies the whole list to an installation that was restored to an earlier state, and serves no client. Returns
     /// a line for each account that is held or was erased. A target that accepts gaps also passes over errors.
     pub async fn apply_all(&self, erasures: Erasures) -> Result<Vec<String>> {
         let spares = format!("{SPARE}/{ACCOUNTS}");
-        let mut names = BTreeSet::from_iter(self.target.names(ACCOUNTS).await?);
-        names.extend(self.target.names(&spares).await?);
+        let mut names = BTreeSet::new();
+        for target in self.targets() {
+            names.extend(target.names(ACCOUNTS).await?);
+            names.extend(target.names(&spares).await?);
+        }
         let originals: Vec<Original> = names.iter().filter_map(|name| original_in(name)).collect();
         let mut lines = Vec::new();
         for original in originals {

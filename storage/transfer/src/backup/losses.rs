@@ -59,7 +59,7 @@ impl BackupTarget {
         Ok(names.iter().filter_map(|name| name.parse::<u16>().ok()).max().map_or(0, u64::from))
     }
 
-    async fn losses_at(&self, moment: Moment) -> Result<u64> {
+    pub(super) async fn losses_at(&self, moment: Moment) -> Result<u64> {
         let manifest = self.manifest_of(moment).await?;
         let db = Database::new(BackupEngine::open(self, manifest.mail, &manifest.layers).await?);
         data_loss::count(&mut db.begin()).await

@@ -162,8 +162,12 @@ impl AccountRestore<'_> {
     pub async fn run(&self, selection: &RestoreSelection) -> Result<RestoreTotals> {
         let (old, own) = self.accounts(&selection.address).await?;
         let other = self.other_recipient(selection, own.as_deref()).await?;
-        let listed =
-            ListedAccounts { target: &self.backup.target, directory: self.directory, mail: self.mail };
+        let listed = ListedAccounts {
+            target: &self.backup.target,
+            other: None,
+            directory: self.directory,
+            mail: self.mail,
+        };
         let admission = listed.admit(&self.backup.directory, &old, selection.skips_erasure).await?;
         let is_own = other.is_none();
         let found = other.or(own);
