@@ -182,7 +182,7 @@ def helm(steps: Steps) -> list[Part]:
     parts = [
         Part("helm-faults", "lost pods, volumes and machines under load", steps.chart(chart_events()), 10, cells("helm", FAULTS)),
         Part("helm-regions", "two regions on Kubernetes", steps.chart(CHART_REGIONS), 8, cells("helm", TAKEOVER, MERGE)),
-        Part("helm-manual", "the manual's procedures on Kubernetes", steps.chart(cases), 7),
+        Part("helm-manual", "the manual's procedures on Kubernetes", steps.chart(cases), 10),
     ]
     return [replace(part, resource="kubernetes") for part in parts]
 

@@ -94,12 +94,23 @@ class Site:
     def await_voters(self) -> None:
         self.until(r"[ $(kubectl exec sterna-0 -- sterna cluster status | grep -cE '^(config|mail) .* \w+, \w+, \w+ ') = 2 ]")
 
+    def await_restore_point(self) -> None:
+        """Waits for a scheduled backup or restore point that begins after this call."""
+        begin = time.time()
+        while time.time() < begin + 240:
+            listed = json.loads(self.run("kubectl exec sterna-0 -- sterna backup list --json"))
+            times = [item["at"] for item in listed["items"]] + listed.get("restore_points", [])
+            if max(times, default=0) > (begin + 1) * 1000:
+                return
+            time.sleep(2)
+        raise RuntimeError("no restore point within four minutes")
+
     def field(self, what: str, path: str) -> str:
         return self.run(f"kubectl get {what} --output 'jsonpath={{{path}}}'")
 
-    def send(self, subject: str) -> None:
+    def send(self, subject: str, body: str = "hello") -> None:
         with smtplib.SMTP(self.field("pod/sterna-0", ".status.podIP"), 2525, "client.example.net", timeout=60) as server:
-            server.sendmail("bob@example.net", [USER], f"From: bob@example.net\r\nSubject: {subject}\r\n\r\nhello\r\n")
+            server.sendmail("bob@example.net", [USER], f"From: bob@example.net\r\nSubject: {subject}\r\n\r\n{body}\r\n")
 
     def expect_mail(self, pod: str, *subjects: str) -> None:
         """Waits until INBOX has exactly these messages, and reads their bodies."""
@@ -239,13 +250,35 @@ def restore_to_time() -> None:
         moment = int(time.time()) + 1
         site.until(f"(($(date +%s) > {moment}))")
         site.send("later")
-        *restore, finish = printed(RECOVER, "All volumes are lost")[0].splitlines()
+        key, _, restore, finish = printed(RECOVER, "All volumes are lost")
         site.run("kubectl exec sterna-0 -- sterna backup run", "kubectl delete pvc --all --wait=false", "kubectl delete pod --all",
-                 f"time=$(date --utc --date @{moment} +%FT%T)", *restore)
+                 key, f"time=$(date --utc --date @{moment} +%FT%T)", restore)
         site.restart()
         site.run(finish)
         site.await_voters()
         site.expect_mail("sterna-2", "first")
+
+
+def deleted_release() -> None:
+    """With the README's values, the bucket and the recovery code bring the mail back. No command makes a backup."""
+    with new_site("readme") as site:
+        (install,) = re.findall(r"(?ms)^helm install .*?(?=^```)", (ROOT / "README.md").read_text())
+        site.run(install)
+        site.add_account()
+        site.run(printed(START, TUTORIAL)[6])
+        site.send("short")
+        # This body is too long to be stored with the metadata.
+        site.send("long", "\r\n".join(os.urandom(38).hex() for _ in range(10_000)))
+        site.expect_mail("sterna-0", "short", "long")
+        site.await_restore_point()
+        site.run(*printed(OPERATE, "Uninstall"))
+        expect(site.run("helm list --short", "kubectl get pvc,statefulset --output name"), "")
+        key, restore, _, finish = printed(RECOVER, "All volumes are lost")
+        site.run(key, restore)
+        site.run(finish)
+        site.await_voters()
+        site.send("after")
+        site.expect_mail("sterna-2", "short", "long", "after")
 
 
 def one_pod_to_three() -> None:
@@ -418,4 +451,5 @@ def stopped_standby() -> None:
 
 CASES: dict[str, Callable[[], None]] = {
     "tutorial": tutorial, "restore to a time": restore_to_time, "one pod to three": one_pod_to_three, "gitops": gitops,
-    "two regions": two_regions, "stopped standby": stopped_standby, "lost machine": lost_machine}
+    "two regions": two_regions, "stopped standby": stopped_standby, "lost machine": lost_machine,
+    "deleted release": deleted_release}
