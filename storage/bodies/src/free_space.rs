@@ -11,14 +11,16 @@ pub const BACKUPS_FOLDER: &str = "metadata-backups";
 /// Free space that backups beside the bodies leave to mail, in octets.
 ///
 /// Past the limit: no such backup is made, and the older ones are deleted; in a data folder, all.
-const MAIL_RESERVE_OCTETS: u64 = 2 << 30;
+pub const MAIL_RESERVE_OCTETS: u64 = 2 << 30;
 
-/// Returns whether the disk of the folder with the bodies is short of space. A bucket, which has no folder, never is.
+/// Returns whether this many octets are free on the disk of the folder with the bodies. Unknown space counts as enough:
+/// that of a bucket, which has no folder, and that of a missing folder.
 #[boxed]
-pub async fn is_short_of_space(folder: Option<PathBuf>) -> bool {
-    let Some(folder) = folder else { return false };
-    let is_short = move || folder.exists() && !durable_fs::disk_has_free(&folder, MAIL_RESERVE_OCTETS);
-    spawn_blocking(is_short).await.unwrap_or(false)
+pub async fn has_free_space(folder: Option<PathBuf>, octets: u64) -> bool {
+    let Some(folder) = folder else { return true };
+    spawn_blocking(move || !folder.exists() || durable_fs::disk_has_free(&folder, octets))
+        .await
+        .unwrap_or(true)
 }
 
 /// Returns whether the disk is short of space, and the folder has no backup or restore point left that could need an
@@ -29,6 +31,6 @@ pub(crate) async fn have_backups_yielded(folder: Option<PathBuf>) -> bool {
         Ok(mut manifests) => manifests.next().is_none(),
         Err(error) => error.kind() == std::io::ErrorKind::NotFound,
     };
-    is_short_of_space(folder).await
+    !has_free_space(folder, MAIL_RESERVE_OCTETS).await
         && spawn_blocking(move || is_empty("backups") && is_empty("points")).await.unwrap_or(false)
 }

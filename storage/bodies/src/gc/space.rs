@@ -3,11 +3,12 @@
 
 use std::time::Duration;
 
+use sterna_storage_kv::RangeOptions;
 use sterna_storage_kv::range::key_after;
-use sterna_storage_kv::{RangeOptions, durable_fs};
-use sterna_storage_types::{Result, spawn_blocking};
+use sterna_storage_types::Result;
 use tokio::time::Instant;
 
+use crate::free_space::has_free_space;
 use crate::gc_state::GcState;
 use crate::records::body::SegmentRecord;
 use crate::records::tables::{SEGMENT_BODIES, SEGMENTS};
@@ -32,7 +33,7 @@ impl BodyStore {
     /// The sweep is slow, so its copies add little within a short deletion delay.
     pub(super) async fn has_space_to_sweep(&self, memory: &mut GcState) -> Result<bool> {
         if self.has_short_delay() {
-            return Ok(self.has_free_space(REPACK_RESERVE_OCTETS).await);
+            return Ok(has_free_space(self.inner.config.folder.clone(), REPACK_RESERVE_OCTETS).await);
         }
         self.has_space_to_repack(memory).await
     }
@@ -42,14 +43,7 @@ impl BodyStore {
         // A bucket needs no estimate.
         let stored_octets =
             if self.inner.config.folder.is_some() { self.stored_octets(memory).await? } else { 0 };
-        Ok(self.has_free_space(REPACK_RESERVE_OCTETS + stored_octets / 4).await)
-    }
-
-    /// Returns whether this many octets are free beside the objects. The free space of a bucket is unknown, and
-    /// counts as enough.
-    pub(crate) async fn has_free_space(&self, octets: u64) -> bool {
-        let Some(folder) = self.inner.config.folder.clone() else { return true };
-        spawn_blocking(move || durable_fs::disk_has_free(&folder, octets)).await.unwrap_or(false)
+        Ok(has_free_space(self.inner.config.folder.clone(), REPACK_RESERVE_OCTETS + stored_octets / 4).await)
     }
 
     async fn stored_octets(&self, memory: &mut GcState) -> Result<u64> {

@@ -7,6 +7,7 @@ use sterna_storage_kv::{RangeOptions, Transaction};
 use sterna_storage_types::{Result, Timestamp, boxed};
 use tokio::time::Instant;
 
+use crate::free_space::has_free_space;
 use crate::records::tables::{LAST_REPACK, REPACKED_OCTETS};
 use crate::store::BodyStore;
 
@@ -60,9 +61,10 @@ impl BodyStore {
             RepackHindrance::Standby
         } else {
             let repacked_octets = self.repacked_octets().await?;
+            let reserve_octets = FOLDER_RESERVE_OCTETS.saturating_add(repacked_octets);
             if repacked_octets >= self.inner.config.max_repacked_octets {
                 RepackHindrance::Limit
-            } else if !self.has_free_space(FOLDER_RESERVE_OCTETS.saturating_add(repacked_octets)).await {
+            } else if !has_free_space(self.inner.config.folder.clone(), reserve_octets).await {
                 RepackHindrance::Space
             } else {
                 return Ok(None);

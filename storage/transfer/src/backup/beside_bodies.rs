@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use sterna_storage_bodies::{BACKUPS_FOLDER, BodyStoreConfig, Bucket, is_short_of_space};
+use sterna_storage_bodies::{BACKUPS_FOLDER, BodyStoreConfig, Bucket, MAIL_RESERVE_OCTETS, has_free_space};
 use sterna_storage_kv::Database;
 use sterna_storage_types::{ClusterKey, Error, Result, Timestamp, boxed};
 
@@ -56,7 +56,8 @@ impl BackupTarget {
 
     /// Returns whether the target is on the disk of the bodies, and must leave the remaining space to mail.
     pub(super) async fn must_yield(&self) -> bool {
-        is_short_of_space(self.beside.as_ref().and_then(|beside| beside.folder.clone())).await
+        let folder = self.beside.as_ref().and_then(|beside| beside.folder.clone());
+        !has_free_space(folder, MAIL_RESERVE_OCTETS).await
     }
 
     /// Returns whether all backups must be deleted now.
