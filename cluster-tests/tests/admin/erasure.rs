@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use sterna_cluster_tests::admin_api::ApiCaller;
 use sterna_cluster_tests::host::{wait_for, wait_within};
 use sterna_cluster_tests::programs::run;
 use sterna_cluster_tests::server::{Options, Service, TestServer, address};
@@ -50,6 +51,32 @@ fn no_file_keeps_mail_of_purged_account() {
     server.kill();
     server.run();
     assert!(mail::messages(&server, "bob")[0].contains("Kept"));
+}
+
+#[test]
+fn late_rewrite_is_reported() {
+    let environment = vec![("STERNA_TEST_INTERVALS", "store_clock=1,rewrite_report=1")];
+    let settings = "[metadata]\nengine = \"local\"\n".to_owned();
+    let mut server =
+        TestServer::start_with(&["ann"], &Options { environment, settings, ..Options::default() });
+    let ann = address("ann");
+    server.cli(&["account", "delete", &ann]);
+    server.cli(&["account", "purge", &ann, "--yes"]);
+    let reports = |server: &TestServer| {
+        let findings = ApiCaller::token(server).get("/checks?hosts=false").to_string();
+        let remains = json(server, &["account", "remains", &ann]);
+        let mut rows = remains.as_array().expect("a list").iter();
+        [
+            findings.contains("the rewriting of the metadata is late"),
+            rows.any(|row| row["place"] == "metadata" && row["until"].is_null()),
+        ]
+    };
+    pass_days(&mut server, 14);
+    wait_within(TIMEOUT, "a rewrite", || server.log().contains("metadata rewritten").then_some(()));
+    assert_eq!(reports(&server), [false; 2]);
+    // The log from before the rewrite is now overdue, and no file of it is deleted in the first minute after a start.
+    pass_days(&mut server, 4);
+    wait_for("both reports", || (reports(&server) == [true; 2]).then_some(()));
 }
 
 #[test]

@@ -74,10 +74,11 @@ fn purged_mail_is_unrecoverable_after_sixty_days() {
 
 #[test]
 fn doctor_reports_what_endangers_erasure() {
-    let settings = format!("{LOCAL_ENGINE}[bodies]\ngrace_seconds = 3456000\n");
+    let settings = format!("{LOCAL_ENGINE}[bodies]\ngrace_seconds = 3456000\n[trace]\ndays = 90\n");
     let mut server = TestServer::start_with(&[], &Options { settings, ..Options::default() });
     let findings = |server: &TestServer| ApiCaller::token(server).get("/checks?hosts=false").to_string();
     assert!(findings(&server).contains("recovered for 70 days instead of 60"));
+    assert!(findings(&server).contains("the trace of purged mail can be recovered for 105 days"));
 
     server.shorten_intervals("garbage_collection=1,mailbox_tasks=1,purges=1,cleanup=1");
     server.restart_with("grace_seconds = 3456000", "grace_seconds = 2592000");
@@ -94,38 +95,82 @@ fn doctor_reports_what_endangers_erasure() {
     assert!(findings(&server).contains("deleted mail may outlast its deadline"));
 }
 
-#[test]
-fn orphans_of_restore_are_reported_until_deleted() {
-    let folder = tempfile::tempdir().expect("a folder");
-    let mut options = options(folder.path());
+/// Returns a server that was put back to a snapshot. A message for Ben is left in an orphan, and one for Ann in another.
+fn restored_server(folder: &Path) -> TestServer {
+    let mut options = options(folder);
     options.settings = options.settings.replace("segment_age_seconds = 3600", "segment_age_seconds = 1");
-    let mut server = TestServer::start_with(&["ann"], &options);
+    let mut server = TestServer::start_with(&["ann", "ben"], &options);
     let copy = |from: &Path, to: &Path| run(Command::new("cp").arg("-a").args([from, to])).succeeded();
-    let snapshot = folder.path().join("data");
+    let snapshot = folder.join("data");
     server.stop();
     copy(&server.data(), &snapshot);
     server.run();
-    mail::deliver(&server, "ann", "for ann");
-    wait_until_packed(&server);
+    // Only a body that has left the queue names its account for certain.
+    for account in ["ann", "ben"] {
+        server.restart_with("segment_age_seconds = 1", "segment_age_seconds = 3600");
+        mail::deliver(&server, account, &format!("for {account}"));
+        mail::wait_for_empty_queue(&server);
+        server.restart_with("segment_age_seconds = 3600", "segment_age_seconds = 1");
+        wait_until_packed(&server);
+    }
     server.stop();
     fs::remove_dir_all(server.data()).expect("removed");
     copy(&snapshot, &server.data());
     server.cli(&["restored"]);
-    server.shorten_intervals("orphan_search=1");
+    server.shorten_intervals("orphan_search=1,garbage_collection=1");
     server.run();
     for command in ["delete", "purge"] {
         server.cli(&["account", command, &address("ann"), "--yes"]);
     }
-    let reports = || {
-        let findings = ApiCaller::token(&server).get("/checks?hosts=false").to_string();
+    server
+}
+
+fn wait_for_finding(server: &TestServer, text: &str) {
+    let findings = || ApiCaller::token(server).get("/checks?hosts=false").to_string();
+    wait_for(text, || findings().contains(text).then_some(()));
+}
+
+#[test]
+fn orphans_of_restore_are_erased_unless_held() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let mut server = restored_server(folder.path());
+    let reports = |server: &TestServer| {
+        let findings = ApiCaller::token(server).get("/checks?hosts=false").to_string();
         let remains = server.cli(&["account", "remains", &address("ann")]).stdout;
         [findings, remains].map(|text| text.contains("orphans"))
     };
-    wait_for("both reports", || (reports() == [true; 2]).then_some(()));
-    assert_eq!(recoverable(&server), Some([1, 0]));
+    wait_for("both reports", || (reports(&server) == [true; 2]).then_some(()));
+    server.cli(&["account", "hold", &address("ben"), "--name", "Case 7"]);
+    pass_days(&mut server, 49);
+    assert_eq!(recoverable(&server), Some([1, 1]));
 
-    for orphan in maildir_files(&folder.path().join("bodies/segments")) {
+    pass_days(&mut server, 2);
+    wait_for("the erasure of Ann's mail", || (recoverable(&server) == Some([0, 1])).then_some(()));
+    wait_for_finding(&server, "orphans are kept");
+    server.cli(&["account", "hold", &address("ben"), "--release"]);
+    pass_days(&mut server, 8);
+    wait_for("the erasure of Ben's mail", || (recoverable(&server) == Some([0, 0])).then_some(()));
+    wait_for("the end of the reports", || (reports(&server) == [false; 2]).then_some(()));
+}
+
+#[test]
+fn orphans_stay_while_another_server_writes() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let mut server = restored_server(folder.path());
+    wait_for_finding(&server, "Days until they are erased: 50");
+    pass_days(&mut server, 49);
+    wait_for_finding(&server, "Days until they are erased: 1");
+    let segments = folder.path().join("bodies/segments");
+    let foreign = segments.join("0".repeat(32));
+    fs::write(&foreign, "of another server").expect("written");
+    pass_days(&mut server, 2);
+    wait_for_finding(&server, "Days until they are erased: 50");
+    fs::remove_file(foreign).expect("removed");
+    assert_eq!(recoverable(&server), Some([1, 1]));
+
+    for orphan in maildir_files(&segments) {
         fs::remove_file(orphan).expect("removed");
     }
-    wait_for("their end", || (reports() == [false; 2]).then_some(()));
+    let findings = || ApiCaller::token(&server).get("/checks?hosts=false").to_string();
+    wait_for("the end of the report", || (!findings().contains("orphans")).then_some(()));
 }
