@@ -82,7 +82,11 @@ const UNFILLED: &[(Filled, &str, &[&str])] = &[
         ],
     ),
     (Filled::Sometimes, "bodies have to move from one object to another", &["REPLACED_OBJECTS"]),
-    (Filled::Sometimes, "a server has to run for ten minutes after a data loss", &["ORPHAN_SEARCH"]),
+    (
+        Filled::Sometimes,
+        "a server has to run for ten minutes after a data loss",
+        &["ORPHAN_SEARCH", "ORPHANS"],
+    ),
     (Filled::Sometimes, "a scrub has to end", &["COMPLETED_SCRUBS"]),
     (Filled::Sometimes, "a scrub of copies has to be planned", &["BACKUP_SCRUB", "STANDBY_SCRUB"]),
     (Filled::Sometimes, "a scrub of backups has to begin", &["BACKUP_SCRUB_LEASE"]),

@@ -4,6 +4,7 @@
 mod devices;
 mod following;
 mod mailbox_upkeep;
+mod orphans;
 mod probes;
 mod repair;
 mod sampling;
@@ -227,7 +228,7 @@ fn damage_workers(config: &Config, context: &NodeContext) -> Vec<Worker> {
     let bodies = &context.stores.bodies;
     let mut workers = bodies.damage_workers();
     if scrubs(context) {
-        workers.push(bodies.orphan_worker());
+        workers.push(orphans::worker(context.stores.clone()));
         workers.push(bodies.scrub_worker(ScrubConfig {
             interval: config.scrub.bodies.then(|| config.scrub.interval()),
             octets_per_second: config.scrub.octets_per_second,

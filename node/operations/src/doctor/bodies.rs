@@ -4,21 +4,55 @@ use std::time::Duration;
 
 use sterna_node_api::finding::{Finding, SERVER, State};
 use sterna_node_api::{Text, text};
-use sterna_storage_bodies::{BodyStore, PURGE_DEADLINE, Problem};
+use sterna_storage_bodies::{BodyStore, Orphans, PURGE_DEADLINE, Problem};
 use sterna_storage_types::boxed;
 
 const SAMPLE_TIMEOUT: Duration = Duration::from_secs(20);
 const DAY_SECONDS: u64 = 24 * 60 * 60;
 /// A sweep that is this late has three days left to keep the deadline.
 const TOLERATED_LAG: Duration = Duration::from_secs(2 * DAY_SECONDS);
+/// For this time before their erasure, orphans are a problem.
+const ORPHAN_WARNING: Duration = Duration::from_secs(30 * DAY_SECONDS);
 
-/// Reports what endangers the deadline by which purged mail leaves the body storage.
+/// Reports what endangers the deadlines of erasure, and the orphans that will be erased.
 #[boxed]
-pub async fn check_erasure(bodies: &BodyStore) -> Option<Finding> {
-    let finding = |state, text: Text| Finding::new(SERVER, &text!("erasure"), state, text);
+pub async fn check_erasure(bodies: &BodyStore) -> Vec<Finding> {
+    [check_sweep(bodies).await, check_orphans(bodies).await].into_iter().flatten().collect()
+}
+
+fn erasure(state: State, text: Text) -> Finding {
+    Finding::new(SERVER, &text!("erasure"), state, text)
+}
+
+async fn check_orphans(bodies: &BodyStore) -> Option<Finding> {
+    let cure =
+        text!("save the lost mail that you need with `sterna bodies recover`: see docs/operate/bucket.md");
+    let finding = match bodies.orphans().await.ok()? {
+        Orphans::Absent | Orphans::Unknown => return None,
+        Orphans::ErasedIn(time) => {
+            let days = time.as_secs().div_ceil(DAY_SECONDS);
+            let text = text!(
+                "a restore or recovery has left orphans, which can have lost mail. Days until they are erased: {days}",
+                days
+            );
+            let (state, value) =
+                if time <= ORPHAN_WARNING { (State::Problem, "due") } else { (State::Optional, "orphans") };
+            erasure(state, text).with_values([value])
+        }
+        Orphans::Kept => {
+            let text = text!(
+                "orphans are kept for a legal hold or because of damage: erased mail can be recovered from them"
+            );
+            erasure(State::Problem, text).with_values(["kept"])
+        }
+    };
+    Some(finding.with_cure(cure))
+}
+
+async fn check_sweep(bodies: &BodyStore) -> Option<Finding> {
     let lag = match bodies.sweep_lag().await {
         Ok(lag) => lag,
-        Err(error) => return Some(finding(State::Unknown, Text::verbatim(error)).with_values(["unread"])),
+        Err(error) => return Some(erasure(State::Unknown, Text::verbatim(error)).with_values(["unread"])),
     };
     if lag >= TOLERATED_LAG {
         let days = lag.as_secs() / DAY_SECONDS;
@@ -27,16 +61,11 @@ pub async fn check_erasure(bodies: &BodyStore) -> Option<Finding> {
             days
         );
         let cure = text!("raise repack.octets_per_second, or see the other causes in docs/operate/bucket.md");
-        return Some(finding(State::Problem, text).with_values(["late"]).with_cure(cure));
-    }
-    if matches!(bodies.has_orphans().await, Ok(Some(true))) {
-        let text = text!("a restore or recovery has left orphans: erased mail can be recovered from them");
-        let cure = text!("once you need no lost mail, delete those that `sterna bodies verify` lists");
-        return Some(finding(State::Optional, text).with_values(["orphans"]).with_cure(cure));
+        return Some(erasure(State::Problem, text).with_values(["late"]).with_cure(cure));
     }
     let days = bodies.erasure_time().as_secs().div_ceil(DAY_SECONDS);
     (bodies.erasure_time() > PURGE_DEADLINE).then(|| {
-        finding(State::Optional, text!("purged mail can be recovered for {days} days instead of 60", days))
+        erasure(State::Optional, text!("purged mail can be recovered for {days} days instead of 60", days))
             .with_values(["grace"])
             .with_cure(text!("lower bodies.grace_seconds to 30 days"))
     })

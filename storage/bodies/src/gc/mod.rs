@@ -4,7 +4,7 @@ pub(crate) mod collect;
 pub(crate) mod deletion;
 mod lost_uploads;
 pub(crate) mod objects;
-mod orphans;
+pub(crate) mod orphans;
 pub(crate) mod repack;
 mod space;
 pub(crate) mod sweep;

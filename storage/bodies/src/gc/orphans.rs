@@ -1,60 +1,103 @@
-//! Looks for orphans after a data loss: the objects that the lost commits have written. They can have mail that is erased
-//! later. Only the operator deletes them, because they can also be the last copy of lost mail.
+//! Erases the orphans of a data loss: the objects that the lost commits have written (invariant I16). They can be the
+//! last copy of lost mail, so they stay for as long as the deadlines allow.
+//!
+//! The objects are listed after each loss, and again before the erasure. Each new orphan starts the time anew. So
+//! nothing is erased while another server writes to the same place.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use futures::TryStreamExt;
-use object_store::path::Path;
-use sterna_storage_kv::shards::{Duty, FailureLog, Outcome, Shard, Worker};
-use sterna_storage_kv::{Transaction, data_loss};
-use sterna_storage_types::{Result, boxed};
+use sterna_storage_kv::{Pager, RangeOptions, Transaction, data_loss};
+use sterna_storage_types::{AccountId, Error, Result, Timestamp, boxed};
 
+use super::unreferenced::index;
 use crate::named_objects::is_known;
+use crate::pages::PAGE;
+use crate::records::body::{BodyLocation, Owner};
 use crate::records::object_name::ObjectName;
+use crate::records::segment_format::BODY_OWNERS_LISTED;
 use crate::records::sweep_state::OrphanSearch;
-use crate::records::tables::ORPHAN_SEARCH;
+use crate::records::tables::{BODIES, ORPHAN_SEARCH, ORPHANS};
+use crate::recover::footer;
 use crate::store::BodyStore;
 
-/// Interval at which a node checks for a new data loss, and whether the known orphan is still there.
-const SEARCH_INTERVAL: Duration = Duration::from_secs(10 * 60);
+/// How long orphans stay. That keeps the deadline of a purge that was made a week before the loss.
+const ORPHAN_LIFETIME: Duration = Duration::from_secs(50 * 24 * 60 * 60);
+/// Time after which the orphans that were still needed are examined again.
+const RETRY_INTERVAL: Duration = Duration::from_secs(7 * 24 * 60 * 60);
+
+/// What data losses have left in the object store.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Orphans {
+    /// There are none.
+    Absent,
+    /// The search after the last loss has not ended.
+    Unknown,
+    /// They are erased after this time, unless they are needed then.
+    ErasedIn(Duration),
+    /// Some have outlasted their time, because of a legal hold or damage.
+    Kept,
+}
 
 #[boxed]
 impl BodyStore {
-    /// Returns the worker that looks for orphans. Only the primary region may run it.
-    pub fn orphan_worker(&self) -> Worker {
-        Worker::calling("orphan_search", SEARCH_INTERVAL, self.clone(), |store, shards| {
-            Box::pin(async move {
-                if shards.owned().contains(Shard::of_job("orphan_search")) {
-                    store.search_orphans().await?;
-                }
-                Ok(Outcome::CAUGHT_UP)
-            })
+    /// Returns the state of the orphans.
+    pub async fn orphans(&self) -> Result<Orphans> {
+        let (losses, search) = self.last_search().await?;
+        let now = self.inner.db.clock().await?.now();
+        Ok(match search.due {
+            _ if search.losses != losses => Orphans::Unknown,
+            None => Orphans::Absent,
+            Some(_) if search.is_kept => Orphans::Kept,
+            Some(due) => Orphans::ErasedIn(due.since(now)),
         })
-        .on_duty(Duty::Scrub)
-        .in_background()
-        .waiting_first()
-        .on_failure(FailureLog::Debug("cannot look for orphans, will be retried"))
     }
 
-    /// Returns whether a data loss has left orphans. `None` if the search after the last loss has not ended.
-    pub async fn has_orphans(&self) -> Result<Option<bool>> {
+    /// Brings the list of orphans up to date, and returns whether [`Self::erase_orphans`] is due. Only the primary
+    /// region may call this.
+    pub async fn search_orphans(&self) -> Result<bool> {
         let (losses, last) = self.last_search().await?;
-        Ok((last.found.is_some() || last.losses == losses).then_some(last.found.is_some()))
-    }
-
-    /// Lists the objects up to the first orphan: once after each data loss, and again when that orphan is gone.
-    pub async fn search_orphans(&self) -> Result<()> {
-        let (losses, last) = self.last_search().await?;
-        let is_current = match last.found {
-            Some(path) => self.is_orphan(&Path::from(path)).await?,
-            None => last.losses == losses,
-        };
-        if is_current {
-            return Ok(());
+        if last.losses == losses && last.due.is_none() {
+            return Ok(false);
         }
-        let search = OrphanSearch { losses, found: self.first_orphan().await? };
+        // An unmounted folder would seem to have none.
+        self.inner.objects.ensure_marked().await?;
+        let now = self.inner.db.now().await?;
+        if last.losses == losses && last.due > Some(now) {
+            return self.forget_deleted_orphans().await.map(|()| false);
+        }
+        self.list_orphans().await?;
         let save = async |tx: &mut Transaction| {
+            let search = OrphanSearch { losses, ..ORPHAN_SEARCH.at().get(tx).await?.unwrap_or_default() };
             ORPHAN_SEARCH.at().set(tx, &search);
+            Ok(search.due.is_some_and(|due| due <= now))
+        };
+        self.inner.db.run_idempotent(save).await
+    }
+
+    /// Hands the listed orphans to garbage collection, except those that are needed. `held` are the accounts under a
+    /// legal hold.
+    pub async fn erase_orphans(&self, held: &BTreeSet<AccountId>) -> Result<()> {
+        let now = self.inner.db.now().await?;
+        // They have already waited for the deletion delay.
+        let since = now.minus(self.inner.config.deletion_delay);
+        let mut pager = Pager::new(ORPHANS.all(), PAGE);
+        while let Some(page) = pager.next(&self.inner.db).await? {
+            for name in ORPHANS.keys(&page)? {
+                match self.is_orphan_needed(name, held).await {
+                    Ok(false) => self.drop_orphan(name, Some(since)).await?,
+                    Ok(true) | Err(Error::Corrupt(_)) => {}
+                    Err(error) => return Err(error),
+                }
+            }
+        }
+        let retry = Some(now.plus(RETRY_INTERVAL));
+        let save = async |tx: &mut Transaction| {
+            let search = ORPHAN_SEARCH.at().get(tx).await?.unwrap_or_default();
+            if search.due.is_some_and(|due| due <= now) {
+                ORPHAN_SEARCH.at().set(tx, &OrphanSearch { due: retry, is_kept: true, ..search });
+            }
             Ok(())
         };
         self.inner.db.run_idempotent(save).await
@@ -69,24 +112,100 @@ impl BodyStore {
         Ok((losses, ORPHAN_SEARCH.at().get_snapshot(&mut tx).await?.unwrap_or_default()))
     }
 
-    async fn first_orphan(&self) -> Result<Option<String>> {
-        // An unmounted folder would seem to have none.
-        self.inner.objects.ensure_marked().await?;
+    async fn list_orphans(&self) -> Result<()> {
         for folder in [ObjectName::FOLDERS[0], ObjectName::FOLDERS[1]] {
             let mut listed = self.inner.objects.list_in_fixed_memory(folder);
             while let Some((path, _)) = listed.try_next().await? {
-                if self.is_orphan(&path).await? {
-                    return Ok(Some(path.to_string()));
+                let Some(name) = ObjectName::from_path(&path) else { continue };
+                if self.is_orphan(name).await? {
+                    self.add_orphan(name).await?;
                 }
             }
         }
-        Ok(None)
+        Ok(())
     }
 
-    async fn is_orphan(&self, path: &Path) -> Result<bool> {
-        let Some(name) = ObjectName::from_path(path) else { return Ok(false) };
+    async fn is_orphan(&self, name: ObjectName) -> Result<bool> {
         let is_named = is_known(&mut self.inner.db.begin(), name).await?;
         // Garbage collection may have deleted the object since it was listed.
         Ok(!is_named && self.inner.objects.size(name).await?.is_some())
     }
+
+    /// Lists an orphan. If it is new, all orphans get their whole time.
+    async fn add_orphan(&self, name: ObjectName) -> Result<()> {
+        // A backup that is newer than the restored one needs them for the deletion delay.
+        let lifetime = ORPHAN_LIFETIME.max(self.inner.config.deletion_delay);
+        let add = async |tx: &mut Transaction| {
+            if !ORPHANS.at(name).exists(tx).await? {
+                let search = ORPHAN_SEARCH.at().get(tx).await?.unwrap_or_default();
+                let due = Some(tx.now().await?.plus(lifetime)).max(search.merge_deadline);
+                ORPHAN_SEARCH.at().set(tx, &OrphanSearch { due, is_kept: false, ..search });
+                ORPHANS.at(name).set(tx, &());
+            }
+            Ok(())
+        };
+        self.inner.db.run_idempotent(add).await
+    }
+
+    /// Takes an orphan off the list. With `unreferenced`, garbage collection deletes it as if it had lost its last
+    /// reference then.
+    async fn drop_orphan(&self, name: ObjectName, unreferenced: Option<Timestamp>) -> Result<()> {
+        let remove = async |tx: &mut Transaction| {
+            ORPHANS.at(name).clear(tx);
+            if let Some(since) = unreferenced
+                && !is_known(tx, name).await?
+            {
+                index(tx, name, since);
+            }
+            let one = RangeOptions { limit: Some(1), ..RangeOptions::default() };
+            if tx.range(ORPHANS.all(), one).next().await?.is_none() {
+                let search = ORPHAN_SEARCH.at().get(tx).await?.unwrap_or_default();
+                ORPHAN_SEARCH.at().set(tx, &OrphanSearch { due: None, ..search });
+            }
+            Ok(())
+        };
+        self.inner.db.run_idempotent(remove).await
+    }
+
+    /// Drops the orphans that an administrator has deleted, up to the first that exists.
+    async fn forget_deleted_orphans(&self) -> Result<()> {
+        let mut pager = Pager::new(ORPHANS.all(), PAGE);
+        while let Some(page) = pager.next(&self.inner.db).await? {
+            for name in ORPHANS.keys(&page)? {
+                if self.is_orphan(name).await? {
+                    return Ok(());
+                }
+                self.drop_orphan(name, None).await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns whether an orphan has the only copy of a body that has a record, or a lost body that may be held.
+    async fn is_orphan_needed(&self, name: ObjectName, held: &BTreeSet<AccountId>) -> Result<bool> {
+        let Some(size) = self.inner.objects.size(name).await? else { return Ok(false) };
+        let mut present = BTreeSet::new();
+        for entry in footer(&self.inner.objects, name, size).await? {
+            let record = BODIES.at(entry.id).get_snapshot(&mut self.inner.db.begin()).await?;
+            let object = match record.map(|record| record.place) {
+                None if may_be_held(&entry.owners, held) => return Ok(true),
+                None | Some(BodyLocation::Inline(_) | BodyLocation::Pieces) => continue,
+                Some(BodyLocation::Segment(segment, _)) => ObjectName::Segment(segment),
+                Some(BodyLocation::Object) => ObjectName::Body(entry.id),
+            };
+            if object == name || (present.insert(object) && self.inner.objects.size(object).await?.is_none())
+            {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+}
+
+/// Returns whether a body with these owners in its footer may belong to a held account. A footer does not name the
+/// accounts of a body that was new or queued when it was written.
+fn may_be_held(owners: &[Owner], held: &BTreeSet<AccountId>) -> bool {
+    let is_complete = (1..BODY_OWNERS_LISTED).contains(&owners.len());
+    let is_free = |owner: &Owner| owner.mailbox().is_some_and(|mailbox| !held.contains(&mailbox.account));
+    !(held.is_empty() || (is_complete && owners.iter().all(is_free)))
 }

@@ -30,7 +30,7 @@ pub(crate) async fn schedule_deletion(tx: &mut Transaction, name: ObjectName) ->
 }
 
 /// Adds an object to the index. `since` is when it lost its last reference, on the store clock.
-fn index(tx: &mut Transaction, name: ObjectName, since: Timestamp) {
+pub(super) fn index(tx: &mut Transaction, name: ObjectName, since: Timestamp) {
     UNREFERENCED_OBJECTS.at(name).set(tx, &());
     UNREFERENCED_BY_TIME.at(since, name).set(tx, &());
 }

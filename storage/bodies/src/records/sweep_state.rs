@@ -59,8 +59,14 @@ impl ShardSweep {
 pub(crate) struct OrphanSearch {
     /// The number of data losses before it.
     pub(crate) losses: u64,
-    /// The path of the first orphan.
-    pub(crate) found: Option<String>,
+    /// When the listed orphans are erased, by the store clock. `None` if there are none.
+    pub(crate) due: Option<Timestamp>,
+    /// Whether an erasure has left them.
+    #[serde(default)]
+    pub(crate) is_kept: bool,
+    /// Until when the merge of a former primary region may need the objects that it has written.
+    #[serde(default)]
+    pub(crate) merge_deadline: Option<Timestamp>,
 }
 
 impl Record for OrphanSearch {

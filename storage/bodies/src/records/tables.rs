@@ -94,6 +94,12 @@ tables! {
         database: Mail, stripe: Kind, owner: Installation,
         ..presets::INTERNAL
     }
+    /// Those objects.
+    pub(crate) ORPHANS: () {
+        key: [b"bRy", object: ObjectName],
+        database: Mail, stripe: Kind, owner: Installation,
+        ..presets::INTERNAL
+    }
     /// The objects that no committed record refers to.
     pub(crate) PENDING_OBJECTS: PendingObject {
         key: [b"U", object: ObjectName],

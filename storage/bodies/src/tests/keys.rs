@@ -71,6 +71,7 @@ fn keys_are_those_of_released_versions() {
         (LAST_REPACK.key(), b"bRt"),
         (BODY_SWEEP.key(), b"bRw"),
         (ORPHAN_SEARCH.key(), b"bRx"),
+        (ORPHANS.key(ObjectName::Body(BODY)), b"bRy\0body____________"),
     ];
     assert_keys(&crate::TABLES, keys);
 }

@@ -1,11 +1,13 @@
-//! Finds the deleted and the purged accounts that have had an address.
+//! Finds the deleted and the purged accounts that have had an address, and those that must not be erased.
+
+use std::collections::BTreeSet;
 
 use sterna_storage_kv::Pager;
 use sterna_storage_types::{AccountId, Address, Result, Timestamp, boxed};
 
 use crate::model::Account;
 use crate::store::{DIRECTORY_PAGE, Directory};
-use crate::tables::{PURGED_ACCOUNTS, RESTORABLE_ACCOUNTS, folded, restorable_at};
+use crate::tables::{HELD_ACCOUNTS, PURGED_ACCOUNTS, RESTORABLE_ACCOUNTS, folded, restorable_at};
 
 /// The past or future purge of an account.
 #[derive(Debug, Clone, Copy)]
@@ -22,6 +24,16 @@ pub struct Erasure {
 
 #[boxed]
 impl Directory {
+    /// Returns the accounts under a legal hold.
+    pub async fn held_accounts(&self) -> Result<BTreeSet<AccountId>> {
+        let mut held = BTreeSet::new();
+        let mut pager = Pager::new(HELD_ACCOUNTS.all(), DIRECTORY_PAGE);
+        while let Some(page) = pager.next(&self.shared.database).await? {
+            held.extend(HELD_ACCOUNTS.keys(&page)?);
+        }
+        Ok(held)
+    }
+
     /// Returns the erasures of the accounts that had this address last. Reads all records of purges.
     pub async fn erasures_of(&self, address: &Address) -> Result<Vec<Erasure>> {
         let database = &self.shared.database;

@@ -7,7 +7,7 @@ use axum::Json;
 use sterna_node_api::{Page, RemainsView};
 use sterna_node_config::MetadataEngine;
 use sterna_node_operations::backups::BackupService;
-use sterna_storage_bodies::PURGE_DEADLINE;
+use sterna_storage_bodies::{Orphans, PURGE_DEADLINE};
 use sterna_storage_directory::Erasure;
 use sterna_storage_kv::lsm::rewrite::DELETED_VALUE_LIFETIME;
 use sterna_storage_types::{AccountId, Address, Result, Timestamp};
@@ -55,8 +55,13 @@ async fn remains_of(state: &ApiState, erasure: Erasure) -> Result<Vec<RemainsVie
     rows.extend(
         dated.filter(|(_, until)| *until > now).map(|(place, until)| row(account, place, Some(until))),
     );
-    if state.bodies.has_orphans().await? != Some(false) {
-        rows.push(row(account, "orphans", None));
+    match state.bodies.orphans().await? {
+        Orphans::Absent => {}
+        Orphans::ErasedIn(time) => {
+            let has_holds = !state.directory.held_accounts().await?.is_empty();
+            rows.push(row(account, "orphans", (!has_holds).then(|| now.plus(time))));
+        }
+        Orphans::Unknown | Orphans::Kept => rows.push(row(account, "orphans", None)),
     }
     if config.metadata.involves(MetadataEngine::FoundationDb) {
         rows.push(row(account, "foundationdb", None));
