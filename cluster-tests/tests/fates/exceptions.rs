@@ -87,6 +87,7 @@ const UNFILLED: &[(Filled, &str, &[&str])] = &[
         "a server has to run for ten minutes after a data loss",
         &["ORPHAN_SEARCH", "ORPHANS"],
     ),
+    (Filled::Sometimes, "a rewrite of the metadata has to be late", &["LATE_REWRITE"]),
     (Filled::Sometimes, "a scrub has to end", &["COMPLETED_SCRUBS"]),
     (Filled::Sometimes, "a scrub of copies has to be planned", &["BACKUP_SCRUB", "STANDBY_SCRUB"]),
     (Filled::Sometimes, "a scrub of backups has to begin", &["BACKUP_SCRUB_LEASE"]),

@@ -2,8 +2,8 @@
 
 use crate::table::Tables;
 use crate::{
-    bookmark, clock_sync, commit_journal, damage_record, data_loss, idempotency, key_arrival, merge, moving,
-    shards,
+    bookmark, clock_sync, commit_journal, damage_record, data_loss, idempotency, key_arrival, late_rewrite,
+    merge, moving, shards,
 };
 
 /// The tables of this crate.
@@ -15,6 +15,7 @@ pub static TABLES: Tables = Tables::Joined(&[
     &idempotency::TABLES,
     &commit_journal::TABLES,
     &key_arrival::TABLES,
+    &late_rewrite::TABLES,
     &merge::baseline::TABLES,
     &merge::position::TABLES,
     &merge::reports::TABLES,
@@ -55,6 +56,7 @@ mod tests {
                 (key_arrival::CONFIG_ANNOUNCEMENT.key(), b"dK"),
                 (key_arrival::MAIL_ANNOUNCEMENT.key(), b"br"),
                 (key_arrival::UNFINISHED_ROTATION.key(), b"Wk"),
+                (late_rewrite::LATE_REWRITE.key(), b"kDr"),
                 (baseline::BASELINES.key(1), b"cMb\0\0\0\0\0\0\0\x01"),
                 (baseline::BASELINE_DIGESTS.key(1, id), b"cMe\0\0\0\0\0\0\0\x010123456789abcdef"),
                 (position::row(DatabaseRole::Mail, 2).key(), b"cMp\x01\0\0\0\0\0\0\0\x02"),

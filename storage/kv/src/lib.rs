@@ -84,6 +84,7 @@ pub mod damage_record;
 pub mod damaged_file;
 mod disk_reader;
 pub mod durable_fs;
+pub mod late_rewrite;
 pub mod simulation;
 pub mod small_files;
 pub mod spare_copy;

@@ -66,6 +66,7 @@ pub struct StoreHealth {
     state: Mutex<State>,
     differs: AtomicBool,
     is_outvoted: AtomicBool,
+    is_rewrite_late: AtomicBool,
     comparisons: Mutex<Checks>,
 }
 
@@ -136,6 +137,7 @@ impl StoreHealth {
             state: Mutex::default(),
             differs: AtomicBool::new(false),
             is_outvoted: AtomicBool::new(false),
+            is_rewrite_late: AtomicBool::new(false),
             comparisons: Mutex::default(),
         }
     }
@@ -209,6 +211,15 @@ impl StoreHealth {
     pub fn set_difference(&self, is_outvoted: Option<bool>) {
         self.differs.store(is_outvoted.is_some(), Ordering::SeqCst);
         self.is_outvoted.store(is_outvoted == Some(true), Ordering::SeqCst);
+    }
+
+    /// Returns whether the files keep deleted values for longer than they should: see [`crate::lsm::rewrite`].
+    pub fn is_rewrite_late(&self) -> bool {
+        self.is_rewrite_late.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn set_rewrite_late(&self, is_late: bool) {
+        self.is_rewrite_late.store(is_late, Ordering::Relaxed);
     }
 
     /// Returns the complete comparisons with other replicas that something waits for.

@@ -1,4 +1,5 @@
 //! The workers: one scrubs the local stores, one compares the replicas, and one reports and repairs what they know.
+//! A fourth reports a late rewrite of those stores.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
@@ -8,6 +9,7 @@ use std::time::Duration;
 use sterna_node_config::Config;
 use sterna_storage_kv::damage_record::DamageRecord;
 use sterna_storage_kv::shards::{FailureLog, Outcome, Shards, Work, Worker};
+use sterna_storage_kv::{Database, late_rewrite};
 use sterna_storage_raft::{Difference, Group};
 use sterna_storage_types::{Backoff, Result, boxed};
 
@@ -39,18 +41,39 @@ pub fn workers(config: &Config, stores: &Stores, cluster: Option<&Arc<ClusterNod
     let scrub = Scrub::new(config, local.clone(), stores, node);
     let findings = Findings::new(DamageRecord::new(stores.mail_db.clone()), node, config.server.data.clone());
     let rebuild = cluster.cloned().map(Rebuild::new);
+    let rewrites = rewrite_report(local.clone(), stores.mail_db.clone(), node);
     let repair = Repair { stores: local, findings, rebuild, obstacles: BTreeMap::new() };
     let worker = |name, work: Box<dyn Work>| {
         Worker::new(name, DAMAGE_CHECK_INTERVAL, work).retrying_after(DAMAGE_RETRY_PAUSE)
     };
-    let mut workers =
-        vec![worker("metadata_scrub", Box::new(scrub)), worker("metadata_repair", Box::new(repair))];
+    let mut workers = vec![
+        worker("metadata_scrub", Box::new(scrub)),
+        worker("metadata_repair", Box::new(repair)),
+        rewrites,
+    ];
     workers.extend(cluster.map(|cluster| {
         worker("replica_comparison", Box::new(Comparison::new(config, cluster.clone())))
             .with_backoff(Backoff::new(DAMAGE_CHECK_INTERVAL, COMPARISON_RETRY_PAUSE))
             .on_failure(FailureLog::Debug("cannot compare the replicas, retrying"))
     }));
     workers
+}
+
+fn rewrite_report(stores: LocalStores, database: Database, node: u64) -> Worker {
+    Worker::calling("rewrite_report", late_rewrite::REPORT_INTERVAL, (stores, database, node), |state, _| {
+        Box::pin(async move {
+            let (stores, database, node) = &*state;
+            let is_late = stores.open().iter().any(|store| store.health().is_rewrite_late());
+            if is_late {
+                // Meaning: files keep deleted metadata for longer than the deadlines of erasure allow.
+                // Remedy: free as much space on the disk as the metadata takes, and see `sterna damage list`.
+                tracing::warn!("the last rewrite of the metadata has not ended");
+            }
+            late_rewrite::report(database, *node, is_late).await.map(|()| Outcome::CAUGHT_UP)
+        })
+    })
+    .waiting_first()
+    .on_failure(FailureLog::Debug("cannot report the state of the rewrite, retrying"))
 }
 
 struct Repair {

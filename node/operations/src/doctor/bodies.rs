@@ -1,10 +1,13 @@
-//! Checks the body storage by reading a few bodies, and whether deleted mail leaves it in time.
+//! Checks the body storage by reading a few bodies, and whether deleted mail is erased in time.
 
 use std::time::Duration;
 
 use sterna_node_api::finding::{Finding, SERVER, State};
 use sterna_node_api::{Text, text};
 use sterna_storage_bodies::{BodyStore, Orphans, PURGE_DEADLINE, Problem};
+use sterna_storage_kv::Database;
+use sterna_storage_kv::late_rewrite::late_node;
+use sterna_storage_kv::lsm::rewrite::DELETED_VALUE_LIFETIME;
 use sterna_storage_types::boxed;
 
 const SAMPLE_TIMEOUT: Duration = Duration::from_secs(20);
@@ -16,12 +19,35 @@ const ORPHAN_WARNING: Duration = Duration::from_secs(30 * DAY_SECONDS);
 
 /// Reports what endangers the deadlines of erasure, and the orphans that will be erased.
 #[boxed]
-pub async fn check_erasure(bodies: &BodyStore) -> Vec<Finding> {
-    [check_sweep(bodies).await, check_orphans(bodies).await].into_iter().flatten().collect()
+pub async fn check_erasure(bodies: &BodyStore, database: &Database, trace_age: Duration) -> Vec<Finding> {
+    let of_bodies = [check_sweep(bodies).await, check_orphans(bodies).await];
+    let of_metadata = [check_rewrite(database).await, check_trace(trace_age)];
+    of_bodies.into_iter().chain(of_metadata).flatten().collect()
 }
 
 fn erasure(state: State, text: Text) -> Finding {
     Finding::new(SERVER, &text!("erasure"), state, text)
+}
+
+async fn check_rewrite(database: &Database) -> Option<Finding> {
+    let text = match late_node(database).await.ok()?? {
+        0 => text!("the rewriting of the metadata is late: deleted mail may outlast its deadline"),
+        node => text!(
+            "the rewriting of the metadata is late on node {node}: deleted mail may outlast its deadline",
+            node
+        ),
+    };
+    let cure = text!("free as much disk space as the metadata takes, and see `sterna damage list`");
+    Some(erasure(State::Problem, text).with_values(["metadata"]).with_cure(cure))
+}
+
+fn check_trace(age: Duration) -> Option<Finding> {
+    let time = age + DELETED_VALUE_LIFETIME;
+    let days = time.as_secs().div_ceil(DAY_SECONDS);
+    (time > PURGE_DEADLINE).then(|| {
+        let text = text!("the trace of purged mail can be recovered for {days} days instead of 60", days);
+        erasure(State::Optional, text).with_values(["trace"]).with_cure(text!("lower trace.days to 45"))
+    })
 }
 
 async fn check_orphans(bodies: &BodyStore) -> Option<Finding> {

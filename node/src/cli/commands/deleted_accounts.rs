@@ -35,6 +35,9 @@ fn describe_remains(remains: &RemainsView) -> String {
         "deleted_account" => "everything; a purge brings all dates forward".to_owned(),
         "bodies" => "messages and the search index, encrypted".to_owned(),
         "orphans" => "perhaps messages, in objects left by a restore: see `sterna bodies verify`".to_owned(),
+        "metadata" if remains.until.is_none() => {
+            "subjects, addresses and keys, in files whose rewriting is late: see `sterna doctor`".to_owned()
+        }
         "metadata" => "subjects, addresses and keys, in the files of all nodes".to_owned(),
         "foundationdb" => "deleted values, until FoundationDB reuses their space".to_owned(),
         "trace" => "senders, recipients and subjects".to_owned(),

@@ -23,6 +23,8 @@ const REWRITE_INTERVAL: Duration = Duration::from_secs(14 * 24 * 60 * 60);
 const LOG_EXPIRY_DELAY: Duration = Duration::from_secs(24 * 60 * 60);
 /// How long the files of a store keep a deleted value, if a rewrite takes no longer than a day.
 pub const DELETED_VALUE_LIFETIME: Duration = REWRITE_INTERVAL.saturating_add(LOG_EXPIRY_DELAY);
+/// Time by which tables or log may outlast their end before the rewrite counts as late.
+const TOLERATED_DELAY: Duration = Duration::from_secs(2 * 24 * 60 * 60);
 
 /// Internal key of the [`Start`] of the last complete rewrite.
 const KEY: [u8; 2] = [subspace::ENGINE, b'r'];
@@ -79,6 +81,10 @@ enum Phase {
 /// The progress of rewriting. A restart repeats an incomplete rewrite.
 pub(super) struct Rewrite {
     start: Option<Start>,
+    /// The start of the last complete rewrite.
+    completed: Option<Start>,
+    /// The log up to this entry should be long gone.
+    overdue_index: u64,
     phase: Phase,
     /// Up to a day less than [`REWRITE_INTERVAL`], so that the replicas of a group do not rewrite at the same time.
     interval: Duration,
@@ -87,7 +93,7 @@ pub(super) struct Rewrite {
 impl Default for Rewrite {
     fn default() -> Self {
         let interval = REWRITE_INTERVAL.saturating_sub(Duration::from_hours(24).mul_f64(rand::random()));
-        Self { start: None, phase: Phase::Idle, interval }
+        Self { start: None, completed: None, overdue_index: 0, phase: Phase::Idle, interval }
     }
 }
 
@@ -102,13 +108,14 @@ impl Rewrite {
     ) -> Option<usize> {
         let (first, time) = (*store.clock_span.lock())?;
         let start = *self.start.get_or_insert_with(|| Start::load(store, first));
-        let expired = store.expired_index();
+        let completed = *self.completed.get_or_insert(start);
+        self.note_delay(store, completed, time);
         if time.since(start.at) >= LOG_EXPIRY_DELAY {
             store.expired_index.fetch_max(start.index, Ordering::Relaxed);
         }
         // A restore can set the clock back.
         if time.since(start.at) >= self.interval || start.at.since(time) >= LOG_EXPIRY_DELAY {
-            self.begin(store, time, expired);
+            self.begin(store, time);
             return None;
         }
         match self.phase {
@@ -126,6 +133,7 @@ impl Rewrite {
             Phase::Saving { index } if store.persist_beyond(index) => {
                 let folder = store.log.health().folder().display();
                 tracing::info!(%folder, "metadata rewritten without deleted values");
+                self.completed = Some(start);
                 self.phase = Phase::Idle;
             }
             Phase::Idle | Phase::Flushing | Phase::Saving { .. } => {}
@@ -133,14 +141,21 @@ impl Rewrite {
         None
     }
 
-    /// Begins a rewrite. The log up to `expired` should be gone by now.
-    fn begin(&mut self, store: &LsmStore, at: Timestamp, expired: u64) {
-        let has_expired_log = store.log.segments().first().is_some_and(|first| first.first_index <= expired);
-        if has_expired_log || !matches!(self.phase, Phase::Idle) {
-            // Meaning: files keep deleted metadata for longer than the deadlines of erasure allow.
-            // Remedy: free as much space on the disk as the metadata takes, and see `sterna damage list`.
-            tracing::warn!("the last rewrite of the metadata has not ended");
+    /// Notes in the store's health whether the tables or the log have deleted values that should be long gone.
+    fn note_delay(&mut self, store: &LsmStore, completed: Start, time: Timestamp) {
+        let age = time.since(completed.at);
+        if age >= LOG_EXPIRY_DELAY + TOLERATED_DELAY {
+            self.overdue_index = completed.index;
         }
+        let has_overdue_log = self.overdue_index > 0
+            && store.log.segments().first().is_some_and(|first| first.first_index <= self.overdue_index);
+        store
+            .log
+            .health()
+            .set_rewrite_late(has_overdue_log || age >= DELETED_VALUE_LIFETIME + TOLERATED_DELAY);
+    }
+
+    fn begin(&mut self, store: &LsmStore, at: Timestamp) {
         self.start = Some(Start { at, index: store.log.end_segment() });
         self.phase = Phase::Flushing;
     }

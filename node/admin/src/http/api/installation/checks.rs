@@ -71,7 +71,8 @@ async fn server_findings(
     };
     let mut findings = check_server(&counts, cluster.as_ref());
     findings.insert(1, Box::pin(check_bodies(&state.bodies)).await);
-    findings.extend(check_erasure(&state.bodies).await);
+    let config = state.config.current();
+    findings.extend(check_erasure(&state.bodies, state.mail.database(), config.trace.retention().age).await);
     findings.push(check_damage(&state.bodies.damage_record()).await);
     if let Some(cluster) = &state.cluster
         && let Ok(Ok(nodes)) =
@@ -88,7 +89,6 @@ async fn server_findings(
         findings.push(check_backups(backups).await);
         findings.extend(check_safekeeping(backups));
     }
-    let config = state.config.current();
     findings.extend(Box::pin(check_sync(&state.sync, config.scim.group_senders.is_some())).await);
     findings.extend(check_hourly_limit(&state.directory, &state.queue).await?);
     findings.extend(check_digests(&state.directory, &state.mail, &state.queue).await?);

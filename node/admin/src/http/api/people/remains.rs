@@ -9,6 +9,7 @@ use sterna_node_config::MetadataEngine;
 use sterna_node_operations::backups::BackupService;
 use sterna_storage_bodies::{Orphans, PURGE_DEADLINE};
 use sterna_storage_directory::Erasure;
+use sterna_storage_kv::late_rewrite::late_node;
 use sterna_storage_kv::lsm::rewrite::DELETED_VALUE_LIFETIME;
 use sterna_storage_types::{AccountId, Address, Result, Timestamp};
 
@@ -55,6 +56,10 @@ async fn remains_of(state: &ApiState, erasure: Erasure) -> Result<Vec<RemainsVie
     rows.extend(
         dated.filter(|(_, until)| *until > now).map(|(place, until)| row(account, place, Some(until))),
     );
+    if late_node(state.mail.database()).await?.is_some() {
+        rows.retain(|row| row.place != "metadata");
+        rows.push(row(account, "metadata", None));
+    }
     match state.bodies.orphans().await? {
         Orphans::Absent => {}
         Orphans::ErasedIn(time) => {
