@@ -92,6 +92,7 @@ impl BodyStore {
                 }
             }
         }
+        self.end_empty_list().await?;
         let retry = Some(now.plus(RETRY_INTERVAL));
         let save = async |tx: &mut Transaction| {
             let search = ORPHAN_SEARCH.at().get(tx).await?.unwrap_or_default();
@@ -157,6 +158,14 @@ impl BodyStore {
             {
                 index(tx, name, since);
             }
+            Ok(())
+        };
+        self.inner.db.run_idempotent(remove).await
+    }
+
+    /// Ends the countdown if no orphan is listed.
+    async fn end_empty_list(&self) -> Result<()> {
+        let end = async |tx: &mut Transaction| {
             let one = RangeOptions { limit: Some(1), ..RangeOptions::default() };
             if tx.range(ORPHANS.all(), one).next().await?.is_none() {
                 let search = ORPHAN_SEARCH.at().get(tx).await?.unwrap_or_default();
@@ -164,7 +173,7 @@ impl BodyStore {
             }
             Ok(())
         };
-        self.inner.db.run_idempotent(remove).await
+        self.inner.db.run_idempotent(end).await
     }
 
     /// Drops the orphans that an administrator has deleted, up to the first that exists.
@@ -178,7 +187,7 @@ impl BodyStore {
                 self.drop_orphan(name, None).await?;
             }
         }
-        Ok(())
+        self.end_empty_list().await
     }
 
     /// Returns whether an orphan has the only copy of a body that has a record, or a lost body that may be held.
