@@ -60,7 +60,9 @@ fn late_rewrite_is_reported() {
     let mut server =
         TestServer::start_with(&["ann"], &Options { environment, settings, ..Options::default() });
     let ann = address("ann");
-    server.cli(&["account", "delete", &ann]);
+    mail::deliver(&server, "ann", SUBJECT);
+    wait_for("the trace", || server.cli(&["trace", &ann, "--json"]).stdout.contains(SUBJECT).then_some(()));
+    server.cli(&["account", "delete", &ann, "--yes"]);
     server.cli(&["account", "purge", &ann, "--yes"]);
     let reports = |server: &TestServer| {
         let findings = ApiCaller::token(server).get("/checks?hosts=false").to_string();
