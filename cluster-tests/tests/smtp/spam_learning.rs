@@ -9,6 +9,7 @@ use sterna_cluster_tests::host::wait_for;
 use sterna_cluster_tests::jmap_client::JmapClient;
 use sterna_cluster_tests::programs::run_with;
 use sterna_cluster_tests::server::{DOMAIN, Options, PASSWORD, TestServer, address};
+use sterna_cluster_tests::store_clock::pass_days;
 use sterna_cluster_tests::worst_cases::delivery::log_in;
 
 use crate::support::mail;
@@ -388,4 +389,28 @@ fn greek_padding_hides_no_junk() {
             .map(|from| is_junk(from, &padding));
         assert_eq!(found, [true, false], "{padding}");
     }
+}
+
+#[test]
+fn examples_of_deleted_mail_expire() {
+    let settings = "[metadata]\nengine = \"local\"\n".to_owned();
+    let mut server = TestServer::start_with(&["ann"], &Options { settings, ..Options::default() });
+    let ann = address("ann");
+    fill(&server, "ann", "INBOX", OFFICE, 3);
+    fill(&server, "ann", "Junk", OFFERS, 2);
+    server.cli(&["spam", "learn", &ann]);
+    let examples = |server: &TestServer| {
+        let learned = status(server, &ann);
+        ["good", "junk"].map(|class| learned[class].as_u64().expect("a number"))
+    };
+    assert_eq!(examples(&server), [3, 2]);
+    let mut session = mail::log_in(&server, "ann");
+    for line in ["SELECT Junk", "STORE 1:2 +FLAGS (\\Deleted)", "EXPUNGE"] {
+        mail::command(&mut session, line);
+    }
+    drop(session);
+    server.shorten_intervals("upkeep=1");
+    pass_days(&mut server, 140);
+    wait_for("the expiry of the examples", || (examples(&server)[1] == 0).then_some(()));
+    assert_eq!(examples(&server), [3, 0]);
 }
