@@ -6,6 +6,7 @@ mod following;
 mod mailbox_upkeep;
 mod orphans;
 mod probes;
+mod remnants;
 mod repair;
 mod sampling;
 mod snooze;
@@ -123,6 +124,11 @@ fn store_workers(config: &Config, context: &NodeContext, sharing: &WorkSharing) 
     workers
 }
 
+fn spam_trainer(context: &NodeContext) -> SpamTrainer {
+    let Stores { spam: store, mail, directory, .. } = context.stores.clone();
+    SpamTrainer { store, mail, directory, budget: context.budget.clone() }
+}
+
 /// Returns the workers that are replaced when their settings change: the cleanup, DKIM keys, the spam filter's training,
 /// the directory sync and repacking.
 fn following_workers(context: &NodeContext, sharing: &WorkSharing, is_backup: bool) -> Vec<Worker> {
@@ -138,8 +144,7 @@ fn following_workers(context: &NodeContext, sharing: &WorkSharing, is_backup: bo
         vec![dkim_worker(manager.clone(), is_audited.then(|| audit.clone()))]
     });
 
-    let Stores { spam: store, mail, directory, .. } = context.stores.clone();
-    let trainer = SpamTrainer { store, mail, directory, budget: context.budget.clone() };
+    let trainer = spam_trainer(context);
     let shards = sharing.shards(Duty::SpamLearning);
     let learns = |config: &Config| config.policy.learns();
     let training = following(config, sharing, learns, move |learns| {
@@ -212,11 +217,13 @@ fn primary_workers(config: &Config, context: &NodeContext) -> Vec<Worker> {
     let Stores { mail_db: database, directory, mail, .. } = context.stores.clone();
     let owners = Owners { directory: directory.clone(), authenticator: context.authenticator.clone() };
     let sender = mail_delivery::mail_filter(config, context);
-    let notices = mailbox_upkeep::Warnings { sender, authenticator: context.authenticator.clone() };
+    let remnants = remnants::Remnants { trainer: spam_trainer(context), config: context.config.clone() };
+    let services =
+        mailbox_upkeep::Services { sender, authenticator: context.authenticator.clone(), remnants };
     vec![
         WebhookEvents { webhooks: context.webhooks.clone(), database, directory, mail }.worker(),
         context.webhooks.clone().worker(owners),
-        mailbox_upkeep::worker(context.stores.clone(), context.config.clone(), notices),
+        mailbox_upkeep::worker(context.stores.clone(), context.config.clone(), services),
         snooze::worker(context.stores.clone()),
         digests(config, context).worker(),
         KeyRotation::new(config, context.stores.clone(), context.cluster.clone()).worker(),

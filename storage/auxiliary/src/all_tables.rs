@@ -59,6 +59,7 @@ mod tests {
             (DOMAIN_REPUTATIONS.key(HOME), b"dSddomain_1r\0"),
             (SPAM_EXAMPLES.key(ANN, ExampleClass::Junk), b"naaccount1i\x01"),
             (SPAM_FEATURES.key(ANN, Mark(*b"the_mark")), b"naaccount1xthe_mark"),
+            (SPAM_ORIGINS.key(ANN, Mark(*b"the_mark")), b"naaccount1othe_mark"),
             (SPAM_MOVES.key(ANN), b"naaccount1m"),
             (SPAM_CONTRIBUTORS.key(HOME), b"nddomain_1c"),
             (SPAM_TASKS.key(TaskKind::Domain, HOME, ANN), b"nt\x02domain_1account1"),

@@ -37,7 +37,7 @@ pub(super) fn example(message: &[u8], label: Label) -> NewExample {
         author: sender.author.as_ref().map_or(0, |author| domain_mark(author).0[0]),
         senders: if label.class == ExampleClass::Sent || is_suspect { [None; 3] } else { sender.marks() },
     };
-    NewExample { class: label.class, entry, features }
+    NewExample { class: label.class, entry, features, body: None }
 }
 
 pub(super) fn seconds(time: Timestamp) -> u32 {

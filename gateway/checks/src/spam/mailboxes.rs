@@ -1,6 +1,6 @@
 //! Takes examples from an account's mailboxes: the messages that a person has reported, or a sample of all.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 use std::time::Duration;
 
 use futures::{StreamExt, TryStreamExt, stream};
@@ -124,6 +124,20 @@ impl SpamTrainer {
         }
         self.learn_contacts(learner, &learned).await?;
         Ok(learned.len())
+    }
+
+    /// Returns the contacts that the newest sent messages make.
+    pub(super) async fn sent_contacts(&self, account: AccountId) -> Result<BTreeSet<Mark>> {
+        let folders = self.own_folders(account).await?;
+        let sent = self.sample(account, &folders, FolderKind::Sent, CLASS_EXAMPLES).await?;
+        let _memory =
+            self.budget.reserve(READING_OCTETS, LEARNING_MEMORY_TIMEOUT).await.map_err(out_of_memory)?;
+        let mut contacts = BTreeSet::new();
+        for record in &sent {
+            let label = Label { class: ExampleClass::Sent, is_moved: false, time: record.internal_date };
+            contacts.extend(self.read(record, label).await?.into_iter().flat_map(|one| one.contacts));
+        }
+        Ok(contacts)
     }
 
     /// Returns the folders from which samples are taken.
@@ -299,7 +313,11 @@ impl SpamTrainer {
         let octets = CLASSIFIED_OCTETS as u64 + u64::from(record.local_header_octets);
         let Some(head) = reports::read_start(&self.mail, record, octets).await? else { return Ok(None) };
         let is_read = is_read(record);
-        Ok(budget::spawn_compute(move || lesson(&head, label, is_read)).await.ok().flatten())
+        let read = budget::spawn_compute(move || lesson(&head, label, is_read)).await.ok().flatten();
+        Ok(read.map(|mut one| {
+            one.example.body = Some(record.body);
+            one
+        }))
     }
 }
 

@@ -3,12 +3,13 @@
 //!
 //! Reading order for judging: `sender`, `list_entries`, `lists`, `reputation`, `advice`, `advisor`. For learning:
 //! `folder_names`, `folders`, `actions`, `reports`, `example`, `intake`, `mailboxes`, `training`, `imports`,
-//! `worker`.
+//! `worker`, `expiry`.
 
 pub(crate) mod actions;
 mod advice;
 mod advisor;
 mod example;
+mod expiry;
 mod folder_names;
 pub(crate) mod folders;
 mod imports;

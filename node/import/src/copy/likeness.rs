@@ -97,7 +97,7 @@ pub(super) async fn compare_mailbox(
 async fn listed_links(steps: &Steps<'_>, record: &FollowedFolder) -> anyhow::Result<Vec<(u64, Link)>> {
     let mut next = Some(0);
     while let Some(mut links) = steps.next_links(record.id, &mut next).await? {
-        links.retain(|(_, link)| link.presence == Presence::Listed);
+        links.retain(|(_, link)| link.presence == Presence::Listed && !link.is_erased());
         if !links.is_empty() {
             return Ok(links);
         }

@@ -1,5 +1,6 @@
 //! Daily upkeep of mailboxes. Deletes old messages in the folders for which the domain has an age limit.
-//! Also warns the owners of mailboxes that are almost full, and users that no directory confirms.
+//! Also warns the owners of mailboxes that are almost full, and users that no directory confirms, and erases what
+//! is left of deleted mail.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -16,6 +17,7 @@ use sterna_storage_kv::{Database, idempotency};
 use sterna_storage_mail::mailstore::{ExpiryTime, Mailbox, SpecialUse};
 use sterna_storage_types::{Error, MailboxKey, OperationId, Result, Timestamp};
 
+use super::remnants::Remnants;
 use super::spared_accounts::SparedAccounts;
 
 /// How often a node checks whether today's upkeep of its shards is done.
@@ -34,19 +36,20 @@ struct Expiry<'a> {
     spared: &'a SparedAccounts,
 }
 
-/// What the warnings to users need.
-pub(crate) struct Warnings {
+/// What the upkeep needs besides the stores.
+pub(crate) struct Services {
     pub(crate) sender: MailFilter,
     pub(crate) authenticator: Authenticator,
+    pub(crate) remnants: Remnants,
 }
 
 /// Returns the worker.
-pub(crate) fn worker(stores: Stores, config: LiveConfig, notices: Warnings) -> Worker {
-    let state = (stores, config, notices);
-    Worker::calling("upkeep", UPKEEP_CHECK_INTERVAL, state, |(stores, config, notices), shards| {
+pub(crate) fn worker(stores: Stores, config: LiveConfig, services: Services) -> Worker {
+    let state = (stores, config, services);
+    Worker::calling("upkeep", UPKEEP_CHECK_INTERVAL, state, |(stores, config, services), shards| {
         Box::pin(async move {
             let retention = config.current().retention;
-            Box::pin(look_after_due(stores, retention, shards.owned(), Some(&*notices))).await?;
+            Box::pin(look_after_due(stores, retention, shards.owned(), Some(&*services))).await?;
             Ok(Outcome::CAUGHT_UP)
         })
     })
@@ -64,7 +67,7 @@ async fn look_after_due(
     stores: &Stores,
     retention: RetentionSection,
     owned: ShardSet,
-    notices: Option<&Warnings>,
+    services: Option<&Services>,
 ) -> Result<ShardSet> {
     let now = stores.mail_db.now().await?;
     // Do not change this string: ids that are already stored were derived from it.
@@ -80,7 +83,7 @@ async fn look_after_due(
     let due = due.with_block_bits(owned.block_bits());
     if !due.is_empty() {
         let date = confirmed_date(&stores.mail_db, now, Timestamp::now()).await?;
-        look_after_all(stores, retention, due, ExpiryTime { wall: date, store: now }, notices).await?;
+        look_after_all(stores, retention, due, ExpiryTime { wall: date, store: now }, services).await?;
         let mark = stores.mail_db.run_idempotent(async |tx| {
             due.iter()
                 .try_for_each(|shard| idempotency::store_result(tx, marker(shard), now.plus(2 * DAY), &()))
@@ -115,12 +118,12 @@ async fn look_after_all(
     retention: RetentionSection,
     shards: ShardSet,
     now: ExpiryTime,
-    notices: Option<&Warnings>,
+    services: Option<&Services>,
 ) -> Result<()> {
     let spared = Box::pin(SparedAccounts::read(&stores.directory, retention)).await?;
     let expiry = Expiry { now, spared: &spared };
     let mut reports = BTreeMap::new();
-    let outcome = look_after(stores, shards, expiry, notices, &mut reports).await;
+    let outcome = look_after(stores, shards, expiry, services, &mut reports).await;
     for (domain, report) in reports {
         log_report(&domain, report);
     }
@@ -141,7 +144,7 @@ async fn look_after(
     stores: &Stores,
     shards: ShardSet,
     expiry: Expiry<'_>,
-    notices: Option<&Warnings>,
+    services: Option<&Services>,
     reports: &mut BTreeMap<String, DomainReport>,
 ) -> Result<()> {
     let mut from = None;
@@ -157,7 +160,12 @@ async fn look_after(
             .iter()
             .map(|(account, domain)| async move {
                 let expired = expire(stores, domain, account, expiry).await;
-                (account, domain, expired, warn(stores, account, notices).await)
+                let warning = warn(stores, account, services).await;
+                let erasure = match services {
+                    Some(services) => Box::pin(services.remnants.erase(account, expiry.now)).await,
+                    None => Ok(()),
+                };
+                (account, domain, expired, warning.and(erasure))
             })
             .collect();
         let mut visits = stream::iter(visits).buffered(UPKEEP_CONCURRENCY);
@@ -245,8 +253,8 @@ fn is_discarded_in(mailbox: &Mailbox, bin: &Mailbox) -> bool {
     mailbox.special_use.is_none() && !bin.name.is_inbox() && mailbox.name.is_inferior_to(&bin.name)
 }
 
-async fn warn(stores: &Stores, account: &Arc<Account>, notices: Option<&Warnings>) -> Result<()> {
-    let Some(Warnings { sender, authenticator }) = notices else { return Ok(()) };
+async fn warn(stores: &Stores, account: &Arc<Account>, services: Option<&Services>) -> Result<()> {
+    let Some(Services { sender, authenticator, .. }) = services else { return Ok(()) };
     if account.may_log_in()
         && let Some(end) = authenticator.renew_confirmation(account).await?
     {

@@ -4,12 +4,14 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use sterna_storage_kv::Transaction;
-use sterna_storage_types::{AccountId, CompactSort, DomainId, Result, Secret, boxed};
+use sterna_storage_types::{AccountId, BodyId, CompactSort, DomainId, Result, Secret, boxed};
 
-use super::records::{Contributors, ExampleClass, ExampleEntry, IndexRecord, Learner, Mark, Owner, TaskKind};
+use super::records::{
+    Contributors, ExampleClass, ExampleEntry, IndexRecord, Learner, Mark, OriginRecord, Owner, TaskKind,
+};
 use super::sealing::{decode, split};
 use super::store::SpamStore;
-use super::tables::{SPAM_CONTRIBUTORS, SPAM_EXAMPLES, SPAM_FEATURES, examples_of};
+use super::tables::{SPAM_CONTRIBUTORS, SPAM_EXAMPLES, SPAM_FEATURES, SPAM_ORIGINS, examples_of};
 use super::tasks::schedule;
 
 /// A message to learn.
@@ -21,6 +23,8 @@ pub struct NewExample {
     pub entry: ExampleEntry,
     /// Its encoded features.
     pub features: Vec<u8>,
+    /// The body of its message. The example does not expire while the account has that.
+    pub body: Option<BodyId>,
 }
 
 /// The examples of an account.
@@ -52,7 +56,7 @@ impl SpamStore {
         self.read_index(&mut self.mail.begin(), account).await
     }
 
-    async fn read_index(&self, tx: &mut Transaction, account: AccountId) -> Result<ExampleIndex> {
+    pub(super) async fn read_index(&self, tx: &mut Transaction, account: AccountId) -> Result<ExampleIndex> {
         let keys = ExampleClass::ALL.map(|class| SPAM_EXAMPLES.key(account, class));
         tx.read_ahead(|| keys.clone());
         let mut index = ExampleIndex::default();
@@ -75,6 +79,12 @@ impl SpamStore {
         let add = async |tx: &mut Transaction| {
             let before = self.read_index(tx, account).await?;
             let mut index = before.clone();
+            let seen = tx.now().await?;
+            for example in examples {
+                SPAM_ORIGINS
+                    .at(account, example.entry.id)
+                    .set(tx, &OriginRecord { body: example.body, seen });
+            }
             let mut added = BTreeMap::new();
             for example in examples.iter().filter(|example| index.insert(example.class, example.entry)) {
                 added.insert(example.entry.id, &example.features);
@@ -84,6 +94,7 @@ impl SpamStore {
                 for dropped in entries.split_off(entries.len().min(limits[class as usize])) {
                     added.remove(&dropped.id);
                     SPAM_FEATURES.at(account, dropped.id).clear(tx);
+                    SPAM_ORIGINS.at(account, dropped.id).clear(tx);
                 }
                 if entries != before.of(class) {
                     sealing.set(tx, SPAM_EXAMPLES.key(account, class), &IndexRecord { entries });

@@ -120,6 +120,7 @@ impl SpamStore {
 
     async fn change_contacts(&self, learner: Learner, marks: &[Mark], is_added: bool) -> Result<()> {
         let sealing = self.sealer.for_writing(learner.domain).await?;
+        let today = self.now().await?.day();
         let number = |mark: &Mark| mark.0[0] % CONTACT_RECORDS;
         let key = |number: u8| SPAM_CONTACTS.key(learner.account, number);
         let changed: Vec<u8> =
@@ -127,15 +128,15 @@ impl SpamStore {
         let change = async |tx: &mut Transaction| {
             tx.read_ahead(|| changed.iter().copied().map(key));
             for one in &changed {
-                let mut record: ContactsRecord = self.sealer.get(tx, &key(*one)).await?;
-                let before = record.marks.len();
+                let mut contacts = self.sealer.get::<ContactsRecord>(tx, &key(*one)).await?.dated(today);
+                let before = contacts.len();
                 for mark in marks.iter().filter(|mark| number(mark) == *one) {
-                    record.marks.retain(|known| known != mark);
-                    record.marks.extend(is_added.then_some(*mark));
+                    contacts.retain(|(known, _)| known != mark);
+                    contacts.extend(is_added.then_some((*mark, today)));
                 }
-                record.marks.drain(..record.marks.len().saturating_sub(RECORD_CONTACTS));
-                if is_added || record.marks.len() < before {
-                    sealing.set(tx, key(*one), &record);
+                contacts.drain(..contacts.len().saturating_sub(RECORD_CONTACTS));
+                if is_added || contacts.len() < before {
+                    sealing.set(tx, key(*one), &ContactsRecord::new(contacts));
                 }
             }
             Ok(())

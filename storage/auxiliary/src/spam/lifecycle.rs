@@ -178,7 +178,8 @@ impl SpamStore {
                 let mut examples = Vec::new();
                 for (entry, features) in batch.iter().zip(features) {
                     let Some(features) = features else { continue };
-                    examples.push(NewExample { class, entry: *entry, features: features.expose().clone() });
+                    let features = features.expose().clone();
+                    examples.push(NewExample { class, entry: *entry, features, body: None });
                 }
                 self.add_examples(learner, &examples, limits).await?;
             }

@@ -3,10 +3,11 @@
 //! Examples and tasks are in the mail database. What is needed to judge a message is in the directory's database,
 //! of which a backup region has a replica. Everything that is derived from mail is encrypted.
 //!
-//! Reading order: `records`, `tables`, `sealing`, `store`, then `examples`, `tasks`, `knowledge`, `lifecycle` and
-//! `merge`.
+//! Reading order: `records`, `tables`, `sealing`, `store`, then `examples`, `tasks`, `knowledge`, `expiry`,
+//! `lifecycle` and `merge`.
 
 mod examples;
+mod expiry;
 #[cfg(any(test, fuzzing, feature = "testing"))]
 pub mod fuzzing;
 mod knowledge;

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 use sterna_storage_kv::record::Record;
-use sterna_storage_types::{AccountId, DomainId, MailboxId, Uid};
+use sterna_storage_types::{AccountId, BodyId, DomainId, MailboxId, Timestamp, Uid};
 
 /// The account or domain that something was learned for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
@@ -77,6 +77,15 @@ pub struct ExampleEntry {
 #[derive(Default, Serialize, Deserialize)]
 pub(super) struct IndexRecord {
     pub(super) entries: Vec<ExampleEntry>,
+}
+
+/// The message from which an example stems.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct OriginRecord {
+    /// Its body, if that is known.
+    pub(super) body: Option<BodyId>,
+    /// When the account was last known to have it, by the store clock.
+    pub(super) seen: Timestamp,
 }
 
 /// A message that a person has moved, marked or uploaded.
@@ -163,6 +172,21 @@ pub struct Reputation {
 #[derive(Default, Serialize, Deserialize)]
 pub(super) struct ContactsRecord {
     pub(super) marks: Vec<Mark>,
+    /// For each mark, the last day of the store clock on which the account was known to have mail with it.
+    #[serde(default)]
+    pub(super) days: Vec<u32>,
+}
+
+impl ContactsRecord {
+    pub(super) fn new(contacts: Vec<(Mark, u32)>) -> Self {
+        let (marks, days) = contacts.into_iter().unzip();
+        Self { marks, days }
+    }
+
+    /// Returns each mark with its day. Those that an earlier release has written get `today`.
+    pub(super) fn dated(&self, today: u32) -> Vec<(Mark, u32)> {
+        self.marks.iter().copied().zip(self.days.iter().copied().chain(std::iter::repeat(today))).collect()
+    }
 }
 
 /// The senders that a user allows or blocks.
@@ -198,6 +222,7 @@ macro_rules! first_version {
 }
 first_version!(
     IndexRecord,
+    OriginRecord,
     MovesRecord,
     Contributors,
     Reputation,

@@ -7,7 +7,9 @@ use sterna_storage_kv::table::{Counter, Fates, Prefix, presets};
 use sterna_storage_kv::{KeyRange, fates, key_part, tables};
 use sterna_storage_types::{AccountId, DomainId};
 
-use super::records::{Contributors, ExampleClass, KeysRecord, Mark, MovesRecord, Owner, TaskKind};
+use super::records::{
+    Contributors, ExampleClass, KeysRecord, Mark, MovesRecord, OriginRecord, Owner, TaskKind,
+};
 
 /// An account that moves to another domain keeps its records, and the keys of its former domain stay for them.
 const LEARNED: Fates = fates! {
@@ -83,6 +85,13 @@ tables! {
     pub(crate) SPAM_FEATURES: Bytes {
         key: [b"na", account: AccountId, b"x", id: Mark],
         database: Mail, stripe: Part("account"), owner: Account,
+        ..EXAMPLES
+    }
+    /// The message of an example. Those of earlier releases get the record at their first review.
+    pub(crate) SPAM_ORIGINS: OriginRecord {
+        key: [b"na", account: AccountId, b"o", id: Mark],
+        database: Mail, stripe: Part("account"), owner: Account,
+        rotation: Plain,
         ..EXAMPLES
     }
     /// The moves that an account has not learned yet.

@@ -27,7 +27,7 @@ fn example(class: ExampleClass, number: u8, is_moved: bool) -> NewExample {
         author: 0,
         senders: [None; 3],
     };
-    NewExample { class, entry, features: SECRET.to_vec() }
+    NewExample { class, entry, features: SECRET.to_vec(), body: None }
 }
 
 async fn pairs(store: &SpamStore) -> Vec<(Bytes, Bytes)> {
@@ -186,6 +186,20 @@ async fn damaged_records_are_left_out_and_replaced() {
     fill(&store).await;
     assert!(!store.knowledge(OWNER).await.unwrap().is_damaged);
     assert_eq!(store.index(ANN.account).await.unwrap().of(Junk).len(), 1);
+}
+
+#[tokio::test]
+async fn old_contacts_expire_unless_found() {
+    let store = new_store(&ClusterKey::random());
+    let [found, lost, recent] = [1, 2, 3].map(|number| Mark([number; 8]));
+    store.add_contacts(ANN, &[found, lost]).await.unwrap();
+    store.mail.advance_clock(std::time::Duration::from_hours(48)).await.unwrap();
+    let before = store.now().await.unwrap();
+    store.add_contacts(ANN, &[recent]).await.unwrap();
+    assert!(store.has_old_contacts(ANN.account, before).await.unwrap());
+    store.expire_contacts(ANN, &[found].into(), before).await.unwrap();
+    assert!(!store.has_old_contacts(ANN.account, before).await.unwrap());
+    assert_eq!(store.knowledge(OWNER).await.unwrap().contacts, [found, recent]);
 }
 
 #[tokio::test]

@@ -78,6 +78,12 @@ pub struct Link {
 }
 
 impl Link {
+    /// Returns whether the hash of its text has expired, long after the copy was deleted. The id of the copy then ends
+    /// with the number 0.
+    pub fn is_erased(&self) -> bool {
+        self.copy.0.ends_with(&[0; 8])
+    }
+
     /// Returns the link of an item for which the source returns only a notice. It has no copy, so earlier releases
     /// take the item for a new message, and never miss it.
     pub(super) fn notice(octets: u64) -> Self {

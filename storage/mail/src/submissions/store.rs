@@ -2,15 +2,18 @@
 
 use bytes::Bytes;
 use sterna_storage_kv::record::Record;
-use sterna_storage_kv::{Database, RangeOptions, Read};
-use sterna_storage_types::{AccountId, Error, OperationId, QueueId, Result, boxed};
+use sterna_storage_kv::{Database, RangeOptions, Read, Transaction};
+use sterna_storage_types::{AccountId, Error, OperationId, QueueId, Result, Timestamp, boxed};
 
 use super::records::{
     DELIVERY_STATUSES, DeliveryStatus, ENVELOPES, LogPosition, SUBMISSION_CHANGES, SUBMISSIONS, Statuses,
-    SubmissionChange, SubmissionRecord, pieces, read_pieces, read_totals,
+    SubmissionChange, SubmissionRecord, UndoStatus, pieces, read_pieces, read_totals,
 };
 use super::scheduled::{self, SCHEDULED_ENTRIES, Scheduled};
 use super::write;
+
+/// Number of submissions that expire in one transaction.
+const EXPIRED_TOGETHER: usize = 50;
 
 /// The submissions of all accounts; cheap to clone.
 #[derive(Clone)]
@@ -118,6 +121,25 @@ impl SubmissionStore {
         let mut tx = self.db.begin();
         let pairs = tx.range(SCHEDULED_ENTRIES.of(account).range(), RangeOptions::SNAPSHOT).collect().await?;
         Ok(pairs.len())
+    }
+
+    /// Deletes the submissions that were released before a time of the wall clock.
+    pub async fn expire(&self, account: AccountId, before: Timestamp) -> Result<()> {
+        let (_, mut old) = self.list(account).await?;
+        old.retain(|(_, record)| record.undo != UndoStatus::Pending && record.send_at < before);
+        for batch in old.chunks(EXPIRED_TOGETHER) {
+            let clear = async |tx: &mut Transaction| {
+                let mut totals = read_totals(tx, account).await?;
+                for (id, record) in batch {
+                    if SUBMISSIONS.at(account, *id).exists(tx).await? {
+                        write::clear(tx, account, &mut totals, *id, record);
+                    }
+                }
+                Ok(())
+            };
+            self.db.run_idempotent(clear).await?;
+        }
+        Ok(())
     }
 
     /// Deletes a submission and returns it. Its delivery goes on. Fails with `NotFound` if there is none.

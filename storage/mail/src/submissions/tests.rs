@@ -43,6 +43,19 @@ async fn oldest_submissions_are_evicted_unless_pending() {
 }
 
 #[tokio::test]
+async fn old_submissions_expire_unless_pending() {
+    let db = Database::new(MemoryEngine::new());
+    let store = SubmissionStore::new(db.clone());
+    let mut ids = Vec::new();
+    for (number, undo) in [(0, UndoStatus::Pending), (1, UndoStatus::Final), (2, UndoStatus::Final)] {
+        ids.push(submit(&db, number, undo, vec![1]).await);
+    }
+    store.expire(ANN, Timestamp::from_secs(2)).await.expect("expires");
+    let details = store.details(ANN, &ids).await.expect("reads");
+    assert_eq!(details.iter().map(Option::is_some).collect::<Vec<_>>(), [true, false, true]);
+}
+
+#[tokio::test]
 async fn large_submissions_are_evicted_unless_pending() {
     const OCTETS: usize = 500_000;
     let db = Database::new(MemoryEngine::new());

@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::table::presets;
 use sterna_storage_kv::tables;
-use sterna_storage_types::{AccountId, Flags, ImportId, MailboxId};
+use sterna_storage_types::{AccountId, Flags, ImportId, MailboxId, Timestamp};
 
 use crate::mailstore::import_step::{FollowedFolder, Link, LinkName, Place};
 
@@ -38,6 +38,9 @@ pub(in crate::mailstore) struct ImportRecord {
     /// with `Taken`.
     #[serde(default)]
     pub(in crate::mailstore) followed: Option<Followed>,
+    /// When the account was first seen to lack the message, by the store clock.
+    #[serde(default)]
+    pub(in crate::mailstore) missing_since: Option<Timestamp>,
 }
 
 /// The kinds of records of an import that follows its source.
@@ -74,7 +77,7 @@ pub(in crate::mailstore) struct StoredCopy {
 
 impl ImportRecord {
     pub(in crate::mailstore) fn new(content: ImportId) -> Self {
-        Self { content, copy: None, stored: None, source_flags: None, followed: None }
+        Self { content, copy: None, stored: None, source_flags: None, followed: None, missing_since: None }
     }
 }
 

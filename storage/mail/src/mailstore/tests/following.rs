@@ -140,6 +140,29 @@ async fn deleted_message_returns_with_its_original() {
 }
 
 #[tokio::test]
+async fn hash_of_deleted_message_expires_but_its_uid_stays() {
+    use crate::mailstore::records::import::IMPORTS;
+
+    let fixture = Fixture::new().await;
+    let pass = Pass::begin(&fixture, 1, Follow::Changes).await;
+    assert_eq!(pass.offer(ARCHIVE, 1).await, Applied::Stored);
+    let has_hash_after_review = async |now: i64, before: i64| {
+        let [now, before] = [now, before].map(Timestamp::from_secs);
+        fixture.store.expire_imports(ACCOUNT, now, before).await.expect("reviews");
+        let mut tx = fixture.db.begin();
+        let rows = tx.range(IMPORTS.of(ACCOUNT).range(), sterna_storage_kv::RangeOptions::SNAPSHOT);
+        let records = IMPORTS.values(&rows.collect().await.expect("reads")).expect("decodes");
+        records.iter().any(|record| record.content == ImportId([1; 16]))
+    };
+    assert!(has_hash_after_review(1, 0).await && has_hash_after_review(9, 8).await, "the message exists");
+    fixture.store.delete_mailbox(ACCOUNT, &named("Archive")).await.expect("deletes");
+    fixture.store.run_due_tasks(fixture.db.now().await.expect("a time")).await.expect("drains");
+    assert!(has_hash_after_review(10, 9).await && has_hash_after_review(19, 10).await, "it is too early");
+    assert!(!has_hash_after_review(20, 11).await);
+    assert_eq!(pass.offer(ARCHIVE, 1).await, STAYED);
+}
+
+#[tokio::test]
 async fn only_the_latest_pass_changes_the_account() {
     let fixture = Fixture::new().await;
     let first = Pass::begin(&fixture, 1, Follow::Changes).await;
