@@ -114,6 +114,7 @@ fn restored_domain_outlasts_all_deadlines() {
         &[
             "phase: account created by a restore",
             "phase: key of a domain destroyed",
+            "audit: purged messages searched",
             "audit: erased messages searched",
         ],
     );

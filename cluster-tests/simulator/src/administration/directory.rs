@@ -125,6 +125,10 @@ impl Operator {
 
     pub(super) async fn purge(&mut self) -> Result<()> {
         let Some(account) = self.choose_deleted() else { return Ok(()) };
+        self.purge_account(&account).await
+    }
+
+    pub(super) async fn purge_account(&mut self, account: &Account) -> Result<()> {
         let values = [account.address.as_str(), &account.id.to_string()];
         self.ask(Server::New, "DELETE /deleted-accounts/{address}?id={id}", &values, Value::Null).await?;
         self.model.accounts[account.person].state = State::Gone;

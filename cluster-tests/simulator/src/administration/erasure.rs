@@ -1,17 +1,20 @@
-//! Checks that erased mail is gone once all deadlines have passed, and that all other mail can be recovered.
+//! Checks that erased mail is gone at each deadline, and that all other mail can be recovered.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use anyhow::{Result, ensure};
+use serde_json::Value;
 use sterna_storage_kv::lsm::salvage::files_with;
 
 use super::mail::folders;
-use super::model::{Server, password_of};
+use super::model::{Server, State, password_of};
 use super::operator::Operator;
 use crate::audit::read_mailbox;
 use crate::installation::{DATA, Place, is_body};
 
-const RECOVERED: &str = "var/lib/recovered";
+/// Covers the packing of a body, and the work that follows a purge.
+const SETTLING_TIME: Duration = Duration::from_secs(8);
 
 impl Operator {
     /// Returns the keys of the objects with bodies in a place.
@@ -44,13 +47,50 @@ impl Operator {
         Ok(shown)
     }
 
-    /// Runs `bodies recover`, which opens each key in each footer, and searches the data folder for subjects. Held mail
-    /// must have been undeleted, so that its users see it.
+    /// Purges a new account with a message of its own. Returns all messages that only purged accounts have had.
+    pub(super) async fn purge_last(&mut self) -> Result<BTreeSet<usize>> {
+        if self.model.domains.is_empty() {
+            self.add_domain().await?;
+        }
+        let person = self.model.accounts.len();
+        self.add_account().await?;
+        if let Some(account) = self.model.accounts.get(person).filter(|it| !it.is_moving).cloned() {
+            self.send_to(vec![account.clone()]).await?;
+            self.it.world.sleep(SETTLING_TIME).await;
+            self.ask(Server::New, "DELETE /accounts/{address}", &[&account.address], Value::Null).await?;
+            self.purge_account(&account).await?;
+        }
+        self.it.world.sleep(SETTLING_TIME).await;
+        let claimed = |is_purged: bool| -> BTreeSet<usize> {
+            let accounts = self.model.accounts.iter().filter(|it| (it.state == State::Gone) == is_purged);
+            accounts.flat_map(|it| it.claims.keys().copied()).collect()
+        };
+        Ok(&claimed(true) - &claimed(false))
+    }
+
+    /// Checks the deadline of purges for these messages.
+    pub(super) async fn check_purges(&self, purged: &BTreeSet<usize>) -> Result<()> {
+        self.it.tell("auditor", "looks for purged mail");
+        self.search("purged", &BTreeSet::new(), purged).await
+    }
+
+    /// Checks the deadline of all deletions. Held mail must have been undeleted, so that its users see it.
     pub(super) async fn check_erasure(&self) -> Result<()> {
+        self.it.tell("auditor", "looks for erased mail");
+        let shown = self.shown_messages().await?;
+        // A hold also keeps recalled mail, which no undelete returns.
+        let may_be_held =
+            |number: usize| self.model.live().any(|it| it.is_held && it.claims.contains_key(&number));
+        let erased: BTreeSet<usize> = (0..self.messages.len())
+            .filter(|number| !shown.contains(number) && !may_be_held(*number))
+            .collect();
+        self.search("erased", &shown, &erased).await
+    }
+
+    /// Runs `bodies recover`, which opens each key in each footer, and searches the data folder for subjects.
+    async fn search(&self, kind: &str, shown: &BTreeSet<usize>, erased: &BTreeSet<usize>) -> Result<()> {
         let it = &self.it;
         let node = self.node(Server::New);
-        it.tell("auditor", "looks for erased mail");
-        let shown = self.shown_messages().await?;
         let is_packed = async || {
             let status = self.read(Server::New, "GET /bodies", &[]).await?;
             ensure!(status["staged"] == 0, "the bodies are not packed: {status}");
@@ -58,25 +98,26 @@ impl Operator {
         };
         self.persist(is_packed).await?;
         it.stop(node).await;
-        self.run(node, &format!("sterna bodies recover /{RECOVERED}")).await?;
-        let [recovered, stored] = [RECOVERED, DATA].map(|folder| it.path(node, folder));
+        let target = format!("var/lib/recovered-{kind}");
+        self.run(node, &format!("sterna bodies recover /{target}")).await?;
+        let [recovered, stored] = [target.as_str(), DATA].map(|folder| it.path(node, folder));
         for message in &self.messages {
             let name = message.name();
             let body = message.body();
             let mut files = files_with(&recovered, body.lines().next().expect("a line"))?;
-            // A hold also keeps recalled mail, which no undelete returns.
-            let may_be_held =
-                self.model.live().any(|it| it.is_held && it.claims.contains_key(&message.number));
-            if shown.contains(&message.number) {
-                if files.is_empty() {
-                    it.world.fail("I16: a message cannot be recovered", &name, "`bodies recover` lacks it");
-                }
-            } else if !may_be_held {
-                it.world.count("audit: erased messages searched");
+            if shown.contains(&message.number) && files.is_empty() {
+                it.world.fail("I16: a message cannot be recovered", &name, "`bodies recover` lacks it");
+            }
+            if erased.contains(&message.number) {
+                it.world.count(format!("audit: {kind} messages searched"));
                 files.extend(files_with(&stored, &format!("{name} {}", message.topic))?);
                 if let Some(file) = files.first() {
-                    let evidence = format!("it is in {}", file.strip_prefix(it.path(node, ""))?.display());
-                    it.world.fail("I16: an erased message can be recovered", &name, evidence);
+                    let path = file.strip_prefix(it.path(node, ""))?.display();
+                    it.world.fail(
+                        "I16: an erased message can be recovered",
+                        &name,
+                        format!("{kind}, but in {path}"),
+                    );
                 }
             }
         }

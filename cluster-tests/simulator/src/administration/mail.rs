@@ -52,10 +52,15 @@ impl Operator {
         (number, self.messages[number].text(SENDER, to))
     }
 
-    /// Sends one message to several accounts, which then share its body, and waits until it has left the queue.
+    /// Sends one message to several accounts, which then share its body.
     pub(super) async fn send(&mut self) -> Result<()> {
         let count = self.random.random_range(1..=3);
-        let mut recipients = self.model.live().cloned().choose_multiple(&mut self.random, count);
+        let recipients = self.model.live().cloned().choose_multiple(&mut self.random, count);
+        self.send_to(recipients).await
+    }
+
+    /// Sends a message, and waits until it has left the queue.
+    pub(super) async fn send_to(&mut self, mut recipients: Vec<Account>) -> Result<()> {
         let Some(first) = recipients.first().cloned() else { return Ok(()) };
         let server = *first.servers().choose(&mut self.random).expect("a server");
         recipients.retain(|account| account.servers().contains(&server));

@@ -5,7 +5,7 @@ use std::time::Duration;
 use anyhow::{Context, Result};
 use rand::Rng;
 use serde_json::Value;
-use sterna_storage_bodies::DELETION_DEADLINE;
+use sterna_storage_bodies::{DELETION_DEADLINE, PURGE_DEADLINE};
 use sterna_storage_types::Timestamp;
 use sterna_storage_types::calendar::{DateTime, Day};
 
@@ -16,9 +16,12 @@ use super::storage::RESTORE_ALL;
 use crate::audit::read_mailbox;
 use crate::installation::{Node, Place};
 
-/// The days until the deadline pass in this many steps. Each exceeds every period for which something is kept, and what
-/// it deletes may start the next: the wait of a deleted domain, an undelete, the sweep, the grace period.
-const DEADLINE_STEPS: u64 = 4;
+const DAY_SECONDS: u64 = 24 * 60 * 60;
+/// The days on which the server runs. What one deletes may start the next period. Up to the deadline of purges: the
+/// sweep, the end of the trace, a rewrite of the metadata, and the end of its log and of the grace period.
+const PURGE_DAYS: [u64; 4] = [29, 31, 45, PURGE_DEADLINE.as_secs() / DAY_SECONDS];
+/// The further days, up to the deadline of all deletions.
+const DELETION_DAYS: [u64; 3] = [100, 140, DELETION_DEADLINE.as_secs() / DAY_SECONDS];
 /// Covers a rewrite of the metadata, and the deletion of the log that the one before has left.
 const REWRITE_TIME: Duration = Duration::from_secs(12);
 /// An automatic repair begins within 15 seconds of the read that finds the damage.
@@ -36,10 +39,13 @@ impl Operator {
         self.it.tell("auditor", "ends the move, and lets all deadlines pass");
         self.await_calm().await?;
         self.end_move().await?;
-        for _ in 0..DEADLINE_STEPS {
-            self.pass_days(DELETION_DEADLINE.as_secs() / (24 * 60 * 60) / DEADLINE_STEPS).await?;
-            self.it.world.sleep(REWRITE_TIME).await;
+        let purged = Box::pin(self.purge_last()).await?;
+        let start = self.model.day;
+        self.visit_days(start, &PURGE_DAYS).await?;
+        if self.damaged.is_empty() {
+            self.check_purges(&purged).await?;
         }
+        self.visit_days(start, &DELETION_DAYS).await?;
         let replaced = &self.body_objects(Place::BACKUP) - &self.body_objects(self.it.places()[0]);
         // Either the earlier backups expire, or some of them are restored below.
         let kept = self.it.shape.administration.map_or(1, |it| it.kept_backups);
@@ -71,6 +77,15 @@ impl Operator {
             if verified.contains(entry) || model.has_lost_bodies {
                 self.check_backup(entry.0, model).await?;
             }
+        }
+        Ok(())
+    }
+
+    /// Lets the server work on each of these days, which count from `start`.
+    async fn visit_days(&mut self, start: u64, days: &[u64]) -> Result<()> {
+        for day in days {
+            self.pass_days(start + day - self.model.day).await?;
+            self.it.world.sleep(REWRITE_TIME).await;
         }
         Ok(())
     }
