@@ -3,6 +3,7 @@
 pub(crate) mod backup_mx;
 mod configuration;
 mod equal_mx;
+mod erasure;
 mod faults;
 mod key_rotation;
 mod loss;
