@@ -147,7 +147,7 @@ fn orphans_of_restore_are_erased_unless_held() {
     pass_days(&mut server, 2);
     wait_for("the erasure of Ann's mail", || (recoverable(&server) == Some([0, 1])).then_some(()));
     wait_for_finding(&server, "orphans are kept");
-    server.cli(&["account", "hold", &address("ben"), "--release"]);
+    server.cli(&["account", "hold", &address("ben"), "--release", "--yes"]);
     pass_days(&mut server, 8);
     wait_for("the erasure of Ben's mail", || (recoverable(&server) == Some([0, 0])).then_some(()));
     wait_for("the end of the reports", || (reports(&server) == [false; 2]).then_some(()));
