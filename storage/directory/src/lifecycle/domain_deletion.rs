@@ -97,7 +97,6 @@ impl Directory {
             })
             .await?;
         }
-        self.shared.cache.forget(&[CacheKey::Roles]);
         Ok(())
     }
 
