@@ -46,6 +46,7 @@ macro_rules! domain_routes {
                     => domains::deletion::list, Server, Free;
 
                 /// Restores a deleted domain.
+                /// The roles, app passwords, API tokens, webhooks and scheduled messages of its accounts do not return.
                 restore_domain(name: &DomainName) -> Changed<DomainView> = POST "/deleted-domains/{name}/restore"
                     => domains::deletion::restore, Server, Always;
 

@@ -33,8 +33,15 @@ const COLUMNS: &[Column<DeletedDomainView>] = columns![
 impl ApiCommands {
     pub(super) async fn delete_domain(&self, given: &DomainDeleteArgs) -> anyhow::Result<()> {
         let DomainDeleteArgs { ref name, with_accounts, yes } = *given;
-        let parts = if with_accounts { "all its accounts and their mail" } else { "its aliases and keys" };
-        if !yes && io::stdin().is_terminal() && !confirm(&format!("Delete {name} with {parts}? [y/N] "))? {
+        let question = if with_accounts {
+            format!(
+                "No undelete returns the roles, app passwords and tokens of the accounts.\n\
+                 Delete {name} with all its accounts and their mail? [y/N] "
+            )
+        } else {
+            format!("Delete {name} with its aliases and keys? [y/N] ")
+        };
+        if !yes && io::stdin().is_terminal() && !confirm(&question)? {
             return Ok(self.output.say("Nothing is deleted.")?);
         }
         let result = self.follow(&requests::delete_domain(name, with_accounts), "accounts deleted").await?;
@@ -49,10 +56,11 @@ impl ApiCommands {
     pub(super) async fn undelete_domain(&self, name: &DomainName) -> anyhow::Result<()> {
         let restored = self.client.send(&requests::restore_domain(name)).await?;
         let state = if restored.what.enabled { "" } else { " It stays disabled." };
-        self.changed(
-            &format!("Domain {name} is restored, without its users' roles, tokens and app passwords.{state}"),
-            &restored,
-        )
+        let text = format!(
+            "Domain {name} is restored, without roles, app passwords and tokens.{state} \
+             `sterna account role` grants a role again."
+        );
+        self.changed(&text, &restored)
     }
 
     pub(super) async fn purge_domain(&self, name: &DomainName, consent: &Consent) -> anyhow::Result<()> {

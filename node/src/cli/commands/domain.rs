@@ -54,7 +54,7 @@ pub enum DomainCommand {
     Set(DomainSetArgs),
     /// Delete a domain. `sterna domain undelete` restores it within 14 days
     Delete(DomainDeleteArgs),
-    /// Restore a deleted domain with its accounts and their mail
+    /// Restore a deleted domain with its accounts and their mail, but without their roles, app passwords and tokens
     Undelete {
         /// Domain name
         name: DomainName,

@@ -15,7 +15,7 @@ import { attempt, button, changed } from '../ui.js';
 /** @param {Deleted} domain */
 async function restore({ name }) {
   const result = await call('POST /deleted-domains/{name}/restore', { path: { name } });
-  changed(t('{name} is restored.', { name: readable(name) }), result);
+  changed(t('{name} is restored. Its accounts need new roles, app passwords and API tokens.', { name: readable(name) }), result);
   location.hash = href(['domains', name]);
 }
 

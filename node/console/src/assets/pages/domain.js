@@ -62,7 +62,7 @@ export async function show(visit) {
 function deleteDomain(name) {
   confirm({
     title: t('Delete {name}?', { name: readable(name) }),
-    text: t('The domain is deleted with all its accounts and their mail. It can be restored for 14 days.'),
+    text: t('The domain is deleted with all its accounts and their mail. It can be restored for 14 days, but without their roles, app passwords, API tokens, webhooks and scheduled messages.'),
     label: t('Delete the domain'),
     word: readable(name),
     submit: async () => {
