@@ -1,7 +1,9 @@
 //! Counts the requests with which a server reads from a distant bucket (invariant I10).
 
 use serde_json::{Value, json};
-use sterna_cluster_tests::distant_bucket::{Company, ImapClient, Measurement, ROWS, Site, Sizes, message};
+use sterna_cluster_tests::distant_bucket::{
+    Company, CompanySize, ImapClient, Measurement, ROWS, Site, Sizes, message,
+};
 use sterna_cluster_tests::host::wait_for;
 use sterna_cluster_tests::jmap_client::JmapClient;
 use sterna_cluster_tests::s3::Distance;
@@ -41,7 +43,10 @@ fn bulk_reads_need_few_requests_in_a_row() {
 
 #[test]
 fn search_across_accounts_reads_indexes_at_once() {
-    let mut company = Company::filled(40, 16);
+    let folder = tempfile::tempdir().expect("a folder");
+    let size = CompanySize { accounts: 40, messages: 16, has_short_mail: false };
+    let mut company = Company::delivered(folder.path(), size);
+    company.index();
     // Four indexes at a time need at least ten reads in a row. A busy machine only lengthens the chain, so the best of
     // several searches counts.
     let is_parallel = (0..5).any(|_| {
