@@ -63,6 +63,7 @@ impl Site {
 
     /// Starts a server without trace and backups. Its data and its bucket stay in `folder`, which may have them already.
     pub(super) fn start_in(folder: &Path) -> Self {
+        let folder = std::path::absolute(folder).expect("a path");
         let s3 = S3Server::start_in(&folder.join("s3"), Ipv4Addr::LOCALHOST, &["mail"]);
         let data = Some(folder.join("data"));
         let sections = "[policy]\nunchecked_networks = [\"127.0.0.1\"]\n[trace]\ndays = 0\n";
