@@ -1,5 +1,6 @@
 //! Describes the messages of a recall's dry run, by their copies within reach or by their entries in the queue.
 
+use bytes::Bytes;
 use futures::{FutureExt as _, StreamExt as _, TryStreamExt as _, stream};
 use sterna_gateway_delivery::deliver::Envelope;
 use sterna_gateway_delivery::deliver::envelope::DeliveryTarget;
@@ -29,6 +30,8 @@ const PREVIEW_HEADER_OCTETS: u64 = 64 * 1024;
 struct Known {
     /// `None` unless the message has come from the caller's domains, or has arrived there.
     body: Option<BodyId>,
+    /// The stored summary of that body, or empty.
+    summary: Bytes,
     sender: Option<String>,
     recipients: Vec<String>,
     /// The accounts that have the message, or have sent it to the queue.
@@ -76,10 +79,12 @@ async fn describe_one(
     {
         known = Box::pin(queued(state, reach, listed)).await?;
     }
-    let (from, subject) = match known.body {
+    let stored = Summary::decode(&known.summary).ok().map(|summary| author_and_subject(&summary));
+    let (from, subject) = match (stored, known.body) {
+        (Some(stored), _) => stored,
         // A recall needs no body, so a damaged one or an unavailable bucket must not stop its preview.
-        Some(body) => Box::pin(author_and_subject(state, body)).await.unwrap_or_default(),
-        None => (None, None),
+        (None, Some(body)) => Box::pin(read_header(state, body)).await.unwrap_or_default(),
+        (None, None) => (None, None),
     };
     let view = SelectedView {
         id: id.to_string(),
@@ -103,12 +108,13 @@ async fn delivered(state: &ApiState, reach: &Reach, id: QueueId) -> Result<Known
             records => records?.pop().flatten(),
         };
         let Some(record) = record else { continue };
-        let (local_header, _) = state.mail.headers_and_summaries(mailbox, &[uid]).await?.remove(0);
+        let (local_header, summary) = state.mail.headers_and_summaries(mailbox, &[uid]).await?.remove(0);
         if is_archive_copy(&local_header) {
             continue;
         }
         if known.body.is_none() {
             known.body = Some(record.body);
+            known.summary = summary;
             known.sender = return_path(&local_header);
         }
         known.recipients.extend(state.directory.account(account).await?.map(|one| one.address.to_string()));
@@ -131,8 +137,8 @@ async fn queued(state: &ApiState, reach: &Reach, listed: ListedEntry) -> Result<
     let mut known = Known {
         body: is_own.then_some(listed.entry.body),
         sender: envelope.sender.as_ref().map(ToString::to_string),
-        recipients: Vec::new(),
         owners: Vec::from_iter(envelope.origin.account),
+        ..Known::default()
     };
     for recipient in &envelope.recipients {
         let Some(address) = recipient.directory_address() else { continue };
@@ -158,17 +164,18 @@ fn return_path(local_header: &[u8]) -> Option<String> {
     (!sender.is_empty()).then(|| sender.to_owned())
 }
 
-async fn author_and_subject(state: &ApiState, body: BodyId) -> Result<(Option<String>, Option<String>)> {
+/// Returns the author and the subject of a body.
+async fn read_header(state: &ApiState, body: BodyId) -> Result<(Option<String>, Option<String>)> {
     let start = state.bodies.open_body(body).await?.read_all(0..PREVIEW_HEADER_OCTETS).await?;
-    let parse = move || {
-        let shown = |text: String| -> String {
-            text.chars().filter(|character| !character.is_control()).take(PREVIEW_CHARACTERS).collect()
-        };
-        let summary = Summary::from_message(&start);
-        let author = summary.envelope.from.iter().find(|author| author.host.is_some());
-        let author = author.map(|author| shown(header_forms::email(author)));
-        let subject = summary.envelope.subject.as_deref().map(|subject| shown(header_forms::text(subject)));
-        (author, subject)
+    Ok(budget::compute(move || author_and_subject(&Summary::from_message(&start))).await)
+}
+
+fn author_and_subject(summary: &Summary<'_>) -> (Option<String>, Option<String>) {
+    let shown = |text: String| -> String {
+        text.chars().filter(|character| !character.is_control()).take(PREVIEW_CHARACTERS).collect()
     };
-    Ok(budget::compute(parse).await)
+    let author = summary.envelope.from.iter().find(|author| author.host.is_some());
+    let author = author.map(|author| shown(header_forms::email(author)));
+    let subject = summary.envelope.subject.as_deref().map(|subject| shown(header_forms::text(subject)));
+    (author, subject)
 }
