@@ -62,20 +62,31 @@ fn restore_holds_outside_recipients_of_mixed_message() {
     let bob = address("bob");
     // Scheduled mail waits in the queue for a full mailbox.
     ApiCaller::token(&server).ok("PATCH", &format!("/accounts/{bob}"), &json!({ "quota_octets": 10 }));
-    let recipients = [bob.as_str(), "far@elsewhere.test"];
-    mail::submit_with(&server, "ann", "HOLDFOR=1", &recipients, "Subject: both\r\n\r\nHello.\r\n");
+    for outside in ["far@elsewhere.test", "far@other.test"] {
+        let recipients = [bob.as_str(), outside];
+        mail::submit_with(&server, "ann", "HOLDFOR=1", &recipients, "Subject: both\r\n\r\nHello.\r\n");
+    }
     let listed = |server: &TestServer, filter: &str| {
         let listed = ApiCaller::token(server).get(&format!("/queue?{filter}"));
         listed["items"][0]["id"].as_str().map(str::to_owned)
     };
-    let id = wait_for("the first attempt", || listed(&server, "state=waiting&error=4.4"));
+    let [id, urgent] = ["elsewhere.test", "other.test"].map(|domain| {
+        let filter = format!("state=waiting&error=4.4&recipient={domain}");
+        wait_for("the first attempt", || listed(&server, &filter))
+    });
     back_up(&server);
     lose(&mut server);
     let printed = restore_all(&server, &[]).succeeded().stderr;
-    assert!(printed.contains("1 outgoing messages are on hold"), "{printed}");
+    assert!(printed.contains("2 outgoing messages are on hold"), "{printed}");
 
     server.run();
     assert_eq!((mail::count(&server, "bob"), listed(&server, "state=held")), (0, None));
+    wait_for("an attempt while the mailbox is full", || {
+        server.cli(&["queue", "release", "--error", "restored", "--recipient", "other.test"]);
+        server.cli(&["queue", "retry", &urgent]);
+        listed(&server, "error=4.4&recipient=other.test")
+    });
+    server.cli(&["queue", "cancel", &urgent, "--yes"]);
     server.cli(&["account", "set", &bob, "--no-quota"]);
     let held = wait_for("the hold", || {
         // The command fails once the message is on hold.
@@ -83,7 +94,7 @@ fn restore_holds_outside_recipients_of_mixed_message() {
         listed(&server, "state=held&error=restored")
     });
     assert_eq!((held.as_str(), mail::count(&server, "bob")), (id.as_str(), 1));
-    server.cli(&["queue", "release", "--state", "held", "--error", "restored"]);
+    server.cli(&["queue", "release", "--error", "restored"]);
     wait_for("an attempt after the release", || {
         server.cli(&["queue", "retry", &id]);
         listed(&server, "error=4.4")
