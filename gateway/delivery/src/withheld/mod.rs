@@ -18,4 +18,4 @@ pub use digests::Digests;
 pub use own::{OwnMessage, UserAction, describe};
 pub use readers::{has_unread_quarantine, unread_holds};
 pub use release::{MessageRelease, ReleaseStores};
-pub use restored::hold_outgoing;
+pub use restored::{hold_outgoing, release_queued};

@@ -5,8 +5,8 @@ use bytes::Bytes;
 use sterna_storage_kv::Database;
 use sterna_storage_kv::record::Record as _;
 use sterna_storage_mail::mailstore::MailStore;
-use sterna_storage_mail::queue::hold_restored;
-use sterna_storage_types::{Result, Timestamp, boxed};
+use sterna_storage_mail::queue::{Queue, hold_restored};
+use sterna_storage_types::{Error, QueueId, Result, Timestamp, boxed};
 
 use crate::deliver::envelope::{DeliveryTarget, Envelope, LastFailure, Recipient};
 
@@ -24,6 +24,26 @@ pub async fn hold_outgoing(database: &Database, mail: &MailStore) -> Result<u64>
         mail.resume_administrators_digest().await?;
     }
     Ok(held)
+}
+
+/// Like [`Queue::release`]. If the entry still awaits its hold, that is waived. This fails with `Invalid` during an attempt.
+#[boxed]
+pub async fn release_queued(queue: &Queue, id: QueueId) -> Result<()> {
+    let is_marked =
+        |payload: &Bytes| Envelope::decode(payload).is_ok_and(|one| one.recipients.iter().any(awaits_hold));
+    let waits = match queue.entry(id).await {
+        Err(Error::Corrupt(_)) => false,
+        listed => listed.map(|one| !one.entry.held && is_marked(&one.entry.payload))?,
+    };
+    if !waits {
+        return queue.release(id).await;
+    }
+    let rewritten = queue.rewrite(id, queue.now(), |payload| {
+        let mut envelope = Envelope::decode(payload)?;
+        remove_marks(&mut envelope);
+        Ok(envelope.payload())
+    });
+    rewritten.await
 }
 
 /// Returns the payload with the reason for its hold, and whether that can begin. Returns `None` if the entry needs none.
@@ -57,9 +77,13 @@ pub(crate) fn begin_hold(envelope: &mut Envelope) -> bool {
     if pending.peek().is_none() || !pending.all(awaits_hold) {
         return false;
     }
-    let pending = envelope.recipients.iter_mut().filter(|one| !one.is_final());
-    for last in pending.filter_map(|one| one.last_failure.as_mut()) {
+    remove_marks(envelope);
+    true
+}
+
+fn remove_marks(envelope: &mut Envelope) {
+    let marked = envelope.recipients.iter_mut().filter(|one| awaits_hold(one));
+    for last in marked.filter_map(|one| one.last_failure.as_mut()) {
         last.text = RESTORED.into();
     }
-    true
 }

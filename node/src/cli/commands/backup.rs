@@ -280,7 +280,7 @@ fn report_catching_up(output: &Output, caught_up: &CaughtUp) -> std::io::Result<
         0 => Ok(()),
         count => output.warn(format!(
             "{count} outgoing messages are on hold, because they may have been sent since. Check them, and send them \
-             with `sterna queue release --state held --error restored`."
+             with `sterna queue release --error restored`."
         )),
     }
 }

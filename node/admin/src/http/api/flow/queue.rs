@@ -5,6 +5,7 @@ use schemars::{Schema, SchemaGenerator, json_schema};
 use sterna_gateway_delivery::deliver::Envelope;
 use sterna_gateway_delivery::deliver::envelope::{self, Recipient};
 use sterna_gateway_delivery::trace::steps;
+use sterna_gateway_delivery::withheld::release_queued;
 use sterna_node_api::{CountsView, Empty, FailureView, Page, PageQuery, QueueView, RecipientView};
 use sterna_storage_kv::record::Record as _;
 use sterna_storage_mail::queue::{ListedEntry, Queue};
@@ -178,7 +179,7 @@ pub(in crate::http::api) async fn carry_out(state: &ApiState, action: Action, id
     let queue = &state.queue;
     let step = match action {
         Action::Hold => queue.hold(id).await.map(|()| "held"),
-        Action::Release => queue.release(id).await.map(|()| "released"),
+        Action::Release => release_queued(queue, id).await.map(|()| "released"),
         Action::Retry => queue.retry_now(id, queue.now()).await.map(|()| "retried"),
         Action::Cancel => queue.cancel(id).await.map(|()| "cancelled"),
     };
