@@ -74,7 +74,17 @@ fn default_backups_reach_back_before_promotion() {
     let (mut south, [north]) = Places::start_nodes(options);
     send(&south, "long in south").expect("accepted");
     await_subjects(&south, &["long in south"]);
-    let before = utc(await_restore_point(&south));
+    let listed = |region: &str| {
+        let folder = fs::read_dir(places.path(region).join("metadata-backups/accounts"));
+        let entries = folder.into_iter().flatten().flatten();
+        entries.filter(|one| !one.file_name().to_string_lossy().contains('#')).count()
+    };
+    let [bob, eve] = ["bob", "eve"].map(address);
+    south.cli(&["account", "add", &eve, "--generate"]);
+    south.cli(&["account", "hold", &eve, "--reason", "case"]);
+    wait_for("the listing of the hold", || (listed("south") == 1).then_some(()));
+    let seconds = await_restore_point(&south);
+    let before = utc(seconds);
     await_copies(&north);
     south.kill();
     north.cli(&["region", "promote", "--accept-loss"]);
@@ -84,16 +94,19 @@ fn default_backups_reach_back_before_promotion() {
     let [_, next_uid, _] = mail::numbers(&north, "ann");
     await_restore_point(&north);
     north.cli(&["backup", "restore", "--account", &address("ann"), "--at", &before]);
+    let list = json(&north, &["backup", "list"]);
+    assert!(list["items"][0]["at"].as_i64().is_some_and(|at| at / 1000 <= seconds), "{list}");
 
-    let bob = address("bob");
-    for command in ["delete", "purge"] {
-        north.cli(&["account", command, &bob, "--yes"]);
+    north.cli(&["account", "hold", &eve, "--release", "--yes"]);
+    for account in [&eve, &bob] {
+        for command in ["delete", "purge"] {
+            north.cli(&["account", command, account, "--yes"]);
+        }
     }
-    wait_for("the listing", || {
-        let mut entries =
-            fs::read_dir(places.path("north").join("metadata-backups/accounts")).ok()?.flatten();
-        entries.find(|one| !one.file_name().to_string_lossy().contains('#'))
-    });
+    wait_for("the listing of the purges", || (listed("north") == 2).then_some(()));
+    let refused =
+        run(&mut north.command(&["backup", "restore", "--account", &eve, "--at", &before])).failed();
+    assert!(refused.stderr.contains("was erased by a purge"), "{}", refused.stderr);
     fs::copy(north.data().join("cluster.key"), places.path("cluster.key")).expect("copied");
     drop(north);
 
