@@ -427,16 +427,18 @@ impl BackupService {
         lease.hold(scrub.repair(self.octets_per_second())).await.map(|()| true)
     }
 
-    /// Returns the target with the last backup up to `at`. The other region's does not count while it fails.
-    async fn target_at(&self, at: Option<Timestamp>) -> Result<BackupTarget> {
-        let target = self.target().await?;
+    /// Returns the other region's target, if it has the last backup up to `at`. It does not count while it fails.
+    async fn other_target_at(&self, at: Option<Timestamp>) -> Option<BackupTarget> {
+        let target = self.target().await.ok()?;
+        let other = self.other_target().await?;
+        other.has_later_state(target, at).await.ok()?.then_some(other)
+    }
+
+    /// Returns the other region's target, if there is one and it can be opened.
+    async fn other_target(&self) -> Option<BackupTarget> {
+        let target = self.target().await.ok()?;
         let config = self.0.config.current();
-        if let Ok(Some(other)) = open_other_target(&config, target, self.0.cluster_key.clone()).await
-            && other.has_later_state(target, at).await.unwrap_or(false)
-        {
-            return Ok(other);
-        }
-        Ok(target.clone())
+        open_other_target(&config, target, self.0.cluster_key.clone()).await.ok()?
     }
 
     /// Restores an account's missing data from the last backup or restore point at or before `at`.
@@ -452,8 +454,9 @@ impl BackupService {
         // Two concurrent restores could each add the same message.
         let _restoring = self.0.restoring.lock().await;
         let target = self.target().await?;
+        let other = if at.is_some() { self.other_target_at(at).await } else { None };
         let (backup, later_point) = match at {
-            Some(_) => (self.target_at(at).await?.open(at).await?, None),
+            Some(_) => (other.as_ref().unwrap_or(target).open(at).await?, None),
             None => target
                 .open_last_backup()
                 .await?
@@ -463,6 +466,7 @@ impl BackupService {
         let databases = InstallationDatabases { mail: mail_db.clone(), config: directory_db.clone() };
         let restore = AccountRestore {
             backup: &backup,
+            current_target: other.is_some().then_some(target),
             directory,
             mail,
             bodies,

@@ -46,8 +46,9 @@ pub(super) async fn open_other_target(
     if target.copies_bodies() {
         return Ok(None);
     }
-    let bodies = body_storage::open_other(config).await?;
-    Ok(bodies.map(|bodies| BackupTarget::beside_bodies(bodies, config.body_store(), cluster_key)))
+    let Some(bodies) = body_storage::open_other(config).await? else { return Ok(None) };
+    let other = BackupTarget::beside_bodies(bodies, config.body_store(), cluster_key);
+    Ok(Some(if config.backup.is_read_only { other.read_only() } else { other }))
 }
 
 /// Opens the target for a complete restore to the time `at`. If both regions have one, also returns the other.

@@ -28,6 +28,7 @@ use super::listed_accounts::ListedAccounts;
 use super::missing::{CopiesByText, MessageCopy, Unmatched, match_bodies};
 use super::restored_bodies::{RESTORE_AHEAD_OCTETS, RestoredBodies};
 use super::restored_settings::SettingsRestore;
+use super::target::BackupTarget;
 use crate::migrate::InstallationDatabases;
 
 /// Number of octets from the start of a message that a filter receives. These octets contain the header, or
@@ -100,6 +101,8 @@ pub struct RestoreTotals {
 pub struct AccountRestore<'a> {
     /// The backup.
     pub backup: &'a BackupContents,
+    /// The installation's target, if the backup is from the other region's. It lists the later holds and erasures.
+    pub current_target: Option<&'a BackupTarget>,
     /// The installation's directory of domains and accounts.
     pub directory: &'a Directory,
     /// The installation's mailboxes.
@@ -164,7 +167,7 @@ impl AccountRestore<'_> {
         let other = self.other_recipient(selection, own.as_deref()).await?;
         let listed = ListedAccounts {
             target: &self.backup.target,
-            other: None,
+            other: self.current_target,
             directory: self.directory,
             mail: self.mail,
         };

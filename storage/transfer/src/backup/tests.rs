@@ -185,6 +185,7 @@ impl Installation {
         let bodies = &self.bodies;
         let restore = AccountRestore {
             backup: &backup,
+            current_target: None,
             directory,
             mail,
             bodies,
