@@ -18,10 +18,14 @@ use sterna_storage_transfer::backup::{
     BackupVerification, Erasures, ListedAccounts, RestoreSelection, RestoreTotals,
 };
 use sterna_storage_transfer::migrate::InstallationDatabases;
-use sterna_storage_types::{ClusterKey, Error, Result, Timestamp, boxed};
+use sterna_storage_types::{ClusterKey, CompactSort as _, Error, Result, Timestamp, boxed};
 use tokio::sync::{Mutex, OnceCell, watch};
+use tokio::time::timeout;
 
 use super::target::{open_other_target, open_target, with_cause};
+
+/// How long a list of backups waits for those of the other region, which may be lost.
+const OTHER_REGION_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Backups of this installation; cheap to clone.
 #[derive(Clone)]
@@ -354,10 +358,16 @@ impl BackupService {
         request.serve(progress, Box::pin(backup)).await
     }
 
-    /// Returns the name of the target and all complete backups, oldest first.
+    /// Returns the name of the target and all complete backups, oldest first. Includes the other region's.
     pub async fn list(&self) -> Result<(String, Vec<(Timestamp, Result<BackupSummary>)>)> {
         let target = self.target().await?;
-        Ok((target.name().to_owned(), target.list().await?))
+        let mut listed = target.list().await?;
+        if let Some(other) = self.other_target().await
+            && let Ok(Ok(more)) = timeout(OTHER_REGION_TIMEOUT, other.list()).await
+        {
+            add_earlier(&mut listed, more, |(at, _)| *at);
+        }
+        Ok((target.name().to_owned(), listed))
     }
 
     /// Returns how long a backup stays at most, or `None` without automatic backups, which make it expire.
@@ -371,7 +381,13 @@ impl BackupService {
 
     /// Returns the times of all restore points, oldest first.
     pub async fn points(&self) -> Result<Vec<Timestamp>> {
-        self.target().await?.points().await
+        let mut points = self.target().await?.points().await?;
+        if let Some(other) = self.other_target().await
+            && let Ok(Ok(more)) = timeout(OTHER_REGION_TIMEOUT, other.points()).await
+        {
+            add_earlier(&mut points, more, |at| *at);
+        }
+        Ok(points)
     }
 
     /// Verifies all backups. With `is_quick`, message bodies are not read.
@@ -494,6 +510,16 @@ impl BackupService {
             is_exact: backup.summary.is_exact,
             totals,
         })
+    }
+}
+
+/// Adds the other region's items, except those after the last own one: a former primary region may have gone on.
+fn add_earlier<T>(own: &mut Vec<T>, mut other: Vec<T>, time: fn(&T) -> Timestamp) {
+    let last = own.last().map(time);
+    other.retain(|item| last.is_none_or(|last| time(item) < last));
+    if !other.is_empty() {
+        own.append(&mut other);
+        own.compact_sort_by_key(time);
     }
 }
 
