@@ -5,6 +5,7 @@ use std::path::Path;
 use std::process::Command;
 
 use sterna_cluster_tests::admin_api::ApiCaller;
+use sterna_cluster_tests::dns::NameServer;
 use sterna_cluster_tests::host::wait_for;
 use sterna_cluster_tests::programs::run;
 use sterna_cluster_tests::server::{Options, TestServer, address};
@@ -96,8 +97,8 @@ fn doctor_reports_what_endangers_erasure() {
 }
 
 /// Returns a server that was put back to a snapshot. A message for Ben is left in an orphan, and one for Ann in another.
-fn restored_server(folder: &Path) -> TestServer {
-    let mut options = options(folder);
+fn restored_server(folder: &Path, names: &NameServer) -> TestServer {
+    let mut options = Options { name_server: Some(names.address()), ..options(folder) };
     options.settings = options.settings.replace("segment_age_seconds = 3600", "segment_age_seconds = 1");
     let mut server = TestServer::start_with(&["ann", "ben"], &options);
     let copy = |from: &Path, to: &Path| run(Command::new("cp").arg("-a").args([from, to])).succeeded();
@@ -133,7 +134,8 @@ fn wait_for_finding(server: &TestServer, text: &str) {
 #[test]
 fn orphans_of_restore_are_erased_unless_held() {
     let folder = tempfile::tempdir().expect("a folder");
-    let mut server = restored_server(folder.path());
+    let names = NameServer::start();
+    let mut server = restored_server(folder.path(), &names);
     let reports = |server: &TestServer| {
         let findings = ApiCaller::token(server).get("/checks?hosts=false").to_string();
         let remains = server.cli(&["account", "remains", &address("ann")]).stdout;
@@ -141,7 +143,16 @@ fn orphans_of_restore_are_erased_unless_held() {
     };
     wait_for("both reports", || (reports(&server) == [true; 2]).then_some(()));
     server.cli(&["account", "hold", &address("ben"), "--name", "Case 7"]);
-    pass_days(&mut server, 49);
+    server.cli(&["account", "role", &address("ben"), "--whole-server"]);
+    // The daily run is off, so no administrator has been warned.
+    pass_days(&mut server, 51);
+    wait_for_finding(&server, "Days until they are erased: 21");
+    for _ in 0..3 {
+        run(&mut server.command(&["doctor", "--store"]));
+    }
+    let is_warning = |message: &String| message.contains("server, orphans: ");
+    wait_for("the warning", || mail::messages(&server, "ben").iter().any(is_warning).then_some(()));
+    pass_days(&mut server, 20);
     assert_eq!(recoverable(&server), Some([1, 1]));
 
     pass_days(&mut server, 2);
@@ -156,14 +167,18 @@ fn orphans_of_restore_are_erased_unless_held() {
 #[test]
 fn orphans_stay_while_another_server_writes() {
     let folder = tempfile::tempdir().expect("a folder");
-    let mut server = restored_server(folder.path());
+    let names = NameServer::start();
+    let mut server = restored_server(folder.path(), &names);
     wait_for_finding(&server, "Days until they are erased: 50");
     pass_days(&mut server, 49);
-    wait_for_finding(&server, "Days until they are erased: 1");
+    wait_for_finding(&server, "Days until they are erased: 21");
+    let found = ApiCaller::token(&server).get("/checks?hosts=false");
+    let due = found.as_array().into_iter().flatten().find(|one| one["check"] == "orphans");
+    server.cli(&["doctor", "--accept", due.and_then(|one| one["id"].as_str()).expect("a finding")]);
     let segments = folder.path().join("bodies/segments");
     let foreign = segments.join("0".repeat(32));
     fs::write(&foreign, "of another server").expect("written");
-    pass_days(&mut server, 2);
+    pass_days(&mut server, 22);
     wait_for_finding(&server, "Days until they are erased: 50");
     fs::remove_file(foreign).expect("removed");
     assert_eq!(recoverable(&server), Some([1, 1]));

@@ -8,6 +8,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use futures::TryStreamExt;
+use sterna_storage_kv::damage_record::Place;
 use sterna_storage_kv::{Pager, RangeOptions, Transaction, data_loss};
 use sterna_storage_types::{AccountId, Error, Result, Timestamp, boxed};
 
@@ -217,4 +218,43 @@ fn may_be_held(owners: &[Owner], held: &BTreeSet<AccountId>) -> bool {
     let is_complete = (1..BODY_OWNERS_LISTED).contains(&owners.len());
     let is_free = |owner: &Owner| owner.mailbox().is_some_and(|mailbox| !held.contains(&mailbox.account));
     !(held.is_empty() || (is_complete && owners.iter().all(is_free)))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::fs;
+
+    use super::*;
+    use crate::records::body::SegmentId;
+    use crate::testing::{Fixture, noise, owner};
+
+    #[tokio::test]
+    async fn only_sound_copy_of_message_is_needed() {
+        let fixture = Fixture::new().await;
+        let id = fixture.put(&noise(1, 3000), owner(1)).await;
+        fixture.bodies.pack_once().await.expect("packs");
+        let original = fixture.files().remove(0);
+        let copy = original.with_file_name("0".repeat(32));
+        fs::copy(&original, &copy).expect("copied");
+        let orphan = ObjectName::Segment(SegmentId([0; 16]));
+        let held = BTreeSet::new();
+        let is_needed = async || fixture.bodies.is_orphan_needed(orphan, &held).await.expect("reads");
+        assert!(!is_needed().await);
+
+        fs::remove_file(&original).expect("removed");
+        assert!(is_needed().await, "the original is missing");
+
+        fs::copy(&copy, &original).expect("copied");
+        let path = format!("segments/{}", original.file_name().expect("a name").display());
+        let damage = fixture.bodies.damage_record();
+        damage.report_bodies(Place::Bodies, &path, "it is cut off", &[id]).await.expect("commits");
+        assert!(is_needed().await, "the original is damaged");
+
+        let lose = fixture.db.run(async |tx| {
+            BODIES.at(id).clear(tx);
+            Ok(())
+        });
+        lose.await.expect("commits");
+        assert!(is_needed().await, "the message has lost the record of its body");
+    }
 }
