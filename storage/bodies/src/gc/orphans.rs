@@ -10,10 +10,10 @@ use std::time::Duration;
 use futures::TryStreamExt;
 use sterna_storage_kv::damage_record::Place;
 use sterna_storage_kv::{Pager, RangeOptions, Transaction, data_loss};
-use sterna_storage_types::{AccountId, Error, Result, Timestamp, boxed};
+use sterna_storage_types::{AccountId, BodyId, Error, Result, Timestamp, boxed};
 
 use super::unreferenced::index;
-use crate::named_objects::is_known;
+use crate::named_objects::{is_known, owners_of};
 use crate::pages::PAGE;
 use crate::records::body::{BodyLocation, Owner};
 use crate::records::object_name::ObjectName;
@@ -191,24 +191,35 @@ impl BodyStore {
         self.end_empty_list().await
     }
 
-    /// Returns whether an orphan has the only copy of a body that has a record, or a lost body that may be held.
+    /// Returns whether an orphan has the only sound copy of an existing message, or a lost body that may be held.
     async fn is_orphan_needed(&self, name: ObjectName, held: &BTreeSet<AccountId>) -> Result<bool> {
         let Some(size) = self.inner.objects.size(name).await? else { return Ok(false) };
-        let mut present = BTreeSet::new();
+        let mut checked = BTreeSet::new();
         for entry in footer(&self.inner.objects, name, size).await? {
             let record = BODIES.at(entry.id).get_snapshot(&mut self.inner.db.begin()).await?;
             let object = match record.map(|record| record.place) {
                 None if may_be_held(&entry.owners, held) => return Ok(true),
+                None if self.is_referenced(entry.id).await? => return Ok(true),
                 None | Some(BodyLocation::Inline(_) | BodyLocation::Pieces) => continue,
                 Some(BodyLocation::Segment(segment, _)) => ObjectName::Segment(segment),
                 Some(BodyLocation::Object) => ObjectName::Body(entry.id),
             };
-            if object == name || (present.insert(object) && self.inner.objects.size(object).await?.is_none())
-            {
+            if object == name || (checked.insert(object) && !self.is_sound(object).await?) {
                 return Ok(true);
             }
         }
         Ok(false)
+    }
+
+    async fn is_referenced(&self, id: BodyId) -> Result<bool> {
+        let owners = owners_of(&mut self.inner.db.begin(), id, Some(1)).await?;
+        Ok(!owners.is_empty())
+    }
+
+    /// Returns whether an object exists, and has no known damage.
+    async fn is_sound(&self, name: ObjectName) -> Result<bool> {
+        let damage = self.damage_record().extent(Place::Bodies, name.path().as_ref()).await?;
+        Ok(damage.is_none() && self.inner.objects.size(name).await?.is_some())
     }
 }
 
