@@ -4,11 +4,13 @@ use std::time::Duration;
 
 use sterna_node_api::finding::{Finding, SERVER, State};
 use sterna_node_api::{Text, text};
+use sterna_storage_auxiliary::doctor::DoctorStore;
 use sterna_storage_bodies::{BodyStore, Orphans, PURGE_DEADLINE, Problem};
+use sterna_storage_directory::Directory;
 use sterna_storage_kv::Database;
 use sterna_storage_kv::late_rewrite::late_node;
 use sterna_storage_kv::lsm::rewrite::DELETED_VALUE_LIFETIME;
-use sterna_storage_types::boxed;
+use sterna_storage_types::{Result, boxed};
 
 const SAMPLE_TIMEOUT: Duration = Duration::from_secs(20);
 const DAY_SECONDS: u64 = 24 * 60 * 60;
@@ -50,6 +52,31 @@ fn check_trace(age: Duration) -> Option<Finding> {
     })
 }
 
+/// Returns whether the coming erasure of orphans is accepted, or was sent to an administrator.
+#[boxed]
+pub async fn are_orphans_announced(store: &DoctorStore, directory: &Directory) -> Result<bool> {
+    let check = orphans_check().english;
+    if store.acceptances().await?.iter().any(|one| one.check == check) {
+        return Ok(true);
+    }
+    if !store.findings(SERVER).await?.iter().any(|one| one.check == check && one.is_reported) {
+        return Ok(false);
+    }
+    // A problem also counts as reported if it has no reader.
+    let mut roles = directory.all_admin_roles();
+    while let Some((_, role)) = roles.next_role().await? {
+        if role.administers(None) {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
+/// Orphans have a check of their own, because a problem that follows another one of its check is not sent.
+fn orphans_check() -> Text {
+    text!("orphans")
+}
+
 async fn check_orphans(bodies: &BodyStore) -> Option<Finding> {
     let cure =
         text!("save the lost mail that you need with `sterna bodies recover`: see docs/operate/bucket.md");
@@ -63,7 +90,7 @@ async fn check_orphans(bodies: &BodyStore) -> Option<Finding> {
             );
             let (state, value) =
                 if time <= ORPHAN_WARNING { (State::Problem, "due") } else { (State::Optional, "orphans") };
-            erasure(state, text).with_values([value])
+            Finding::new(SERVER, &orphans_check(), state, text).with_values([value])
         }
         Orphans::Kept => {
             let text = text!(

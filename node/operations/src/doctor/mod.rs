@@ -53,7 +53,7 @@ mod transport_policy;
 mod web;
 
 pub use backups::{check_backups, check_safekeeping};
-pub use bodies::{check_bodies, check_erasure};
+pub use bodies::{are_orphans_announced, check_bodies, check_erasure};
 pub use caa::DOCTOR_PARALLEL;
 pub use ceilings::Ceiling;
 pub use checker::{CheckSettings, Checker};

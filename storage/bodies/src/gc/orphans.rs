@@ -25,6 +25,8 @@ use crate::store::BodyStore;
 
 /// How long orphans stay. That keeps the deadline of a purge that was made a week before the loss.
 const ORPHAN_LIFETIME: Duration = Duration::from_secs(50 * 24 * 60 * 60);
+/// Least time between the warning to administrators and the erasure of orphans.
+const NOTICE_PERIOD: Duration = Duration::from_secs(21 * 24 * 60 * 60);
 /// Time after which the orphans that were still needed are examined again.
 const RETRY_INTERVAL: Duration = Duration::from_secs(7 * 24 * 60 * 60);
 
@@ -55,9 +57,9 @@ impl BodyStore {
         })
     }
 
-    /// Brings the list of orphans up to date, and returns whether [`Self::erase_orphans`] is due. Only the primary
-    /// region may call this.
-    pub async fn search_orphans(&self) -> Result<bool> {
+    /// Brings the list of orphans up to date, and returns whether [`Self::erase_orphans`] is due. `is_announced` says
+    /// that administrators have been warned of it. Only the primary region may call this.
+    pub async fn search_orphans(&self, is_announced: bool) -> Result<bool> {
         let (losses, last) = self.last_search().await?;
         if last.losses == losses && last.due.is_none() {
             return Ok(false);
@@ -65,6 +67,9 @@ impl BodyStore {
         // An unmounted folder would seem to have none.
         self.inner.objects.ensure_marked().await?;
         let now = self.inner.db.now().await?;
+        if !is_announced {
+            self.keep_orphans_until(now.plus(NOTICE_PERIOD)).await?;
+        }
         if last.losses == losses && last.due > Some(now) {
             return self.forget_deleted_orphans().await.map(|()| false);
         }
@@ -81,13 +86,11 @@ impl BodyStore {
     /// legal hold.
     pub async fn erase_orphans(&self, held: &BTreeSet<AccountId>) -> Result<()> {
         let now = self.inner.db.now().await?;
-        // They have already waited for the deletion delay.
-        let since = now.minus(self.inner.config.deletion_delay);
         let mut pager = Pager::new(ORPHANS.all(), PAGE);
         while let Some(page) = pager.next(&self.inner.db).await? {
             for name in ORPHANS.keys(&page)? {
                 match self.is_orphan_needed(name, held).await {
-                    Ok(false) => self.drop_orphan(name, Some(since)).await?,
+                    Ok(false) => self.erase_orphan(name, now).await?,
                     Ok(true) | Err(Error::Corrupt(_)) => {}
                     Err(error) => return Err(error),
                 }
@@ -112,6 +115,17 @@ impl BodyStore {
         let mut tx = self.inner.db.begin();
         let losses = data_loss::count(&mut tx).await?;
         Ok((losses, ORPHAN_SEARCH.at().get_snapshot(&mut tx).await?.unwrap_or_default()))
+    }
+
+    async fn keep_orphans_until(&self, earliest: Timestamp) -> Result<()> {
+        let postpone = async |tx: &mut Transaction| {
+            let search = ORPHAN_SEARCH.at().get(tx).await?.unwrap_or_default();
+            if !search.is_kept && search.due.is_some_and(|due| due < earliest) {
+                ORPHAN_SEARCH.at().set(tx, &OrphanSearch { due: Some(earliest), ..search });
+            }
+            Ok(())
+        };
+        self.inner.db.run_idempotent(postpone).await
     }
 
     async fn list_orphans(&self) -> Result<()> {
@@ -149,19 +163,21 @@ impl BodyStore {
         self.inner.db.run_idempotent(add).await
     }
 
-    /// Takes an orphan off the list. With `unreferenced`, garbage collection deletes it as if it had lost its last
-    /// reference then.
-    async fn drop_orphan(&self, name: ObjectName, unreferenced: Option<Timestamp>) -> Result<()> {
-        let remove = async |tx: &mut Transaction| {
-            ORPHANS.at(name).clear(tx);
-            if let Some(since) = unreferenced
-                && !is_known(tx, name).await?
-            {
-                index(tx, name, since);
+    /// Hands an orphan to garbage collection, unless another node has started the time anew.
+    async fn erase_orphan(&self, name: ObjectName, now: Timestamp) -> Result<()> {
+        // It has already waited for the deletion delay.
+        let since = now.minus(self.inner.config.deletion_delay);
+        let erase = async |tx: &mut Transaction| {
+            let search = ORPHAN_SEARCH.at().get(tx).await?.unwrap_or_default();
+            if search.due.is_some_and(|due| due <= now) {
+                ORPHANS.at(name).clear(tx);
+                if !is_known(tx, name).await? {
+                    index(tx, name, since);
+                }
             }
             Ok(())
         };
-        self.inner.db.run_idempotent(remove).await
+        self.inner.db.run_idempotent(erase).await
     }
 
     /// Ends the countdown if no orphan is listed.
@@ -185,7 +201,11 @@ impl BodyStore {
                 if self.is_orphan(name).await? {
                     return Ok(());
                 }
-                self.drop_orphan(name, None).await?;
+                let forget = async |tx: &mut Transaction| {
+                    ORPHANS.at(name).clear(tx);
+                    Ok(())
+                };
+                self.inner.db.run_idempotent(forget).await?;
             }
         }
         self.end_empty_list().await
@@ -198,8 +218,9 @@ impl BodyStore {
         for entry in footer(&self.inner.objects, name, size).await? {
             let record = BODIES.at(entry.id).get_snapshot(&mut self.inner.db.begin()).await?;
             let object = match record.map(|record| record.place) {
-                None if may_be_held(&entry.owners, held) => return Ok(true),
-                None if self.is_referenced(entry.id).await? => return Ok(true),
+                None if may_be_held(&entry.owners, held) || self.is_referenced(entry.id).await? => {
+                    return Ok(true);
+                }
                 None | Some(BodyLocation::Inline(_) | BodyLocation::Pieces) => continue,
                 Some(BodyLocation::Segment(segment, _)) => ObjectName::Segment(segment),
                 Some(BodyLocation::Object) => ObjectName::Body(entry.id),
