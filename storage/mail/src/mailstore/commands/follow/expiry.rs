@@ -5,7 +5,7 @@ use sterna_storage_types::{AccountId, BodyId, ImportId, MailboxId, MailboxKey, R
 
 use crate::mailstore::MailStore;
 use crate::mailstore::import_step::{Link, Place};
-use crate::mailstore::records::followed::{CopyRow, Group, Rows, link_id};
+use crate::mailstore::records::followed::{CopyRow, Group, Rows, link_id, number};
 use crate::mailstore::records::import::{Followed, IMPORTS, ImportRecord, LocalCopy};
 use crate::mailstore::records::message::MESSAGES;
 
@@ -82,6 +82,8 @@ impl MailStore {
         match &record.followed {
             // A link goes with its copy.
             Some(Followed::Counter(_) | Followed::Folder(_) | Followed::Link(_)) => return Ok(true),
+            // `detach` has left it.
+            Some(Followed::Copy(_)) if number(id) == 0 => return Ok(true),
             Some(Followed::Copy(copy)) => return self.has_copy_from(tx, account, copy.place).await,
             Some(Followed::Unhashed(place)) => return self.has_copy_from(tx, account, Some(*place)).await,
             Some(Followed::Taken) | None => {}
