@@ -1,6 +1,6 @@
 //! Takes examples from an account's mailboxes: the messages that a person has reported, or a sample of all.
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use futures::{StreamExt, TryStreamExt, stream};
@@ -12,7 +12,7 @@ use sterna_storage_auxiliary::spam::{ExampleClass, ExampleEntry, Learner, Mark, 
 use sterna_storage_directory::Directory;
 use sterna_storage_mail::mailstore::{MailStore, MessageMetadata};
 use sterna_storage_types::{
-    AccountId, CompactSort, Error, MailboxId, Result, SystemFlag, Timestamp, Uid, boxed,
+    AccountId, BodyId, CompactSort, Error, MailboxId, Result, SystemFlag, Timestamp, Uid, boxed,
 };
 
 use super::actions::JunkKeywords;
@@ -126,18 +126,37 @@ impl SpamTrainer {
         Ok(learned.len())
     }
 
-    /// Returns the contacts that the newest sent messages make.
-    pub(super) async fn sent_contacts(&self, account: AccountId) -> Result<BTreeSet<Mark>> {
+    /// Reads the newest messages in the folders of these kinds, without learning them. Returns the marks of their
+    /// examples and of the contacts that they make, each with a body that has it.
+    pub(super) async fn find_marks(
+        &self,
+        account: AccountId,
+        kinds: &[FolderKind],
+    ) -> Result<BTreeMap<Mark, BodyId>> {
         let folders = self.own_folders(account).await?;
-        let sent = self.sample(account, &folders, FolderKind::Sent, CLASS_EXAMPLES).await?;
-        let _memory =
-            self.budget.reserve(READING_OCTETS, LEARNING_MEMORY_TIMEOUT).await.map_err(out_of_memory)?;
-        let mut contacts = BTreeSet::new();
-        for record in &sent {
-            let label = Label { class: ExampleClass::Sent, is_moved: false, time: record.internal_date };
-            contacts.extend(self.read(record, label).await?.into_iter().flat_map(|one| one.contacts));
+        let mut marks = BTreeMap::new();
+        for kind in kinds {
+            let class = if *kind == FolderKind::Sent { ExampleClass::Sent } else { ExampleClass::Good };
+            // The mark of an example is the same in each class, and no verdict excludes a moved message.
+            let label = Label { class, is_moved: true, time: Timestamp::from_secs(0) };
+            let records = self.sample(account, &folders, *kind, CLASS_EXAMPLES).await?;
+            for batch in records.chunks(STORED_TOGETHER) {
+                let _memory = self
+                    .budget
+                    .reserve(READING_OCTETS, LEARNING_MEMORY_TIMEOUT)
+                    .await
+                    .map_err(out_of_memory)?;
+                let reads: Vec<_> = batch.iter().map(|record| self.read(record, label)).collect();
+                let lessons: Vec<_> = stream::iter(reads).buffered(READ_CONCURRENCY).try_collect().await?;
+                for (record, read) in batch.iter().zip(lessons) {
+                    let Some(Lesson { example, contacts }) = read else { continue };
+                    marks.extend(
+                        contacts.into_iter().chain([example.entry.id]).map(|mark| (mark, record.body)),
+                    );
+                }
+            }
         }
-        Ok(contacts)
+        Ok(marks)
     }
 
     /// Returns the folders from which samples are taken.

@@ -83,14 +83,14 @@ impl SpamStore {
         Ok(())
     }
 
-    /// Returns whether a contact was last seen before a time of the store clock, or at an unknown time.
+    /// Returns whether a contact was last seen before a time of the store clock.
     pub async fn has_old_contacts(&self, account: AccountId, before: Timestamp) -> Result<bool> {
         let mut tx = self.config.begin();
         tx.read_ahead(|| (0..CONTACT_RECORDS).map(|number| SPAM_CONTACTS.key(account, number)));
         for number in 0..CONTACT_RECORDS {
             let record: ContactsRecord =
                 self.sealer.get(&mut tx, &SPAM_CONTACTS.key(account, number)).await?;
-            if record.dated(0).iter().any(|(_, day)| *day < before.day()) {
+            if record.days.iter().any(|day| *day < before.day()) {
                 return Ok(true);
             }
         }
@@ -98,6 +98,7 @@ impl SpamStore {
     }
 
     /// Renews the contacts among `found`, and forgets the others that were last seen before a time of the store clock.
+    /// Those of an earlier release count as seen now.
     pub async fn expire_contacts(
         &self,
         learner: Learner,
@@ -105,21 +106,28 @@ impl SpamStore {
         before: Timestamp,
     ) -> Result<()> {
         let today = self.now().await?.day();
+        let keys: Vec<_> =
+            (0..CONTACT_RECORDS).map(|number| SPAM_CONTACTS.key(learner.account, number)).collect();
+        // An account without contacts must not make its domain get a key.
+        if self.config.begin().get_many(&keys, true).await?.iter().all(Option::is_none) {
+            return Ok(());
+        }
         let sealing = self.sealer.for_writing(learner.domain).await?;
         let expire = async |tx: &mut Transaction| {
-            for number in 0..CONTACT_RECORDS {
-                let key = SPAM_CONTACTS.key(learner.account, number);
-                let mut contacts = self.sealer.get::<ContactsRecord>(tx, &key).await?.dated(today);
-                if contacts.is_empty() {
-                    continue;
-                }
+            tx.read_ahead(|| keys.clone());
+            for key in &keys {
+                let stored: ContactsRecord = self.sealer.get(tx, key).await?;
+                let mut contacts = stored.dated(today);
                 for (mark, day) in &mut contacts {
                     if found.contains(&*mark) {
                         *day = today;
                     }
                 }
                 contacts.retain(|(_, day)| *day >= before.day());
-                sealing.set(tx, key, &ContactsRecord::new(contacts));
+                let record = ContactsRecord::new(contacts);
+                if record != stored {
+                    sealing.set(tx, key.clone(), &record);
+                }
             }
             Ok(())
         };

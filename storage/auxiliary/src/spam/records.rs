@@ -169,7 +169,7 @@ pub struct Reputation {
 }
 
 /// A part of the addresses that an account has written to and of the messages that it has sent, the oldest first.
-#[derive(Default, Serialize, Deserialize)]
+#[derive(Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct ContactsRecord {
     pub(super) marks: Vec<Mark>,
     /// For each mark, the last day of the store clock on which the account was known to have mail with it.
