@@ -52,7 +52,7 @@ impl Links {
                 if asks_password {
                     found.add(PASSWORD_FORM, "in the text");
                 }
-            } else {
+            } else if text.contains("://") {
                 self.add_plain(&text, found);
             }
             if left == 0 {

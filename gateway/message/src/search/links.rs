@@ -49,17 +49,31 @@ pub struct LinkFinder {
 
 impl LinkFinder {
     /// Reads a piece, and passes host and path of each link that has ended to `each`. A line break ends all.
-    pub fn push(&mut self, text: &str, each: &mut dyn FnMut(&str, &str)) {
-        for character in text.chars() {
-            if is_delimiter(character) || self.run.len() >= LINK_OCTETS {
-                if self.run.contains('.') {
+    pub fn push(&mut self, mut text: &str, each: &mut dyn FnMut(&str, &str)) {
+        while !text.is_empty() {
+            let room = &text[..text.ceil_char_boundary(LINK_OCTETS - self.run.len())];
+            // Every link has a dot, so the runs before the next one are skipped.
+            if self.run.is_empty()
+                && let Some(at) = room[..room.find('.').unwrap_or(room.len())].rfind(is_delimiter)
+            {
+                text = &text[at + 1..];
+                continue;
+            }
+            let end = room.find(is_delimiter);
+            self.run.push_str(&room[..end.unwrap_or(room.len())]);
+            text = &text[end.map_or(room.len(), |at| at + 1)..];
+            if end.is_some() || self.run.len() >= LINK_OCTETS {
+                if may_have_link(&self.run) {
                     find_links(&unescaped(&self.run), each);
                 }
                 self.run.clear();
             }
-            self.run.extend(Some(character).filter(|character| !is_delimiter(*character)));
         }
     }
+}
+
+fn may_have_link(run: &str) -> bool {
+    run.contains('.') && (run.contains(['/', '\\', '%']) || run.contains("www."))
 }
 
 fn is_delimiter(character: char) -> bool {
@@ -107,4 +121,45 @@ fn split_authority(link: &str) -> (&str, &str) {
 fn host_of(name: &str, is_letter: fn(char) -> bool) -> Option<&str> {
     let host = name.split(|one: char| !is_letter(one) && !matches!(one, '.' | '-' | '_')).next()?;
     Some(host.trim_matches('.')).filter(|host| host.contains('.'))
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    proptest! {
+        #[test]
+        fn finder_reads_each_run_whatever_the_pieces(
+            parts in proptest::collection::vec(
+                prop::sample::select(vec![
+                    " ", "\n", "<", ".", "/", "//", "\\", "%2f", "%2e", "www", "www.", "a.b", "ä", "中", "@", "word",
+                ]),
+                0..24,
+            ),
+            cut in 0..60usize,
+        ) {
+            let text = parts.concat();
+            let mut expected = Vec::new();
+            for run in text.split(is_delimiter).filter(|run| run.contains('.')) {
+                find_links(&unescaped(run), &mut |host, path| expected.push(format!("{host} {path}")));
+            }
+            let mut found = Vec::new();
+            let mut finder = LinkFinder::default();
+            let (first, rest) = text.split_at(text.floor_char_boundary(cut));
+            for piece in [first, rest, "\n"] {
+                finder.push(piece, &mut |host, path| found.push(format!("{host} {path}")));
+            }
+            prop_assert_eq!(found, expected);
+        }
+    }
+
+    #[test]
+    fn link_behind_long_run_is_found() {
+        let mut hosts = Vec::new();
+        let text = "中".repeat(LINK_OCTETS) + "https://a.test/x\n";
+        LinkFinder::default().push(&text, &mut |host, _| hosts.push(host.to_owned()));
+        assert_eq!(hosts, ["a.test"]);
+    }
 }
