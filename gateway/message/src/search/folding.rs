@@ -55,20 +55,24 @@ impl Folding {
         *self = Self::default();
     }
 
+    /// The loop has no branch, since the processor cannot predict where a word ends.
     fn push_ascii(&mut self, text: &str) {
-        let start = self.pending.len();
-        for word in text.split_inclusive(|c: char| c <= ' ' || c == '\x7f') {
-            let visible = word.trim_end_matches(|c: char| c <= ' ' || c == '\x7f');
-            if !visible.is_empty() {
-                self.pending.push_str(visible);
-                self.after_space = false;
+        let mut kept = [0; 128];
+        for piece in text.as_bytes().chunks(kept.len()) {
+            let mut length = 0;
+            let mut after_space = self.after_space;
+            for octet in piece {
+                let is_space = !octet.is_ascii_graphic();
+                kept[length] = if is_space { b' ' } else { octet.to_ascii_lowercase() };
+                length += usize::from(!(is_space & after_space));
+                after_space = is_space;
+            }
+            self.after_space = after_space;
+            if length > 0 {
+                self.pending.push_str(str::from_utf8(&kept[..length]).expect("the text is ASCII"));
                 self.combined = 0;
             }
-            if visible.len() < word.len() {
-                self.push_space();
-            }
         }
-        self.pending[start..].make_ascii_lowercase();
     }
 
     fn push_space(&mut self) {
@@ -148,6 +152,11 @@ mod tests {
     }
 
     proptest! {
+        #[test]
+        fn ascii_is_folded_like_other_text(text in "[\\x00-\\x7f ]{0,300}") {
+            prop_assert_eq!(folded(&text) + "ä", folded(&(text + "ä")));
+        }
+
         #[test]
         fn folding_does_not_depend_on_pieces(
             text in "[a-cÄö \t\u{300}-\u{304}\u{308}\u{ad}가\u{1100}\u{1161}中が\u{3099}]{0,30}", cut in 0..30usize,

@@ -32,9 +32,9 @@ struct ShortWord([u8; 16]);
 impl ShortWord {
     /// Returns `None` if the word is too long.
     fn new(word: &str) -> Option<Self> {
-        let mut padded = [0; 16];
-        padded.get_mut(..word.len())?.copy_from_slice(word.as_bytes());
-        Some(Self(padded))
+        // The hash would have to wait for a copy through memory.
+        let number = || word.bytes().rfold(0_u128, |number, octet| (number << 8) | u128::from(octet));
+        (word.len() <= size_of::<Self>()).then(|| Self(number().to_le_bytes()))
     }
 
     fn octets(&self) -> &[u8] {

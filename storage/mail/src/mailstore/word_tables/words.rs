@@ -44,11 +44,14 @@ fn kind(character: char) -> Kind {
 
 /// Returns the runs of a text, without the separators between them.
 pub(in crate::mailstore) fn runs(text: &str) -> impl Iterator<Item = WordRun> {
-    let mut characters = text.char_indices().map(|(at, character)| (at, kind(character))).peekable();
+    let mut end = 0;
     std::iter::from_fn(move || {
-        let (start, first) = characters.find(|(_, kind)| *kind != Kind::Separator)?;
-        while characters.next_if(|(_, kind)| *kind == first).is_some() {}
-        let end = characters.peek().map_or(text.len(), |(at, _)| *at);
+        let start = end + text[end..].find(|character| kind(character) != Kind::Separator)?;
+        let first = kind(text[start..].chars().next()?);
+        // Most words are in ASCII, and need no decoding.
+        let ascii = text[start..].bytes().take_while(u8::is_ascii_alphanumeric).count();
+        let rest = &text[start + ascii..];
+        end = start + ascii + rest.find(|character| kind(character) != first).unwrap_or(rest.len());
         Some(WordRun { is_unspaced: first == Kind::Unspaced, range: start..end })
     })
 }
