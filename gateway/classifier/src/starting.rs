@@ -33,7 +33,7 @@ const STEM_LETTERS: usize = 6;
 /// Octets that are read of the text in each script.
 const TEXT_OCTETS: usize = 1000;
 /// A longer word in ASCII is a code.
-const WORD_OCTETS: usize = 30;
+const WORD_OCTETS: usize = 29;
 /// Distinct words that a text needs to be judged. Two Chinese characters count as one.
 const DISTINCT_WORDS: usize = 15;
 
@@ -59,19 +59,27 @@ fn texts(message: &[u8]) -> [String; 2] {
     let subject = subject.map(|field| &field.value[..field.value.len().min(4 * FIELD_OCTETS)]);
     let subject = header::unfold(subject.unwrap_or_default());
     let body = Body::of(message, Purpose::Whole);
-    let scripts = by_script(&format!("{} {}", encoded_word::decode(&subject), body.text));
-    [Script::Latin, Script::Wide].map(|script| {
-        let is_code = |word: &str| word.is_ascii() && (word.len() > WORD_OCTETS || word.contains(['/', '@']));
-        let words = scripts[script as usize].split_inclusive(' ').filter(|word| !is_code(word));
-        let mut text = String::new();
-        for character in words.flat_map(str::chars) {
-            if text.len() >= TEXT_OCTETS {
-                break;
-            }
-            text.push(if character.is_ascii_digit() { '0' } else { character.to_ascii_lowercase() });
+    let text = format!("{} {}", encoded_word::decode(&subject), body.text);
+    if text.is_ascii() {
+        return [start(&text), String::new()];
+    }
+    let scripts = by_script(&text);
+    [Script::Latin, Script::Wide].map(|script| start(&scripts[script as usize]))
+}
+
+/// Returns the first words in lower case, without codes, and with 0 for each digit.
+fn start(text: &str) -> String {
+    let is_code = |word: &str| word.is_ascii() && (word.len() > WORD_OCTETS || word.contains(['/', '@']));
+    let mut kept = String::with_capacity(TEXT_OCTETS + WORD_OCTETS);
+    for word in text.split_whitespace().filter(|word| !is_code(word)) {
+        kept.extend([word, " "]);
+        if kept.len() >= TEXT_OCTETS {
+            break;
         }
-        text
-    })
+    }
+    kept.truncate(kept.ceil_char_boundary(TEXT_OCTETS));
+    kept.make_ascii_lowercase();
+    kept.replace(|character: char| character.is_ascii_digit(), "0")
 }
 
 /// Returns the distinct hashes of the words and pairs of words in a text, in its order. A Chinese character is a word.
