@@ -61,17 +61,17 @@ fn texts(message: &[u8]) -> [String; 2] {
     let body = Body::of(message, Purpose::Whole);
     let text = format!("{} {}", encoded_word::decode(&subject), body.text);
     if text.is_ascii() {
-        return [start(&text), String::new()];
+        return [start(text.split_whitespace()), String::new()];
     }
     let scripts = by_script(&text);
-    [Script::Latin, Script::Wide].map(|script| start(&scripts[script as usize]))
+    [Script::Latin, Script::Wide].map(|script| start(scripts[script as usize].split_terminator(' ')))
 }
 
 /// Returns the first words in lower case, without codes, and with 0 for each digit.
-fn start(text: &str) -> String {
+fn start<'t>(words: impl Iterator<Item = &'t str>) -> String {
     let is_code = |word: &str| word.is_ascii() && (word.len() > WORD_OCTETS || word.contains(['/', '@']));
     let mut kept = String::with_capacity(TEXT_OCTETS + WORD_OCTETS);
-    for word in text.split_whitespace().filter(|word| !is_code(word)) {
+    for word in words.filter(|word| !is_code(word)) {
         kept.extend([word, " "]);
         if kept.len() >= TEXT_OCTETS {
             break;
