@@ -48,6 +48,8 @@ fn restore_holds_outgoing_mail_and_reports_it() {
     send(&server);
     assert_ne!(wait_for("an attempt at the new message", || waiting(&server)), old);
     assert_eq!(entry(&server, &old)["state"], "held");
+    let findings = ApiCaller::token(&server).get("/checks?hosts=false").to_string();
+    assert!(findings.contains("messages, 1 of them on hold"), "{findings}");
     server.cli(&["queue", "release", "--state", "held", "--error", "restored"]);
     assert_ne!(entry(&server, &old)["state"], "held");
 }

@@ -96,6 +96,8 @@ fn default_backups_reach_back_before_promotion() {
     north.cli(&["backup", "restore", "--account", &address("ann"), "--at", &before]);
     let list = json(&north, &["backup", "list"]);
     assert!(list["items"][0]["at"].as_i64().is_some_and(|at| at / 1000 <= seconds), "{list}");
+    let verified = north.cli(&["backup", "verify"]).stderr;
+    assert!(verified.contains("other region's bucket were not verified"), "{verified}");
 
     north.cli(&["account", "hold", &eve, "--release", "--yes"]);
     for account in [&eve, &bob] {
@@ -104,6 +106,8 @@ fn default_backups_reach_back_before_promotion() {
         }
     }
     wait_for("the listing of the purges", || (listed("north") == 2).then_some(()));
+    let remains = north.cli(&["account", "remains", &bob]).stdout;
+    assert!(remains.contains("has not searched for them yet"), "{remains}");
     let refused =
         run(&mut north.command(&["backup", "restore", "--account", &eve, "--at", &before])).failed();
     assert!(refused.stderr.contains("was erased by a purge"), "{}", refused.stderr);
