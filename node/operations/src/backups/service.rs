@@ -362,12 +362,29 @@ impl BackupService {
     pub async fn list(&self) -> Result<(String, Vec<(Timestamp, Result<BackupSummary>)>)> {
         let target = self.target().await?;
         let mut listed = target.list().await?;
-        if let Some(other) = self.other_target().await
-            && let Ok(Ok(more)) = timeout(OTHER_REGION_TIMEOUT, other.list()).await
-        {
-            add_earlier(&mut listed, more, |(at, _)| *at);
-        }
+        add_earlier(&mut listed, self.list_other().await, |(at, _)| *at);
         Ok((target.name().to_owned(), listed))
+    }
+
+    /// Returns the backups in the other region's target, or none if that does not answer.
+    async fn list_other(&self) -> Vec<(Timestamp, Result<BackupSummary>)> {
+        let Some(other) = self.other_target().await else { return Vec::new() };
+        match timeout(OTHER_REGION_TIMEOUT, other.list()).await {
+            Ok(Ok(listed)) => listed,
+            _ => Vec::new(),
+        }
+    }
+
+    /// Counts the backups that [`Self::list`] takes from the other region.
+    pub async fn count_in_other_region(&self) -> Result<u64> {
+        let other = self.list_other().await;
+        if other.is_empty() {
+            return Ok(0);
+        }
+        let mut listed = self.target().await?.list().await?;
+        let own = listed.len();
+        add_earlier(&mut listed, other, |(at, _)| *at);
+        Ok((listed.len() - own) as u64)
     }
 
     /// Returns how long a backup stays at most, or `None` without automatic backups, which make it expire.
@@ -390,7 +407,8 @@ impl BackupService {
         Ok(points)
     }
 
-    /// Verifies all backups. With `is_quick`, message bodies are not read.
+    /// Verifies all backups except the other region's, since the record of damage covers only one target. With
+    /// `is_quick`, message bodies are not read.
     pub async fn verify(
         &self,
         is_quick: bool,

@@ -362,20 +362,28 @@ impl ApiCommands {
                 }
                 Ok(())
             }
-            BackupCommand::Verify(query) => {
-                let report = self.follow(&requests::verify_backups(&query), "objects").await?;
-                self.output.value(&report)?;
-                let missing = report.missing_spares;
-                if missing > 0 {
-                    self.output.warn(format!(
-                        "{missing} objects with metadata have no spare. The next backup writes those that it needs."
-                    ))?;
-                }
-                anyhow::ensure!(report.problem_count == 0, "verification found problems");
-                Ok(())
-            }
+            BackupCommand::Verify(query) => self.verify_backups(&query).await,
             BackupCommand::Restore(wanted) => self.restore(wanted).await,
         }
+    }
+
+    async fn verify_backups(&self, query: &VerifyBackupsQuery) -> anyhow::Result<()> {
+        let report = self.follow(&requests::verify_backups(query), "objects").await?;
+        self.output.value(&report)?;
+        let missing = report.missing_spares;
+        if missing > 0 {
+            self.output.warn(format!(
+                "{missing} objects with metadata have no spare. The next backup writes those that it needs."
+            ))?;
+        }
+        let unverified = report.unverified_backups;
+        if unverified > 0 {
+            self.output.warn(format!(
+                "{unverified} earlier backups in the other region's bucket were not verified."
+            ))?;
+        }
+        anyhow::ensure!(report.problem_count == 0, "verification found problems");
+        Ok(())
     }
 
     async fn restore(&self, wanted: BackupRestoreArgs) -> anyhow::Result<()> {

@@ -94,8 +94,12 @@ pub(crate) async fn verify(
         let on_progress = move |done| {
             reached.send_replace(done);
         };
-        let work = async move { backups.verify(is_quick, &on_progress).await };
-        Ok(verification(progress.follow(seen, Box::pin(work)).await?))
+        let work = async move {
+            let unverified = backups.count_in_other_region().await?;
+            backups.verify(is_quick, &on_progress).await.map(|report| (report, unverified))
+        };
+        let (report, unverified) = progress.follow(seen, Box::pin(work)).await?;
+        Ok(verification(report, unverified))
     }))
 }
 
@@ -159,10 +163,11 @@ fn damaged(at: Timestamp) -> StoredBackupView {
     StoredBackupView { at: at.as_millis(), state: "damaged".to_owned(), ..StoredBackupView::default() }
 }
 
-fn verification(report: BackupVerification) -> BackupVerificationView {
+fn verification(report: BackupVerification, unverified_backups: u64) -> BackupVerificationView {
     let problems = report.problems.into_iter();
     BackupVerificationView {
         backups: report.backups,
+        unverified_backups,
         pieces: report.pieces,
         objects: report.objects,
         octets: report.octets,
