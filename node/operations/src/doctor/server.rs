@@ -27,6 +27,11 @@ pub fn check_server(counts: &CountsView, cluster: Option<&ClusterView>) -> Vec<F
                 .with_values(["old"])
                 .with_cure(text!("`sterna queue list` shows the reasons"))
         }
+        false if counts.held > 0 => {
+            let text =
+                text!("{count} messages, {held} of them on hold", count = counts.entries, held = counts.held);
+            finding(text!("queue"), State::Ok, text)
+        }
         false => finding(text!("queue"), State::Ok, text!("{count} messages", count = counts.entries)),
     };
     [queue].into_iter().chain(cluster.into_iter().flat_map(check_cluster)).collect()
