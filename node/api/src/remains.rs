@@ -14,6 +14,7 @@ pub struct RemainsView {
     pub place: String,
     /// When the data is gone at the latest, in milliseconds since 1970; `null` if Sterna knows no such time.
     pub until: Option<Timestamp>,
-    /// The name of a hold, or the number of backups that exist now, if they can be listed.
+    /// The name of a hold, or the number of backups that exist now, if they can be listed. For `orphans`,
+    /// `unsearched` until the server has looked whether there are any.
     pub detail: Option<String>,
 }

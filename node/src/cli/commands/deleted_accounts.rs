@@ -34,6 +34,10 @@ fn describe_remains(remains: &RemainsView) -> String {
         "hold" => format!("{detail}: keeps the account and its deleted mail"),
         "deleted_account" => "everything; a purge brings all dates forward".to_owned(),
         "bodies" => "messages and the search index, encrypted".to_owned(),
+        "orphans" if detail == "unsearched" => {
+            "unknown: a restore or promotion can leave objects, and the server has not searched for them yet"
+                .to_owned()
+        }
         "orphans" => "perhaps messages, in objects left by a restore: see `sterna bodies verify`".to_owned(),
         "metadata" if remains.until.is_none() => {
             "subjects, addresses and keys, in files whose rewriting is late: see `sterna doctor`".to_owned()

@@ -66,7 +66,10 @@ async fn remains_of(state: &ApiState, erasure: Erasure) -> Result<Vec<RemainsVie
             let has_holds = !state.directory.held_accounts().await?.is_empty();
             rows.push(row(account, "orphans", (!has_holds).then(|| now.plus(time))));
         }
-        Orphans::Unknown | Orphans::Kept => rows.push(row(account, "orphans", None)),
+        Orphans::Unknown => {
+            rows.push(RemainsView { detail: Some("unsearched".to_owned()), ..row(account, "orphans", None) });
+        }
+        Orphans::Kept => rows.push(row(account, "orphans", None)),
     }
     if config.metadata.involves(MetadataEngine::FoundationDb) {
         rows.push(row(account, "foundationdb", None));
