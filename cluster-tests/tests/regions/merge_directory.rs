@@ -279,6 +279,75 @@ fn deleted_domains_outlast_promotion_and_merge() {
     assert!(is_enabled("waiting.test"));
 }
 
+#[test]
+fn erasures_and_holds_of_gap_outlast_merge() {
+    let places = Places::new();
+    let (mut south, [mut north]) = places.start();
+    for name in ["erased", "closed", "used", "kept", "held", "lost"] {
+        south.add_account(name);
+        mail::deliver(&south, name, "before the gap");
+        mail::wait_for_messages(&south, name, 1);
+    }
+    south.cli(&["domain", "add", "gone.test"]);
+    south.cli(&["account", "add", "boss@gone.test", "--generate"]);
+    cli(&south, "account delete closed@ --yes");
+    begin_gap(&mut north);
+    for name in ["erased", "used", "kept"] {
+        cli(&south, &format!("account delete {name}@ --yes"));
+        cli(&south, &format!("account purge {name}@ --yes"));
+    }
+    for line in [
+        "account purge closed@ --yes",
+        "domain delete gone.test --with-accounts",
+        "domain purge gone.test --yes",
+        "account hold held@ --reason gap",
+        "account hold lost@ --reason gap",
+    ] {
+        cli(&south, line);
+    }
+    wait_for("the purge", || (!cli(&south, "domain list --deleted").contains("gone.test")).then_some(()));
+    take_over(&mut south, &mut north);
+    mail::deliver(&north, "used", "after the promotion");
+    mail::wait_for_messages(&north, "used", 2);
+    for line in [
+        "account hold kept@ --reason north",
+        "account delete held@ --yes",
+        "account delete lost@ --yes",
+        "account purge lost@ --yes",
+    ] {
+        cli(&north, line);
+    }
+    rejoin(&mut south, &north);
+    await_pass(&south);
+
+    let (_, lines) = report(&north);
+    for (object, text) in [
+        ("account erased@", "erased again"),
+        ("account closed@", "erased again"),
+        ("account boss@gone.test", "erased again"),
+        ("domain gone.test", "deleted"),
+        ("account used@", "outstanding here: it was in use"),
+        ("account kept@", "outstanding here: it is under a legal hold"),
+        ("legal hold of held@", "is undeleted"),
+        ("legal hold of lost@", "was purged here"),
+    ] {
+        let is_named = lines.iter().any(|line| line.starts_with(object) && line.contains(text));
+        assert!(is_named, "the report lacks {object}: {text}: {lines:?}");
+    }
+    for account in [address("erased"), address("closed"), "boss@gone.test".to_owned()] {
+        refused(&north, &["account", "undelete", &account]);
+    }
+    assert_eq!(get(&north, "held", "/hold")["reason"], "gap");
+    assert!(!logs_in(&north, "held", PASSWORD));
+    refused(&north, &["account", "purge", &address("held"), "--yes"]);
+    assert!(refused(&north, &["account", "delete", &address("held"), "--yes"]).contains("hold"));
+    cli(&north, "account undelete used@");
+    for (name, messages) in [("held", 1), ("kept", 1), ("used", 2)] {
+        cli(&north, &format!("account set {name}@ --enable"));
+        assert_eq!(mail::count(&north, name), messages, "{name}");
+    }
+}
+
 /// Merges the folder of the stopped node by hand. Returns what the command prints.
 pub(super) fn merge(north: &TestServer, south: &TestServer) -> String {
     north.cli(&["region", "merge", south.data().to_str().expect("a path")]).all()
