@@ -7,11 +7,16 @@ use std::sync::Arc;
 use sterna_node_config::{Config, LiveConfig, cluster_key};
 use sterna_storage_auxiliary::trace::TraceStore;
 use sterna_storage_auxiliary::webhooks::WebhookStore;
+use sterna_storage_directory::Directory;
+use sterna_storage_kv::merge::baseline::Baseline;
+use sterna_storage_kv::merge::position;
+use sterna_storage_kv::merge::position::Treatment;
 use sterna_storage_kv::merge::{EraVersion, Unmerged, note_promotion};
 use sterna_storage_kv::moving::DatabaseRole;
 use sterna_storage_kv::{data_loss, durable_fs};
 use sterna_storage_mail::former_changes;
 use sterna_storage_mail::former_changes::{DatabasePair, FormerChanges, LeftChanges};
+use sterna_storage_mail::mailstore::{MailStore, MailStoreConfig};
 use sterna_storage_raft::ReplicaFolder;
 use sterna_storage_raft::cluster::Roster;
 use sterna_storage_raft::membership::quorum_loss::era_of_version;
@@ -22,6 +27,7 @@ use crate::keys::key_file;
 use crate::keys::key_rotation::KeyRotation;
 use crate::merge::configuration::ConfigurationMerge;
 use crate::merge::left_behind::removed_nodes;
+use crate::merge::retention::RetentionMerge;
 use crate::stores::Stores;
 use crate::{ClusterNode, FormerNode};
 
@@ -74,9 +80,9 @@ impl ChangesMerge<'_> {
         let stores = self.stores;
         let former = &node.databases;
         let losses = data_loss::count(&mut former.mail.begin()).await?;
-        if stores.mail.next_recorded_loss(losses).await?.is_none() {
+        let Some(loss) = stores.mail.next_recorded_loss(losses).await? else {
             return Ok(LeftChanges::default());
-        }
+        };
         let [config_version, mail_version] = node.versions().map(in_era);
         let webhooks = WebhookStore::new(stores.mail_db.clone(), stores.cluster_key.clone());
         let former_key = key_file::for_reading(data, &stores.cluster_key);
@@ -106,7 +112,8 @@ impl ChangesMerge<'_> {
             is_dry_run: self.is_dry_run,
         };
         let settings = Box::pin(configuration.run()).await?;
-        let LeftChanges { changes: mut unmerged, flags } = Box::pin(changes.run()).await?;
+        let LeftChanges { changes: mut unmerged, flags } =
+            Box::pin(self.merge_with_retention(&changes, loss)).await?;
         unmerged.extend(settings);
         let roster = Roster::new(former.config.clone(), stores.cluster_key.clone());
         unmerged.extend(removed_nodes(&roster, self.cluster.registrar().roster()).await?);
@@ -125,6 +132,34 @@ impl ChangesMerge<'_> {
             audit.merge_from(&TraceStore::audit(former.mail.clone()), None).await?;
         }
         Ok(LeftChanges { changes: unmerged, flags })
+    }
+
+    /// Runs `changes` between the legal holds and the erasures of the former region.
+    async fn merge_with_retention(&self, changes: &FormerChanges<'_>, loss: u64) -> Result<LeftChanges> {
+        let Self { stores, is_dry_run, .. } = *self;
+        let FormerChanges { config_db, mail_db, .. } = changes;
+        let retention = RetentionMerge {
+            stores,
+            former_directory: Directory::open(config_db.former.clone()).await?,
+            // No body is read.
+            former_mail: MailStore::new(
+                mail_db.former.clone(),
+                stores.bodies.clone(),
+                MailStoreConfig::default(),
+            ),
+            loss,
+            baseline: Baseline::open(config_db.here, loss).await?,
+            is_dry_run,
+        };
+        let treatment =
+            position::begin(config_db.here, DatabaseRole::Mail, mail_db.former_version, false).await?;
+        let held = if treatment == Treatment::Skip { Vec::new() } else { retention.keep_held().await? };
+        // Accounts that are deleted already go first, so that the comparison has no line for them.
+        retention.repeat_erasures().await?;
+        let mut left = changes.run().await?;
+        left.changes.extend(held);
+        left.changes.extend(retention.repeat_erasures().await?);
+        Ok(left)
     }
 
     /// Rotates the cluster key, if the former region has done so alone. Returns a line in a dry run.

@@ -6,3 +6,4 @@ mod left_behind;
 pub mod merge_changes;
 pub mod own_past;
 pub mod region_merge;
+mod retention;
