@@ -246,9 +246,8 @@ async fn sweep_is_late_until_unreadable_segment_returns() {
 
 #[tokio::test]
 async fn partly_empty_segments_wait_for_free_space() {
-    // A folder that does not exist has no free space.
-    let parent = tempfile::tempdir().expect("a temporary folder");
-    let folder = Some(parent.path().join("missing"));
+    // This file system has no free space.
+    let folder = Some("/proc".into());
     let fixture = Fixture::with(BodyStoreConfig { folder, ..small_segments() }).await;
     fill_segments(&fixture, &[3, 3, 3, 4]).await;
     assert_eq!(fixture.bodies.run_gc().await.expect("collects").rewritten, 1, "only the sparse segment");
