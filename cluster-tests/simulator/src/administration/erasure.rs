@@ -15,6 +15,8 @@ use crate::installation::{DATA, Place, is_body};
 
 /// Covers the packing of a body, and the work that follows a purge.
 const SETTLING_TIME: Duration = Duration::from_secs(8);
+/// An alias can have the address that is drawn for a new account.
+const ACCOUNT_ATTEMPTS: usize = 20;
 
 impl Operator {
     /// Returns the keys of the objects with bodies in a place.
@@ -53,7 +55,11 @@ impl Operator {
             self.add_domain().await?;
         }
         let person = self.model.accounts.len();
-        self.add_account().await?;
+        for _ in 0..ACCOUNT_ATTEMPTS {
+            if self.model.accounts.len() == person {
+                self.add_account().await?;
+            }
+        }
         if let Some(account) = self.model.accounts.get(person).filter(|it| !it.is_moving).cloned() {
             self.send_to(vec![account.clone()]).await?;
             self.it.world.sleep(SETTLING_TIME).await;
