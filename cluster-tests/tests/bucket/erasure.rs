@@ -103,6 +103,10 @@ fn restored_server(folder: &Path, names: &NameServer) -> TestServer {
     let mut server = TestServer::start_with(&["ann", "ben"], &options);
     let copy = |from: &Path, to: &Path| run(Command::new("cp").arg("-a").args([from, to])).succeeded();
     let snapshot = folder.join("data");
+    // The domain gets its key with its first message.
+    mail::deliver(&server, "ben", "before the snapshot");
+    mail::wait_for_empty_queue(&server);
+    wait_until_packed(&server);
     server.stop();
     copy(&server.data(), &snapshot);
     server.run();
