@@ -47,7 +47,12 @@ fn pass_days(voter: &mut TestServer, standby: &TestServer, days: u64) {
 #[test]
 fn purged_mail_leaves_standby_after_sixty_days() {
     let places = Places::new();
-    let (mut south, [north]) = places.start::<1>();
+    let (mut south, [north]) = Places::start_nodes(|region| {
+        let mut options = places.options(region);
+        // A file of the log is deleted only after a scan of its values.
+        options.environment.push(("STERNA_TEST_LIMITS", "value_scan_seconds=1"));
+        options
+    });
     let segments = |region: &str| -> BTreeSet<OsString> {
         let files = fs::read_dir(places.path(region).join("segments")).into_iter().flatten();
         files.map(|file| file.expect("a file").file_name()).collect()
