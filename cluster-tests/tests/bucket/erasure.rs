@@ -96,28 +96,42 @@ fn doctor_reports_what_endangers_erasure() {
     assert!(findings(&server).contains("deleted mail may outlast its deadline"));
 }
 
+/// Delivers a message to each account, and packs them into one segment.
+fn pack_together(server: &mut TestServer, accounts: &[&str]) {
+    // Only a body that has left the queue names its account for certain.
+    server.restart_with("segment_age_seconds = 1", "segment_age_seconds = 3600");
+    for account in accounts {
+        mail::deliver(server, account, &format!("for {account}"));
+    }
+    mail::wait_for_empty_queue(server);
+    server.restart_with("segment_age_seconds = 3600", "segment_age_seconds = 1");
+    wait_until_packed(server);
+}
+
 /// Returns a server that was put back to a snapshot. A message for Ben is left in an orphan, and one for Ann in another.
 fn restored_server(folder: &Path, names: &NameServer) -> TestServer {
+    restored_after(folder, names, &["ann", "ben"], |server| {
+        pack_together(server, &["ann"]);
+        pack_together(server, &["ben"]);
+    })
+}
+
+/// Returns a server that has lost what `lost` has done, and the key of its domain. Ann is purged afterwards.
+fn restored_after(
+    folder: &Path,
+    names: &NameServer,
+    accounts: &[&str],
+    lost: impl FnOnce(&mut TestServer),
+) -> TestServer {
     let mut options = Options { name_server: Some(names.address()), ..options(folder) };
     options.settings = options.settings.replace("segment_age_seconds = 3600", "segment_age_seconds = 1");
-    let mut server = TestServer::start_with(&["ann", "ben"], &options);
+    let mut server = TestServer::start_with(accounts, &options);
     let copy = |from: &Path, to: &Path| run(Command::new("cp").arg("-a").args([from, to])).succeeded();
     let snapshot = folder.join("data");
-    // The domain gets its key with its first message.
-    mail::deliver(&server, "ben", "before the snapshot");
-    mail::wait_for_empty_queue(&server);
-    wait_until_packed(&server);
     server.stop();
     copy(&server.data(), &snapshot);
     server.run();
-    // Only a body that has left the queue names its account for certain.
-    for account in ["ann", "ben"] {
-        server.restart_with("segment_age_seconds = 1", "segment_age_seconds = 3600");
-        mail::deliver(&server, account, &format!("for {account}"));
-        mail::wait_for_empty_queue(&server);
-        server.restart_with("segment_age_seconds = 3600", "segment_age_seconds = 1");
-        wait_until_packed(&server);
-    }
+    lost(&mut server);
     server.stop();
     fs::remove_dir_all(server.data()).expect("removed");
     copy(&snapshot, &server.data());
@@ -173,6 +187,7 @@ fn orphans_stay_while_another_server_writes() {
     let folder = tempfile::tempdir().expect("a folder");
     let names = NameServer::start();
     let mut server = restored_server(folder.path(), &names);
+    server.cli(&["account", "role", &address("ben"), "--whole-server"]);
     wait_for_finding(&server, "Days until they are erased: 50");
     pass_days(&mut server, 49);
     wait_for_finding(&server, "Days until they are erased: 21");
@@ -192,4 +207,44 @@ fn orphans_stay_while_another_server_writes() {
     }
     let findings = || ApiCaller::token(&server).get("/checks?hosts=false").to_string();
     wait_for("the end of the report", || (!findings().contains("orphans")).then_some(()));
+}
+
+#[test]
+fn orphans_are_erased_without_administrator() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let names = NameServer::start();
+    let mut server = restored_server(folder.path(), &names);
+    wait_for_finding(&server, "Days until they are erased: 50");
+    pass_days(&mut server, 51);
+    wait_for("the erasure", || (recoverable(&server) == Some([0, 0])).then_some(()));
+}
+
+#[test]
+fn lost_mail_outlasts_new_mail_of_its_domain() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let names = NameServer::start();
+    let server = restored_server(folder.path(), &names);
+    mail::deliver(&server, "ben", "for ben again");
+    mail::wait_for_empty_queue(&server);
+    wait_until_packed(&server);
+    wait_for("all three messages", || (recoverable(&server) == Some([1, 2])).then_some(()));
+}
+
+#[test]
+fn hold_of_lost_account_keeps_only_its_mail() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let names = NameServer::start();
+    let mut server = restored_after(folder.path(), &names, &["ann"], |server| {
+        server.cli(&["backup", "run"]);
+        server.add_account("ben");
+        server.cli(&["account", "hold", &address("ben"), "--name", "Case 7"]);
+        let listed = folder.path().join("backups/accounts");
+        wait_for("the listed hold", || fs::read_dir(&listed).ok()?.next().map(drop));
+        pack_together(server, &["ann", "ben"]);
+    });
+    wait_for_finding(&server, "Days until they are erased: 50");
+    assert_eq!(recoverable(&server), Some([1, 1]));
+    pass_days(&mut server, 51);
+    wait_for_finding(&server, "orphans are kept");
+    wait_for("the erasure of Ann's mail", || (recoverable(&server) == Some([0, 1])).then_some(()));
 }

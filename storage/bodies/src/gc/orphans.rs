@@ -256,9 +256,55 @@ fn may_be_held(owners: &[Owner], held: &BTreeSet<AccountId>) -> bool {
 mod tests {
     use std::fs;
 
+    use sterna_storage_kv::{Database, MemoryEngine};
+
     use super::*;
     use crate::records::body::SegmentId;
-    use crate::testing::{Fixture, noise, owner};
+    use crate::records::tables::BUCKET_OWNER;
+    use crate::testing::{Fixture, config, noise, owner};
+
+    /// Returns a store, and one in the same bucket that has lost the record of its only segment.
+    async fn original_and_restored() -> (Fixture, BodyStore) {
+        let original = Fixture::new().await;
+        original.put(&noise(1, 3000), owner(1)).await;
+        original.bodies.pack_once().await.expect("packs");
+        let db = Database::new(MemoryEngine::new());
+        let marker = original.db.begin().get_snapshot(&BUCKET_OWNER.key()).await.expect("reads");
+        let copy = db.run(async |tx| {
+            if let Some(marker) = &marker {
+                tx.set(BUCKET_OWNER.key(), marker.clone());
+            }
+            Ok(())
+        });
+        copy.await.expect("commits");
+        data_loss::record_data_loss(&db).await.expect("commits");
+        let restored = Fixture::open(&db, &original.objects, config()).await;
+        (original, restored)
+    }
+
+    async fn is_due_after(bodies: &BodyStore, days: u64) -> bool {
+        bodies.inner.db.advance_clock(Duration::from_hours(24 * days)).await.expect("commits");
+        bodies.search_orphans(true).await.expect("searches")
+    }
+
+    #[tokio::test]
+    async fn orphans_of_promotion_keep_deadline() {
+        let (_original, promoted) = original_and_restored().await;
+        promoted.keep_lost_uploads().await.expect("commits");
+        assert!(!is_due_after(&promoted, 1).await);
+        assert!(is_due_after(&promoted, 51).await);
+    }
+
+    #[tokio::test]
+    async fn orphans_stay_while_idle_installation_runs() {
+        let (original, restored) = original_and_restored().await;
+        assert!(!is_due_after(&restored, 1).await);
+        for _ in 0..2 {
+            assert!(!is_due_after(&original.bodies, 1).await);
+            assert!(!is_due_after(&restored, 51).await);
+        }
+        assert!(is_due_after(&restored, 51).await, "the original has stopped");
+    }
 
     #[tokio::test]
     async fn only_sound_copy_of_message_is_needed() {
