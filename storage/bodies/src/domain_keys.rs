@@ -3,18 +3,20 @@
 //! domain gets a new key before its next body is written.
 
 use std::collections::HashMap;
+use std::sync::Arc;
 
 use bytes::Bytes;
 use parking_lot::Mutex;
 use sterna_storage_kv::key_arrival::wait_for_rotation;
 use sterna_storage_kv::key_ring::{KeyRing, KeyRings, PlainKey, RingFormat};
-use sterna_storage_kv::{Database, KeyRange, PageOptions, Pager};
+use sterna_storage_kv::{Database, KeyRange, PageOptions, Pager, data_loss};
 use sterna_storage_types::{BodyId, ClusterKey, DomainId, Error, Result, Timestamp};
 
 use super::encryption::keys::{BodyKey, DomainKey, WrappedKey, open_with_any};
 use super::records::object_name::ObjectName;
 use super::records::wrapped_keys::{WrappedKeys, no_key};
 use crate::config::BODIES_BATCH;
+use crate::key_copies::sound_copy;
 use crate::objects::ObjectClient;
 use crate::records::body::Header;
 use crate::records::pending_object::PendingObject;
@@ -66,10 +68,53 @@ impl DomainKeys {
         Ok(Self { db, cluster_key, rings, copied: Mutex::default() })
     }
 
+    /// Returns the ring for new bodies. No key is added to it before the keys of lost commits are back.
+    async fn for_writing(&self, objects: &ObjectClient, domain: DomainId) -> Result<Arc<KeyRing>> {
+        let is_current = |ring: &Arc<KeyRing>| ring.rotations >= self.cluster_key.rotations();
+        if let Some(ring) = self.rings.cached(domain).filter(is_current) {
+            return Ok(ring);
+        }
+        if let Some(ring) = self.rings.load(&self.db, domain).await?.filter(is_current) {
+            return Ok(ring);
+        }
+        Box::pin(self.regain_lost(objects, domain)).await?;
+        self.rings.for_writing(domain).await
+    }
+
+    /// Takes over the keys that only the copy has after a data loss. Otherwise a new key would replace them there,
+    /// and the lost mail could not be recovered.
+    async fn regain_lost(&self, objects: &ObjectClient, domain: DomainId) -> Result<()> {
+        if data_loss::count(&mut self.db.begin()).await? == 0 {
+            return Ok(());
+        }
+        let Some(copy) = sound_copy(objects, domain).await? else { return Ok(()) };
+        let Ok(copied) = copy.open(&self.cluster_key, domain) else { return Ok(()) };
+        let is_copied = |own: &PlainKey| copied.iter().any(|key| key.expose() == own.expose());
+        let is_older = |value: &[u8]| {
+            let own = WrappedKeys::decode(domain, value).ok().filter(|own| own.rotations < copy.rotations);
+            own.is_some_and(|own| {
+                own.open(&self.cluster_key, domain).is_ok_and(|own| own.iter().all(is_copied))
+            })
+        };
+        let key = DOMAIN_KEYS.key(domain);
+        let regain = self.db.run_idempotent(async |tx| {
+            if tx.get(&key).await?.is_none_or(|value| is_older(&value[..])) {
+                tx.set(key.clone(), copy.encode());
+            }
+            Ok(())
+        });
+        regain.await
+    }
+
     /// Creates a key for a body, and wraps it with a domain key that no replaced cluster key has ever
     /// wrapped. Fails with `NotFound` if the domain's keys were erased.
-    pub(crate) async fn new_body_key(&self, domain: DomainId, body: BodyId) -> Result<(BodyKey, WrappedKey)> {
-        let ring = self.rings.for_writing(domain).await?;
+    pub(crate) async fn new_body_key(
+        &self,
+        objects: &ObjectClient,
+        domain: DomainId,
+        body: BodyId,
+    ) -> Result<(BodyKey, WrappedKey)> {
+        let ring = self.for_writing(objects, domain).await?;
         Ok(DomainKey(ring.keys[0].clone()).new_body_key(body))
     }
 
@@ -91,12 +136,13 @@ impl DomainKeys {
     /// Returns the key in a body's header, wrapped by the key of another domain.
     pub(crate) async fn wrap_for(
         &self,
+        objects: &ObjectClient,
         domain: DomainId,
         body: BodyId,
         header: &Header,
     ) -> Result<WrappedKey> {
         let former = self.rings.load(&self.db, header.domain).await?.ok_or_else(|| no_key(header.domain))?;
-        let ring = self.rings.for_writing(domain).await?;
+        let ring = self.for_writing(objects, domain).await?;
         DomainKey(ring.keys[0].clone()).wrap_again(&former.keys, body, &header.key)
     }
 
@@ -182,7 +228,18 @@ impl DomainKeys {
 
     /// Gives each domain a new key, and wraps its keys with the newest cluster key, unless that was done
     /// before. From then on the store opens only with that cluster key. Returns the domains that have keys.
-    pub(crate) async fn renew_all(&self) -> Result<Vec<DomainId>> {
+    pub(crate) async fn renew_all(&self, objects: &ObjectClient) -> Result<Vec<DomainId>> {
+        let mut pager = Pager::new(DOMAIN_KEYS.all(), PageOptions::pairs(BODIES_BATCH));
+        while let Some(page) = pager.next(&self.db).await? {
+            for (key, value) in page {
+                let Ok(domain) = DOMAIN_KEYS.parse(&key) else { continue };
+                if WrappedKeys::decode(domain, &value)
+                    .is_ok_and(|own| own.rotations < self.cluster_key.rotations())
+                {
+                    Box::pin(self.regain_lost(objects, domain)).await?;
+                }
+            }
+        }
         self.rings.renew(KEY_CHECK_VALUE.key(), NO_DOMAIN).await?;
         self.rings.renew_all().await
     }

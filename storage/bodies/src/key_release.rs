@@ -107,7 +107,8 @@ impl KeyRelease<'_> {
             let domain = self.accounts.domain_of(mailbox.account).await?;
             let Some(domain) = domain.filter(|domain| !self.leaving.contains(domain)) else { continue };
             let former = record.header;
-            let key = self.bodies.inner.domains.wrap_for(domain, id, &former).await?;
+            let key =
+                self.bodies.inner.domains.wrap_for(&self.bodies.inner.objects, domain, id, &former).await?;
             let header = Header { domain, key, ..former.clone() };
             let entry = SegmentEntry { id, offset, header, owners: Vec::new() };
             return Ok(Some((name, Rekeyed { former, entry })));

@@ -56,7 +56,7 @@ impl BodyStore {
             return Err(Error::Invalid(format!("body {id} has {size} octets, not {}", text.len()).into()));
         }
         let owners = owners(&mut self.inner.db.begin(), id).await?;
-        let (key, wrapped) = self.inner.domains.new_body_key(domain, id).await?;
+        let (key, wrapped) = self.inner.domains.new_body_key(&self.inner.objects, domain, id).await?;
         let write = |_, mut upload: ObjectUpload| async move {
             let mut header = Header { domain, key: wrapped, size, frames: Default::default() };
             let mut sealer = Sealer::new(key);

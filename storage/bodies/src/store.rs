@@ -210,7 +210,7 @@ impl BodyStore {
     /// Gives each domain a new key after a rotation of the cluster key, and wraps all domain keys with the new
     /// cluster key. Safe to repeat. Returns the domains that have keys.
     pub async fn renew_domain_keys(&self) -> Result<Vec<DomainId>> {
-        self.inner.domains.renew_all().await
+        self.inner.domains.renew_all(&self.inner.objects).await
     }
 
     /// Replaces the object store's copies of these domains' keys, if they are from before the last rotation.

@@ -171,7 +171,12 @@ impl BodyWriter {
 
     async fn seal(&mut self, plain: &[u8], last: bool) -> Result<()> {
         if self.sealing.is_none() {
-            let (key, wrapped) = self.bodies.inner.domains.new_body_key(self.domain, self.id).await?;
+            let (key, wrapped) = self
+                .bodies
+                .inner
+                .domains
+                .new_body_key(&self.bodies.inner.objects, self.domain, self.id)
+                .await?;
             self.sealing = Some((Sealer::new(key), wrapped));
         }
         let (sealer, _) = self.sealing.as_mut().expect("initialized above");
