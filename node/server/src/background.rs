@@ -235,7 +235,7 @@ fn damage_workers(config: &Config, context: &NodeContext) -> Vec<Worker> {
     let bodies = &context.stores.bodies;
     let mut workers = bodies.damage_workers();
     if scrubs(context) {
-        workers.push(orphans::worker(context.stores.clone()));
+        workers.push(orphans::worker(context.stores.clone(), context.backups.clone()));
         workers.push(bodies.scrub_worker(ScrubConfig {
             interval: config.scrub.bodies.then(|| config.scrub.interval()),
             octets_per_second: config.scrub.octets_per_second,

@@ -66,7 +66,7 @@ pub use config::BODIES_BATCH;
 pub use config::{BodyStoreConfig, DiskCacheConfig};
 pub use damaged_keys::SoundKeys;
 pub use free_space::{BACKUPS_FOLDER, MAIL_RESERVE_OCTETS, has_free_space};
-pub use gc::orphans::Orphans;
+pub use gc::orphans::{HeldMail, Orphans};
 pub use gc::sweep::{DELETION_DEADLINE, PURGE_DEADLINE};
 pub use gc_state::GcTotals;
 pub use key_release::{AccountDomains, KeyRelease};

@@ -18,7 +18,9 @@ use sterna_storage_transfer::backup::{
     BackupVerification, Erasures, ListedAccounts, RestoreSelection, RestoreTotals,
 };
 use sterna_storage_transfer::migrate::InstallationDatabases;
-use sterna_storage_types::{ClusterKey, CompactSort as _, Error, Result, Timestamp, boxed};
+use sterna_storage_types::{
+    AccountId, ClusterKey, CompactSort as _, DomainId, Error, Result, Timestamp, boxed,
+};
 use tokio::sync::{Mutex, OnceCell, watch};
 use tokio::time::timeout;
 
@@ -302,6 +304,14 @@ impl BackupService {
     async fn listed_accounts(&self) -> Result<ListedAccounts<'_>> {
         let Stores { directory, mail, .. } = &self.0.stores;
         Ok(ListedAccounts { target: self.target().await?, other: None, directory, mail })
+    }
+
+    /// See [`ListedAccounts::held`]. Returns none without backups.
+    pub async fn listed_holds(&self) -> Result<Vec<(AccountId, Option<DomainId>)>> {
+        if !self.is_configured() {
+            return Ok(Vec::new());
+        }
+        self.listed_accounts().await?.held().await
     }
 
     /// Lists new holds and erasures in the target.

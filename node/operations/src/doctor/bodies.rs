@@ -52,24 +52,23 @@ fn check_trace(age: Duration) -> Option<Finding> {
     })
 }
 
-/// Returns whether the coming erasure of orphans is accepted, or was sent to an administrator.
+/// Returns whether the coming erasure of orphans is accepted, was sent, or has no administrator to be sent to.
 #[boxed]
 pub async fn are_orphans_announced(store: &DoctorStore, directory: &Directory) -> Result<bool> {
     let check = orphans_check().english;
     if store.acceptances().await?.iter().any(|one| one.check == check) {
         return Ok(true);
     }
-    if !store.findings(SERVER).await?.iter().any(|one| one.check == check && one.is_reported) {
-        return Ok(false);
+    if store.findings(SERVER).await?.iter().any(|one| one.check == check && one.is_reported) {
+        return Ok(true);
     }
-    // A problem also counts as reported if it has no reader.
     let mut roles = directory.all_admin_roles();
     while let Some((_, role)) = roles.next_role().await? {
         if role.administers(None) {
-            return Ok(true);
+            return Ok(false);
         }
     }
-    Ok(false)
+    Ok(true)
 }
 
 /// Orphans have a check of their own, because a problem that follows another one of its check is not sent.

@@ -1,34 +1,71 @@
 //! Erases the orphans of a data loss: the objects that the lost commits have written (invariant I16). They can be the
 //! last copy of lost mail, so they stay for as long as the deadlines allow.
 //!
-//! The objects are listed after each loss, and again before the erasure. Each new orphan starts the time anew. So
-//! nothing is erased while another server writes to the same place.
+//! The objects are listed after each loss, and again before the erasure. Each new orphan starts the time anew. A
+//! notice in the object store announces the erasure, and any other installation that runs there objects to it, which
+//! also starts the time anew.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use bytes::Bytes;
 use futures::TryStreamExt;
+use object_store::path::Path;
 use sterna_storage_kv::damage_record::Place;
 use sterna_storage_kv::{Pager, RangeOptions, Transaction, data_loss};
-use sterna_storage_types::{AccountId, BodyId, Error, Result, Timestamp, boxed};
+use sterna_storage_types::{AccountId, BodyId, DomainId, Error, Result, Timestamp, boxed};
 
 use super::unreferenced::index;
 use crate::named_objects::{is_known, owners_of};
 use crate::pages::PAGE;
-use crate::records::body::{BodyLocation, Owner};
+use crate::records::body::{BodyLocation, Owner, SegmentId};
 use crate::records::object_name::ObjectName;
-use crate::records::segment_format::BODY_OWNERS_LISTED;
+use crate::records::segment_format::{BODY_OWNERS_LISTED, Builder, SegmentEntry};
 use crate::records::sweep_state::OrphanSearch;
 use crate::records::tables::{BODIES, ORPHAN_SEARCH, ORPHANS};
 use crate::recover::footer;
 use crate::store::BodyStore;
 
 /// How long orphans stay. That keeps the deadline of a purge that was made a week before the loss.
-const ORPHAN_LIFETIME: Duration = Duration::from_secs(50 * 24 * 60 * 60);
+pub(super) const ORPHAN_LIFETIME: Duration = Duration::from_secs(50 * 24 * 60 * 60);
 /// Least time between the warning to administrators and the erasure of orphans.
 const NOTICE_PERIOD: Duration = Duration::from_secs(21 * 24 * 60 * 60);
 /// Time after which the orphans that were still needed are examined again.
 const RETRY_INTERVAL: Duration = Duration::from_secs(7 * 24 * 60 * 60);
+
+/// Name of the object that announces the erasure.
+const NOTICE: &str = "orphans";
+/// What another installation replaces the notice with.
+const OBJECTION: &[u8] = b"sterna objection\n";
+
+/// What legal holds cover.
+#[derive(Debug, Default)]
+pub struct HeldMail {
+    /// The held accounts, also those that a data loss has removed.
+    pub accounts: BTreeSet<AccountId>,
+    /// The domains of their customers.
+    pub domains: BTreeSet<DomainId>,
+}
+
+impl HeldMail {
+    /// Returns whether a body with these owners in its footer may belong to a held account. A footer does not name
+    /// the accounts of a body that was new or queued when it was written, so its domain decides then.
+    fn covers(&self, domain: DomainId, owners: &[Owner]) -> bool {
+        let is_held = |owner: &Owner| owner.mailbox().is_some_and(|key| self.accounts.contains(&key.account));
+        let is_complete = (1..BODY_OWNERS_LISTED).contains(&owners.len())
+            && owners.iter().all(|owner| owner.mailbox().is_some());
+        owners.iter().any(is_held) || (!is_complete && self.domains.contains(&domain))
+    }
+}
+
+/// What is still needed of an orphan.
+#[derive(Debug, PartialEq, Eq)]
+enum Needed {
+    Nothing,
+    /// These held bodies, but not the others.
+    Part(Vec<SegmentEntry>),
+    All,
+}
 
 /// What data losses have left in the object store.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -58,15 +95,34 @@ impl BodyStore {
     }
 
     /// Brings the list of orphans up to date, and returns whether [`Self::erase_orphans`] is due. `is_announced` says
-    /// that administrators have been warned of it. Only the primary region may call this.
+    /// that no administrator is left to be warned of it. Only the primary region may call this.
     pub async fn search_orphans(&self, is_announced: bool) -> Result<bool> {
         let (losses, last) = self.last_search().await?;
+        let found = match self.inner.objects.get_named(&Path::from(NOTICE)).await {
+            Err(Error::NotFound(_)) => None,
+            found => Some(found?),
+        };
+        let is_foreign = found.is_some() && found != last.notice.map(notice_with);
         if last.losses == losses && last.due.is_none() {
+            if is_foreign && found.as_deref() != Some(OBJECTION) {
+                self.inner.objects.put_named(&Path::from(NOTICE), Bytes::from_static(OBJECTION)).await?;
+            }
             return Ok(false);
         }
         // An unmounted folder would seem to have none.
         self.inner.objects.ensure_marked().await?;
         let now = self.inner.db.now().await?;
+        if is_foreign && last.losses == losses {
+            // Meaning: a copy or the original of this installation runs with the same `[bodies]`. They can delete
+            // each other's mail, and no orphan is erased.
+            // Remedy: stop one of them for good.
+            tracing::warn!("another installation uses the bucket");
+            self.inner.db.run_idempotent(async |tx| self.restart_time(tx).await).await?;
+        }
+        // After a loss, the original may know the same number.
+        if is_foreign || found.is_none() || last.losses != losses {
+            self.put_notice().await?;
+        }
         if !is_announced {
             self.keep_orphans_until(now.plus(NOTICE_PERIOD)).await?;
         }
@@ -82,16 +138,14 @@ impl BodyStore {
         self.inner.db.run_idempotent(save).await
     }
 
-    /// Hands the listed orphans to garbage collection, except those that are needed. `held` are the accounts under a
-    /// legal hold.
-    pub async fn erase_orphans(&self, held: &BTreeSet<AccountId>) -> Result<()> {
+    /// Hands the listed orphans to garbage collection, except what is needed of them.
+    pub async fn erase_orphans(&self, held: &HeldMail) -> Result<()> {
         let now = self.inner.db.now().await?;
         let mut pager = Pager::new(ORPHANS.all(), PAGE);
         while let Some(page) = pager.next(&self.inner.db).await? {
             for name in ORPHANS.keys(&page)? {
-                match self.is_orphan_needed(name, held).await {
-                    Ok(false) => self.erase_orphan(name, now).await?,
-                    Ok(true) | Err(Error::Corrupt(_)) => {}
+                match self.reduce_orphan(name, held, now).await {
+                    Ok(()) | Err(Error::Corrupt(_)) => {}
                     Err(error) => return Err(error),
                 }
             }
@@ -115,6 +169,27 @@ impl BodyStore {
         let mut tx = self.inner.db.begin();
         let losses = data_loss::count(&mut tx).await?;
         Ok((losses, ORPHAN_SEARCH.at().get_snapshot(&mut tx).await?.unwrap_or_default()))
+    }
+
+    async fn put_notice(&self) -> Result<()> {
+        let number: u64 = rand::random();
+        self.inner.objects.put_named(&Path::from(NOTICE), notice_with(number)).await?;
+        let save = async |tx: &mut Transaction| {
+            let search = ORPHAN_SEARCH.at().get(tx).await?.unwrap_or_default();
+            ORPHAN_SEARCH.at().set(tx, &OrphanSearch { notice: Some(number), ..search });
+            Ok(())
+        };
+        self.inner.db.run_idempotent(save).await
+    }
+
+    /// Gives all orphans their whole time.
+    async fn restart_time(&self, tx: &mut Transaction) -> Result<()> {
+        // A backup that is newer than the restored one needs them for the deletion delay.
+        let lifetime = ORPHAN_LIFETIME.max(self.inner.config.deletion_delay);
+        let search = ORPHAN_SEARCH.at().get(tx).await?.unwrap_or_default();
+        let due = Some(tx.now().await?.plus(lifetime));
+        ORPHAN_SEARCH.at().set(tx, &OrphanSearch { due, is_kept: false, ..search });
+        Ok(())
     }
 
     async fn keep_orphans_until(&self, earliest: Timestamp) -> Result<()> {
@@ -149,18 +224,40 @@ impl BodyStore {
 
     /// Lists an orphan. If it is new, all orphans get their whole time.
     async fn add_orphan(&self, name: ObjectName) -> Result<()> {
-        // A backup that is newer than the restored one needs them for the deletion delay.
-        let lifetime = ORPHAN_LIFETIME.max(self.inner.config.deletion_delay);
         let add = async |tx: &mut Transaction| {
             if !ORPHANS.at(name).exists(tx).await? {
-                let search = ORPHAN_SEARCH.at().get(tx).await?.unwrap_or_default();
-                let due = Some(tx.now().await?.plus(lifetime)).max(search.merge_deadline);
-                ORPHAN_SEARCH.at().set(tx, &OrphanSearch { due, is_kept: false, ..search });
+                self.restart_time(tx).await?;
                 ORPHANS.at(name).set(tx, &());
             }
             Ok(())
         };
         self.inner.db.run_idempotent(add).await
+    }
+
+    /// Erases what is not needed of an orphan. Its held bodies move to a new orphan first.
+    async fn reduce_orphan(&self, name: ObjectName, held: &HeldMail, now: Timestamp) -> Result<()> {
+        match self.needed_of(name, held).await? {
+            Needed::All => return Ok(()),
+            Needed::Part(entries) => Box::pin(self.copy_to_new_orphan(name, entries)).await?,
+            Needed::Nothing => {}
+        }
+        self.erase_orphan(name, now).await
+    }
+
+    async fn copy_to_new_orphan(&self, from: ObjectName, entries: Vec<SegmentEntry>) -> Result<()> {
+        let mut builder = Builder::new();
+        for SegmentEntry { id, offset, header, owners } in entries {
+            let sealed = self.inner.objects.get(from, offset..offset + header.sealed_octets()).await?;
+            builder.push(id, header, owners, &[sealed])?;
+        }
+        let name = ObjectName::Segment(SegmentId(rand::random()));
+        // It is listed before it exists, so that no search takes it for a new orphan.
+        let list = async |tx: &mut Transaction| {
+            ORPHANS.at(name).set(tx, &());
+            Ok(())
+        };
+        self.inner.db.run_idempotent(list).await?;
+        self.inner.objects.put(name, builder.finish().0).await
     }
 
     /// Hands an orphan to garbage collection, unless another node has started the time anew.
@@ -211,25 +308,35 @@ impl BodyStore {
         self.end_empty_list().await
     }
 
-    /// Returns whether an orphan has the only sound copy of an existing message, or a lost body that may be held.
-    async fn is_orphan_needed(&self, name: ObjectName, held: &BTreeSet<AccountId>) -> Result<bool> {
-        let Some(size) = self.inner.objects.size(name).await? else { return Ok(false) };
+    /// Finds the lost bodies of an orphan that may be held. One with the only sound copy of an existing message is
+    /// needed as a whole.
+    async fn needed_of(&self, name: ObjectName, held: &HeldMail) -> Result<Needed> {
+        let Some(size) = self.inner.objects.size(name).await? else { return Ok(Needed::Nothing) };
+        let entries = footer(&self.inner.objects, name, size).await?;
+        let total = entries.len();
+        let mut kept = Vec::new();
         let mut checked = BTreeSet::new();
-        for entry in footer(&self.inner.objects, name, size).await? {
+        for entry in entries {
             let record = BODIES.at(entry.id).get_snapshot(&mut self.inner.db.begin()).await?;
             let object = match record.map(|record| record.place) {
-                None if may_be_held(&entry.owners, held) || self.is_referenced(entry.id).await? => {
-                    return Ok(true);
+                None if self.is_referenced(entry.id).await? => return Ok(Needed::All),
+                None if held.covers(entry.header.domain, &entry.owners) => {
+                    kept.push(entry);
+                    continue;
                 }
                 None | Some(BodyLocation::Inline(_) | BodyLocation::Pieces) => continue,
                 Some(BodyLocation::Segment(segment, _)) => ObjectName::Segment(segment),
                 Some(BodyLocation::Object) => ObjectName::Body(entry.id),
             };
             if object == name || (checked.insert(object) && !self.is_sound(object).await?) {
-                return Ok(true);
+                return Ok(Needed::All);
             }
         }
-        Ok(false)
+        Ok(match kept.len() {
+            0 => Needed::Nothing,
+            count if count == total => Needed::All,
+            _ => Needed::Part(kept),
+        })
     }
 
     async fn is_referenced(&self, id: BodyId) -> Result<bool> {
@@ -244,12 +351,8 @@ impl BodyStore {
     }
 }
 
-/// Returns whether a body with these owners in its footer may belong to a held account. A footer does not name the
-/// accounts of a body that was new or queued when it was written.
-fn may_be_held(owners: &[Owner], held: &BTreeSet<AccountId>) -> bool {
-    let is_complete = (1..BODY_OWNERS_LISTED).contains(&owners.len());
-    let is_free = |owner: &Owner| owner.mailbox().is_some_and(|mailbox| !held.contains(&mailbox.account));
-    !(held.is_empty() || (is_complete && owners.iter().all(is_free)))
+fn notice_with(number: u64) -> Bytes {
+    format!("sterna erasure {number}\n").into()
 }
 
 #[cfg(test)]
@@ -259,7 +362,6 @@ mod tests {
     use sterna_storage_kv::{Database, MemoryEngine};
 
     use super::*;
-    use crate::records::body::SegmentId;
     use crate::records::tables::BUCKET_OWNER;
     use crate::testing::{Fixture, config, noise, owner};
 
@@ -306,6 +408,16 @@ mod tests {
         assert!(is_due_after(&restored, 51).await, "the original has stopped");
     }
 
+    #[test]
+    fn hold_covers_unnamed_owners_only_of_its_customer() {
+        let [own, other] = [DomainId(1), DomainId(2)];
+        let held = HeldMail { accounts: [AccountId(9)].into(), domains: [own].into() };
+        assert!(held.covers(own, &[]));
+        assert!(!held.covers(other, &[]));
+        assert!(!held.covers(own, &[owner(1)]));
+        assert!(HeldMail { accounts: [AccountId(1)].into(), ..held }.covers(other, &[owner(1)]));
+    }
+
     #[tokio::test]
     async fn only_sound_copy_of_message_is_needed() {
         let fixture = Fixture::new().await;
@@ -315,8 +427,8 @@ mod tests {
         let copy = original.with_file_name("0".repeat(32));
         fs::copy(&original, &copy).expect("copied");
         let orphan = ObjectName::Segment(SegmentId([0; 16]));
-        let held = BTreeSet::new();
-        let is_needed = async || fixture.bodies.is_orphan_needed(orphan, &held).await.expect("reads");
+        let held = HeldMail::default();
+        let is_needed = async || fixture.bodies.needed_of(orphan, &held).await.expect("reads") == Needed::All;
         assert!(!is_needed().await);
 
         fs::remove_file(&original).expect("removed");

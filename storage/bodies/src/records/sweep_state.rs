@@ -64,9 +64,9 @@ pub(crate) struct OrphanSearch {
     /// Whether an erasure has left them.
     #[serde(default)]
     pub(crate) is_kept: bool,
-    /// Until when the merge of a former primary region may need the objects that it has written.
+    /// The random number in the notice that this installation has put into the object store.
     #[serde(default)]
-    pub(crate) merge_deadline: Option<Timestamp>,
+    pub(crate) notice: Option<u64>,
 }
 
 impl Record for OrphanSearch {

@@ -10,7 +10,7 @@ use sterna_storage_directory::{Account, Directory};
 use sterna_storage_kv::Database;
 use sterna_storage_kv::record::Record;
 use sterna_storage_mail::mailstore::{LegalHolds, MailStore, MailStoreConfig, UnlistedChange};
-use sterna_storage_types::{AccountId, Error, Result, Timestamp, boxed};
+use sterna_storage_types::{AccountId, DomainId, Error, Result, Timestamp, boxed};
 
 use super::contents::BackupContents;
 use super::foreign_message::is_damage;
@@ -29,6 +29,9 @@ struct Entry {
     /// The purged account, and the date of its purge.
     erasure: Option<(AccountId, Timestamp)>,
     holds: LegalHolds,
+    /// The accounts that were held, with their domains. A restore may lose their records.
+    #[serde(default)]
+    held: BTreeSet<(AccountId, DomainId)>,
 }
 
 impl Record for Entry {
@@ -106,6 +109,10 @@ impl ListedAccounts<'_> {
             for (_, change) in &changes {
                 entry.holds.absorb(&change.holds);
             }
+            if entry.holds.is_held() {
+                let accounts = self.directory.accounts_from(original).await?;
+                entry.held.extend(accounts.iter().map(|(account, _)| (account.id, account.domain)));
+            }
             entry.erasure = None;
             if let Some((id, true)) = self.directory.last_of(original).await?
                 && self.directory.accounts_from(original).await?.is_empty()
@@ -143,21 +150,48 @@ impl ListedAccounts<'_> {
                 content => Entry::decode(&content?)?,
             };
             entry.holds.absorb(&listed.holds.list);
+            entry.held.extend(listed.held);
             entry.erasure = entry.erasure.into_iter().chain(listed.erasure).max_by_key(|(_, date)| *date);
         }
         Ok(Some(entry))
     }
 
-    /// Applies the whole list to an installation that was restored to an earlier state, and serves no client. Returns
-    /// a line for each account that is held or was erased. A target that accepts gaps also passes over errors.
-    pub async fn apply_all(&self, erasures: Erasures) -> Result<Vec<String>> {
+    async fn originals(&self) -> Result<Vec<Original>> {
         let spares = format!("{SPARE}/{ACCOUNTS}");
         let mut names = BTreeSet::new();
         for target in self.targets() {
             names.extend(target.names(ACCOUNTS).await?);
             names.extend(target.names(&spares).await?);
         }
-        let originals: Vec<Original> = names.iter().filter_map(|name| original_in(name)).collect();
+        Ok(names.iter().filter_map(|name| original_in(name)).collect())
+    }
+
+    /// Returns the listed accounts whose hold is in force, also those that a data loss has removed. One with a damaged
+    /// entry counts as held if the directory has no record of it, and its domain is unknown then.
+    pub async fn held(&self) -> Result<Vec<(AccountId, Option<DomainId>)>> {
+        let marked = self.directory.held_accounts().await?;
+        let mut held = Vec::new();
+        for original in self.originals().await? {
+            let accounts = self.directory.accounts_from(original).await?;
+            let is_lost = accounts.is_empty() && self.directory.purge_of(original.0).await?.is_none();
+            if !is_lost && !accounts.iter().any(|(account, _)| marked.contains(&account.id)) {
+                continue;
+            }
+            let entry = self.read(original).await?;
+            if entry.as_ref().is_none_or(|entry| entry.holds.is_held()) {
+                held.push((original.0, None));
+                held.extend(
+                    entry.unwrap_or_default().held.into_iter().map(|(id, domain)| (id, Some(domain))),
+                );
+            }
+        }
+        Ok(held)
+    }
+
+    /// Applies the whole list to an installation that was restored to an earlier state, and serves no client. Returns
+    /// a line for each account that is held or was erased. A target that accepts gaps also passes over errors.
+    pub async fn apply_all(&self, erasures: Erasures) -> Result<Vec<String>> {
+        let originals = self.originals().await?;
         let mut lines = Vec::new();
         for original in originals {
             match self.apply_entry(original, erasures).await {
