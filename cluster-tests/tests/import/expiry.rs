@@ -70,3 +70,46 @@ fn imported_trash_expires_only_by_age_limit() {
     reach_month(&mut server, 2);
     assert_eq!(counts(&server), [1, 0, 0]);
 }
+
+#[test]
+fn files_return_no_deleted_mail_after_its_hash_expires() {
+    require!(needs::faketime());
+    let clock = FakeClock::default();
+    let options = Options { environment: clock.environment(), ..Options::default() };
+    let mut server = TestServer::start_with(&["ann"], &options);
+    server.shorten_intervals("upkeep=1");
+    let maildir = tempfile::tempdir().expect("a temporary folder");
+    let cur = maildir.path().join("cur");
+    fs::create_dir(&cur).expect("created");
+    let add = |time: u32| {
+        fs::write(cur.join(format!("{time}.a:2,S")), format!("Subject: of {time}\n\nText\n"))
+            .expect("written");
+    };
+    let ann = address("ann");
+    let import = ["import", "maildir", ann.as_str(), maildir.path().to_str().expect("UTF-8")];
+    add(1_700_000_000);
+    add(1_700_000_001);
+    server.cli(&import);
+    let mut session = mail::log_in(&server, "ann");
+    for line in ["SELECT INBOX", "STORE 1 +FLAGS (\\Deleted)", "EXPUNGE"] {
+        mail::command(&mut session, line);
+    }
+    drop(session);
+    add(1_700_000_002);
+
+    // Each review of the account takes a step: it notes the loss, and later erases the hash.
+    let mut months = 0;
+    wait_for("the import to skip the message", || {
+        months += 1;
+        server.stop();
+        store_clock::advance(&mut server, Duration::from_secs(4 * u64::from(MONTH_SECONDS)));
+        clock.set(4 * months * i64::from(MONTH_SECONDS));
+        server.run();
+        let warnings = server.cli(&import).stderr;
+        assert_eq!(mail::count(&server, "ann"), 2, "the deleted message is back, or the new one is missing");
+        warnings.contains("1 messages are skipped").then_some(())
+    });
+    server.cli(&["import", "forget", &ann, "--yes"]);
+    server.cli(&import);
+    assert_eq!(mail::count(&server, "ann"), 3);
+}

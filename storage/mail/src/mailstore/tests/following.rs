@@ -26,7 +26,7 @@ impl<'a> Pass<'a> {
             name: id.to_string(),
             mailbox_name: named(name),
             mailbox: None,
-            origin: 0,
+            origin: 1,
             is_virtual: id == ALL,
             is_file: false,
             is_vanished: false,
@@ -68,7 +68,7 @@ impl<'a> Pass<'a> {
         let offer = Offer {
             position,
             flags,
-            internal_date: Timestamp::from_secs(0),
+            internal_date: Timestamp::from_secs(position as i64 % 100),
             octets: 4,
             object: None,
             former_id: None,
@@ -160,6 +160,26 @@ async fn hash_of_deleted_message_expires_but_its_uid_stays() {
     assert!(has_hash_after_review(10, 9).await && has_hash_after_review(19, 10).await, "it is too early");
     assert!(!has_hash_after_review(20, 11).await);
     assert_eq!(pass.offer(ARCHIVE, 1).await, STAYED);
+}
+
+#[tokio::test]
+async fn erased_file_is_skipped_by_its_date() {
+    // The position of a file is a hash. The last two digits are its date here.
+    const FILE: u64 = 10_000_000_050;
+    let fixture = Fixture::new().await;
+    let pass = Pass::begin(&fixture, 1, Follow::Changes).await;
+    assert_eq!(pass.offer(ARCHIVE, FILE).await, Applied::Stored);
+    fixture.store.delete_mailbox(ACCOUNT, &named("Archive")).await.expect("deletes");
+    fixture.store.run_due_tasks(fixture.db.now().await.expect("a time")).await.expect("drains");
+    for now in [10, 20] {
+        let [now, before] = [now, now - 1].map(Timestamp::from_secs);
+        fixture.store.expire_imports(ACCOUNT, now, before).await.expect("reviews");
+    }
+    assert_eq!(pass.offer(ARCHIVE, FILE).await, Applied::Skipped);
+    assert_eq!(pass.offer(ARCHIVE, FILE + 2).await, Applied::Stored, "it is newer");
+    assert_eq!(pass.offer(ARCHIVE, FILE + 1).await, Applied::Stored, "the dates stay those of the erasure");
+    assert_eq!(pass.offer(ARCHIVE, FILE - 1).await, Applied::Stored, "it is older");
+    assert_eq!(pass.offer(INBOX, FILE).await, Applied::Stored, "no mail of this folder is erased");
 }
 
 #[tokio::test]
