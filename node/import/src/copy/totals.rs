@@ -19,6 +19,8 @@ pub struct Totals {
     pub deleted: u64,
     /// Messages that were deleted at the source, and that stay because they were changed here.
     pub spared: u64,
+    /// Messages that were left out, because the account may have deleted them long ago.
+    pub skipped: u64,
     /// Messages and folders that were reported to `Observer::fail`.
     pub failed: u64,
     /// Whether the import is incomplete because `Observer::should_stop` has ended it.
@@ -36,6 +38,7 @@ impl Totals {
             }
             Applied::Deleted => self.deleted += 1,
             Applied::Spared => self.spared += 1,
+            Applied::Skipped => self.skipped += 1,
             Applied::Noted | Applied::TextNeeded | Applied::Refused(_) => {}
         }
     }

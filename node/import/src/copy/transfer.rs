@@ -118,7 +118,15 @@ impl Import<'_> {
                 self.flush(&mut batches).await?;
             }
         }
-        self.flush(&mut batches).await
+        self.flush(&mut batches).await?;
+        let skipped = self.totals.skipped;
+        if skipped > 0 {
+            self.observer.warn(format!(
+                "{skipped} messages are skipped: an earlier import has covered their dates, and some of its mail was \
+                 deleted here long ago. To copy them, run `sterna import forget` and import again"
+            ))?;
+        }
+        Ok(())
     }
 
     /// Leaves the messages that the survey has not seen to the next pass. They may have been moved from a folder that
@@ -296,6 +304,7 @@ impl Import<'_> {
         match applied {
             Applied::Stored => self.totals.copied_octets += octets,
             Applied::Existed { .. } => self.totals.existed += 1,
+            Applied::Skipped => {}
             Applied::Refused(reason) => return self.fail(slot, Unreadable { name, reason }),
             Applied::TextNeeded => {
                 self.has_unread = true;

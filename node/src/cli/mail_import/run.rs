@@ -133,6 +133,7 @@ pub(in crate::cli) async fn copy(
         ("moved", "moved", totals.moved),
         ("deleted", "deleted", totals.deleted),
         ("spared", "spared", totals.spared),
+        ("skipped", "skipped", totals.skipped),
     ];
     changes.retain(|(_, _, count)| *count > 0);
     Ok(Totals { copied: totals.copied, existed: totals.existed, changes, failed: terminal.failed })

@@ -7,6 +7,7 @@ use sterna_storage_kv::record::Record;
 use sterna_storage_types::{BodyId, Flags, ImportId, MailboxId, Result, SystemFlag, Timestamp, Uid};
 
 use super::mailbox_name::MailboxName;
+use super::records::followed::is_blank_copy;
 
 /// Which changes at the source a repeated import applies. What was changed here always stays as it is.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -78,10 +79,9 @@ pub struct Link {
 }
 
 impl Link {
-    /// Returns whether the hash of its text has expired, long after the copy was deleted. The id of the copy then ends
-    /// with the number 0.
+    /// Returns whether the hash of its text has expired, long after the copy was deleted.
     pub fn is_erased(&self) -> bool {
-        self.copy.0.ends_with(&[0; 8])
+        is_blank_copy(self.copy)
     }
 
     /// Returns the link of an item for which the source returns only a notice. It has no copy, so earlier releases
@@ -236,6 +236,8 @@ pub enum Applied {
     TextNeeded,
     /// The message cannot be stored or changed, for this reason.
     Refused(String),
+    /// The message is not stored, because it may be one that the account has deleted so long ago that its hash is erased.
+    Skipped,
 }
 
 /// A request of an import. Each can safely be repeated.

@@ -3,7 +3,7 @@
 //! the second half orders them.
 
 use sterna_storage_kv::{KeyRange, RangeOptions, Transaction};
-use sterna_storage_types::{AccountId, BodyId, ImportId, MailboxId, Result};
+use sterna_storage_types::{AccountId, BodyId, ImportId, MailboxId, Result, Timestamp};
 
 use super::import::{Followed, IMPORTS, ImportRecord, LocalCopy};
 use crate::mailstore::import_step::{FollowedFolder, Link, LinkName, Place};
@@ -27,6 +27,53 @@ fn hash(parts: &[&[u8]]) -> ImportId {
 /// Returns the second half of an id.
 pub(in crate::mailstore) fn number(id: ImportId) -> u64 {
     u128::from_be_bytes(id.0) as u64
+}
+
+/// Returns the id of a copy that stands for an erased one. `content` is random.
+pub(in crate::mailstore) fn blank_copy_id(content: ImportId) -> ImportId {
+    Group::copies(content).at(0)
+}
+
+/// Returns whether an id is a result of [`blank_copy_id`].
+pub(in crate::mailstore) fn is_blank_copy(id: ImportId) -> bool {
+    number(id) == 0
+}
+
+/// Returns whether the position of a link is a UID. Any other is a hash of a file's name or text.
+pub(in crate::mailstore) fn is_uid(position: u64) -> bool {
+    u32::try_from(position).is_ok()
+}
+
+/// The arrival times from one message to another, in the form of a counter. The default has none.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(in crate::mailstore) struct Dates(pub(in crate::mailstore) u64);
+
+impl Dates {
+    /// Returns the shortest span that has these times and another.
+    pub(in crate::mailstore) fn with(self, date: Timestamp) -> Self {
+        let second = date.as_secs().clamp(1, u32::MAX.into()).unsigned_abs();
+        let first = if self.0 == 0 { second } else { second.min(self.0 >> 32) };
+        Self((first << 32) | second.max(self.0 & u64::from(u32::MAX)))
+    }
+
+    pub(in crate::mailstore) fn contains(self, date: Timestamp) -> bool {
+        self.with(date) == self
+    }
+}
+
+/// Returns the id of the [`Dates`] that imports of a folder from one path have covered.
+pub(in crate::mailstore) fn covered_id(folder: u64, origin: u64) -> ImportId {
+    hash(&[b"covered", &folder.to_be_bytes(), &origin.to_be_bytes()])
+}
+
+/// Returns the id of what they had covered when the hash of one of their messages was last erased.
+pub(in crate::mailstore) fn erased_id(folder: u64, origin: u64) -> ImportId {
+    hash(&[b"erased", &folder.to_be_bytes(), &origin.to_be_bytes()])
+}
+
+/// Returns the id of a counter that is 1 once a record of an import without links has expired.
+pub(in crate::mailstore) fn former_erased_id() -> ImportId {
+    hash(&[b"former erased"])
 }
 
 /// Rows that are read together.

@@ -10,7 +10,7 @@ use crate::mailstore::Mailbox;
 use crate::mailstore::commands::mailboxes::create_in;
 use crate::mailstore::import_step::{Applied, Follow, FollowedFolder, Link, LinkName, LinkRole, Presence};
 use crate::mailstore::quota::QuotaHeadroom;
-use crate::mailstore::records::followed::{CopyRow, Group, Rows, link_id};
+use crate::mailstore::records::followed::{CopyRow, Dates, Group, Rows, link_id};
 use crate::mailstore::records::import::Followed;
 use crate::mailstore::records::mailbox::find_id;
 use crate::mailstore::sharing::inheritance::withhold_inherited;
@@ -28,6 +28,10 @@ pub(super) struct Batch {
     pub(super) mailboxes: Arc<Vec<Mailbox>>,
     /// Counts the records of copies that were read.
     pub(super) candidates: usize,
+    /// The dates among which an unknown message may be a deleted one.
+    pub(super) erased: Dates,
+    /// Whether the account may have imported messages of which it has no record left.
+    pub(super) has_unrecorded: bool,
 }
 
 /// Returns the mailbox of a folder. If the user has deleted it, that is the one with its name.

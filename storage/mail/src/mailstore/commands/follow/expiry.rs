@@ -3,11 +3,14 @@
 use sterna_storage_kv::{Page, PageOptions, Transaction};
 use sterna_storage_types::{AccountId, BodyId, ImportId, MailboxId, MailboxKey, Result, Timestamp, boxed};
 
-use crate::mailstore::MailStore;
-use crate::mailstore::import_step::{Link, Place};
-use crate::mailstore::records::followed::{CopyRow, Group, Rows, link_id, number};
+use crate::mailstore::import_step::{Link, LinkRole, Place, Presence};
+use crate::mailstore::records::followed::{
+    CopyRow, Rows, blank_copy_id, covered_id, erased_id, former_copy_id, former_erased_id, is_blank_copy,
+    is_uid, link_id,
+};
 use crate::mailstore::records::import::{Followed, IMPORTS, ImportRecord, LocalCopy};
 use crate::mailstore::records::message::MESSAGES;
+use crate::mailstore::{MailStore, Mailbox};
 
 /// The rows of one transaction. Each needs up to three reads in a row.
 const REVIEW_PAGE: PageOptions = PageOptions::pairs(100);
@@ -18,17 +21,22 @@ async fn has_uid(tx: &mut Transaction, account: AccountId, mailbox: MailboxId, u
 
 /// Deletes the links of a copy, except those by UID: a position of another kind is a hash. The rest get a copy with a
 /// random hash, so that a repeated import from a server still leaves the message out; see [`Link::is_erased`].
+/// For files, the dates that their imports have covered take that part.
 async fn detach(tx: &mut Transaction, rows: Rows, id: ImportId, copy: LocalCopy) -> Result<()> {
     let content = ImportId(rand::random());
-    let blank = Group::copies(content).at(0);
+    let blank = blank_copy_id(content);
     let mut links = Vec::new();
     for name in copy.links {
         let Some(link) = rows.link(tx, link_id(name)).await?.filter(|link| link.copy == id) else { continue };
-        if u32::try_from(name.position).is_ok() {
+        if is_uid(name.position) {
             rows.write(tx, link_id(name), Followed::Link(Link { copy: blank, ..link }));
             links.push(name);
         } else {
             rows.clear(tx, link_id(name));
+            let covered = rows.counter(tx, covered_id(name.folder, link.origin)).await?;
+            if covered != 0 && link.role != LinkRole::Backup && link.presence == Presence::Listed {
+                rows.write(tx, erased_id(name.folder, link.origin), Followed::Counter(covered));
+            }
         }
     }
     if !links.is_empty() {
@@ -38,12 +46,19 @@ async fn detach(tx: &mut Transaction, rows: Rows, id: ImportId, copy: LocalCopy)
     Ok(())
 }
 
+/// Returns whether an import without links has recorded a copy in this row. Its message may have been moved.
+fn is_former_copy(id: ImportId, record: &ImportRecord, mailboxes: &[Mailbox]) -> bool {
+    let is_in = |mailbox: &Mailbox| former_copy_id(&mailbox.name, record.content, 0) == id;
+    record.followed.is_none() && (record.stored.is_some() || mailboxes.iter().any(is_in))
+}
+
 #[boxed]
 impl MailStore {
     /// Notes which records of imports have lost their message at `now`, and erases those that had lost it before
     /// `before`. Both are times of the store clock.
     pub async fn expire_imports(&self, account: AccountId, now: Timestamp, before: Timestamp) -> Result<()> {
         let mut range = IMPORTS.of(account).range();
+        let mailboxes = self.mailboxes(account).await?;
         while !range.is_empty() {
             let review = async |tx: &mut Transaction| {
                 let Page { pairs, rest } = tx.page(&range, REVIEW_PAGE.conflicting()).await?;
@@ -52,6 +67,9 @@ impl MailStore {
                     let missing_since = (!is_needed).then_some(record.missing_since.unwrap_or(now));
                     if missing_since.is_some_and(|since| since < before) {
                         Rows(account).clear(tx, id);
+                        if is_former_copy(id, &record, &mailboxes) {
+                            Rows(account).write(tx, former_erased_id(), Followed::Counter(1));
+                        }
                         if let Some(Followed::Copy(copy)) = record.followed {
                             detach(tx, Rows(account), id, copy).await?;
                         }
@@ -83,7 +101,7 @@ impl MailStore {
             // A link goes with its copy.
             Some(Followed::Counter(_) | Followed::Folder(_) | Followed::Link(_)) => return Ok(true),
             // `detach` has left it.
-            Some(Followed::Copy(_)) if number(id) == 0 => return Ok(true),
+            Some(Followed::Copy(_)) if is_blank_copy(id) => return Ok(true),
             Some(Followed::Copy(copy)) => return self.has_copy_from(tx, account, copy.place).await,
             Some(Followed::Unhashed(place)) => return self.has_copy_from(tx, account, Some(*place)).await,
             Some(Followed::Taken) | None => {}

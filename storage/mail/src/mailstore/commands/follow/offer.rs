@@ -74,6 +74,8 @@ impl Batch {
             }
             let before = match fit {
                 Fit::Renumbered | Fit::Moved => self.claim(tx, &mut row).await?,
+                // The record of its import has expired, so it stays as the user has left it.
+                Fit::Elsewhere if self.folder.is_file && !is_known => Before::default(),
                 _ => self.adopt(tx, offer, &mut row, is_known).await?,
             };
             let applied = Box::pin(self.follow_offer(tx, &mut row, &before, &offer.flags)).await?;
@@ -87,6 +89,9 @@ impl Batch {
             let copy = LocalCopy { place: None, is_imported: true, links: Vec::new() };
             self.link(tx, offer, CopyRow { id, content, copy }, LinkRole::Original);
             return Ok(UNCHANGED);
+        }
+        if offer.hashes.is_some() && self.erased.contains(offer.internal_date) {
+            return Ok(Applied::Skipped);
         }
         let applied = match message {
             Some(message) => Box::pin(self.store(tx, offer, content, message)).await?,
@@ -191,7 +196,8 @@ impl Batch {
             Some(Fit::Present)
         } else {
             // The user expects the messages of a file in its mailbox, whatever other mailboxes have.
-            (own.is_empty() && (is_known || !self.folder.is_file)).then_some(Fit::Elsewhere)
+            let may_be_moved = is_known || self.has_unrecorded && links.is_empty();
+            (own.is_empty() && (may_be_moved || !self.folder.is_file)).then_some(Fit::Elsewhere)
         }
     }
 

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use sterna_storage_kv::{KeyRange, RangeOptions, Read, Transaction};
-use sterna_storage_types::{AccountId, Error, ImportId, MailboxId, MailboxKey, Result, boxed};
+use sterna_storage_types::{AccountId, Error, ImportId, MailboxId, MailboxKey, Result, Timestamp, boxed};
 
 use super::batch::{Batch, mailbox_of};
 use super::copies::Copies;
@@ -15,7 +15,10 @@ use crate::mailstore::import_step::{
     Applied, Difference, FollowedFolder, ImportAction, ImportAnswer, ImportStep, Link,
 };
 use crate::mailstore::quota::QuotaHeadroom;
-use crate::mailstore::records::followed::{Group, Rows, former_copy_id, number, pass_id, token_id};
+use crate::mailstore::records::followed::{
+    Dates, Group, Rows, covered_id, erased_id, former_copy_id, former_erased_id, is_uid, number, pass_id,
+    token_id,
+};
 use crate::mailstore::records::import::{Followed, IMPORTS, ImportRecord};
 use crate::mailstore::records::mailbox::read_account;
 use crate::mailstore::snapshots::commit_delta::CommitDeltas;
@@ -216,7 +219,11 @@ impl MailStore {
                 }
             }
             ImportAction::Index(mailboxes) => {
-                answer.has_more = self.index_for_import(tx, rows.0, mailboxes, input.envelope_of).await?;
+                let mut mailboxes = mailboxes.clone();
+                if rows.counter(tx, former_erased_id()).await? != 0 {
+                    mailboxes = self.mailboxes(rows.0).await?.iter().map(|one| one.id).collect();
+                }
+                answer.has_more = self.index_for_import(tx, rows.0, &mailboxes, input.envelope_of).await?;
             }
             ImportAction::Download { octets, daily_octets } => {
                 answer.numbers.extend(count_download(tx, rows, step.source, *octets, *daily_octets).await?);
@@ -315,6 +322,9 @@ impl MailStore {
         folder.mailbox = mailbox_of(tx, rows, &folder).await?;
         let differences = &rest.differences[..rest.differences.len().min(tx.batch_limit(BATCH_DIFFERENCES))];
         tx.read_ahead(|| differences.iter().flat_map(|one| first_reads(account, &folder, one)));
+        let marks =
+            [covered_id(folder.id, folder.origin), erased_id(folder.id, folder.origin), former_erased_id()];
+        tx.read_ahead(|| marks.map(|id| IMPORTS.key(account, id)));
         let mut batch = Batch {
             rows,
             copies: Copies::new(self, account),
@@ -325,6 +335,8 @@ impl MailStore {
             folder,
             mailboxes: rest.mailboxes.clone(),
             candidates: 0,
+            erased: Dates(rows.counter(tx, marks[1]).await?),
+            has_unrecorded: rows.counter(tx, marks[2]).await? != 0,
         };
         let [most_octets, _] = self.single_commit_limits();
         let mut applied = Vec::new();
@@ -338,8 +350,38 @@ impl MailStore {
             }
             applied.push(Box::pin(apply(tx, &mut batch, difference, message)).await?);
         }
+        // Uploads have no path, so two of them may be different files.
+        if !batch.folder.is_file || batch.folder.origin != 0 {
+            extend_covered(tx, rows, marks[0], differences, &applied).await?;
+        }
         Ok((applied, batch.copies.finish(tx, domain).await?))
     }
+}
+
+/// Adds the dates of the files that the account has taken to the row `id`. A date in the future would cover new mail.
+async fn extend_covered(
+    tx: &mut Transaction,
+    rows: Rows,
+    id: ImportId,
+    differences: &[Difference],
+    applied: &[Applied],
+) -> Result<()> {
+    let now = Timestamp::now();
+    let before = Dates(rows.counter(tx, id).await?);
+    let mut covered = before;
+    for pair in differences.iter().zip(applied) {
+        if let (Difference::New(offer), Applied::Stored | Applied::Existed { .. }) = pair
+            && offer.hashes.is_some()
+            && !is_uid(offer.position)
+            && offer.internal_date <= now
+        {
+            covered = covered.with(offer.internal_date);
+        }
+    }
+    if covered != before {
+        rows.write(tx, id, Followed::Counter(covered.0));
+    }
+    Ok(())
 }
 
 async fn apply(
