@@ -11,7 +11,8 @@ use sterna_storage_kv::{KeyRange, RangeOptions};
 use sterna_storage_types::FlagMask;
 
 use super::*;
-use crate::mailstore::email_records::tables::INDEX_HEADS;
+use crate::mailstore::email_records::keys::IndexId;
+use crate::mailstore::email_records::tables::{INDEX_HEADS, THREAD_HASHES, THREADS};
 
 type Id = [u8; 24];
 /// The flags of each visible copy of each Email.
@@ -253,6 +254,29 @@ async fn threads_grow_in_any_order_and_never_merge() {
     fixture.index().await;
     let late = fixture.add_with_hashes(inbox, &[5, 2]).await;
     assert_eq!(fixture.thread(late).await, threads[0]);
+}
+
+#[tokio::test]
+async fn living_thread_loses_hashes_of_removed_email() {
+    let fixture = fixture().await;
+    let first = fixture.add_with_hashes(fixture.inbox, &[1]).await;
+    let thread = fixture.thread(first).await;
+    let gone = uids(&[fixture.add_with_hashes(fixture.inbox, &[2, 1]).await.get()]);
+    fixture.index().await;
+    let change = FlagChange::Add(deleted());
+    fixture.store.store_flags(ACCOUNT, fixture.inbox, &gone, &change, None).await.expect("stores");
+    fixture.store.expunge(ACCOUNT, fixture.inbox, None).await.expect("expunges");
+    fixture.index().await;
+    let index = IndexId::owners(ACCOUNT);
+    for is_kept in [true, false] {
+        fixture.store.expire_thread_hashes(ACCOUNT).await.expect("reviews");
+        let mut tx = fixture.db.begin();
+        assert_eq!(THREAD_HASHES.at(index, 2).get(&mut tx).await.expect("reads").is_some(), is_kept);
+        let record = THREADS.at(index, thread).get(&mut tx).await.expect("reads").expect("exists");
+        assert_eq!(record.thread_hashes.contains(&2), is_kept);
+    }
+    let reply = fixture.add_with_hashes(fixture.inbox, &[1, 3]).await;
+    assert_eq!(fixture.thread(reply).await, thread);
 }
 
 #[tokio::test]
