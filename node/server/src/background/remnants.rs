@@ -1,5 +1,5 @@
 //! Erases what an account's records still say about its deleted mail: the envelopes of submissions, the hashes of
-//! imports, and what the spam filter has learned (invariant I16).
+//! imports and Threads, and what the spam filter has learned (invariant I16).
 
 use std::time::Duration;
 
@@ -44,7 +44,8 @@ impl Remnants {
         let submissions = mail.submissions().expire(account.id, before.wall).await;
         let imports = mail.expire_imports(account.id, now.store, before.store).await;
         let lessons = self.trainer.expire(learner, before.store, learns).await;
-        submissions.and(imports).and(lessons)?;
+        let threads = mail.expire_thread_hashes(account.id).await;
+        submissions.and(imports).and(threads).and(lessons)?;
         let end = now.store.plus(DAY * REVIEW_DAYS);
         mail.database().run_idempotent(async |tx| idempotency::store_result(tx, marker, end, &())).await
     }

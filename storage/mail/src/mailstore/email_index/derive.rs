@@ -2,25 +2,28 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use sterna_storage_kv::Transaction;
 use sterna_storage_kv::record::Record;
-use sterna_storage_types::{Flags, MailboxId, Result, SystemFlag};
+use sterna_storage_kv::{Page, PageOptions, Transaction};
+use sterna_storage_types::{AccountId, Flags, MailboxId, Result, SystemFlag, boxed};
 
 use super::edit::{EditedEmail, IndexEdit};
 use super::log;
+use crate::mailstore::MailStore;
 use crate::mailstore::email_records::keys::{self, EmailKey, EmailList, IndexId};
 use crate::mailstore::email_records::records::{
     EmailChange, EmailRecord, ThreadCount, ThreadRecord, is_unread, union,
 };
 use crate::mailstore::email_records::remembered::IndexState;
 use crate::mailstore::email_records::tables::{
-    EMAIL_IDS, EMAILS, FURTHER_MEMBERS, THREAD_HASHES, THREADS, listed,
+    EMAIL_IDS, EMAILS, FURTHER_MEMBERS, INDEX_HEADS, THREAD_HASHES, THREADS, listed,
 };
 
 /// Maximum members in the record of a Thread. Further ones have keys of their own.
 const LISTED_MEMBERS: usize = if cfg!(test) { 2 } else { 32 };
 /// Maximum thread hashes of removed Emails that a Thread keeps, so that later replies to these Emails join it.
 const KEPT_THREAD_HASHES: usize = 256;
+/// The Threads that one transaction reviews.
+const REVIEW_PAGE: PageOptions = PageOptions::pairs(50);
 
 /// What readers see of an Email.
 #[derive(Default, PartialEq, Eq)]
@@ -186,10 +189,7 @@ impl ThreadEdit<'_> {
         let is_empty = self.record.members.is_empty() && self.record.further_members == 0;
         let dropped =
             self.record.thread_hashes.len().saturating_sub(if is_empty { 0 } else { KEPT_THREAD_HASHES });
-        self.record
-            .thread_hashes
-            .drain(..dropped)
-            .for_each(|hash| tx.clear(THREAD_HASHES.key(self.index_id, hash)));
+        drop_hashes(tx, self.index_id, &mut self.record, dropped);
         if self.record == *before {
             return;
         }
@@ -199,6 +199,44 @@ impl ThreadEdit<'_> {
             true => tx.clear(THREADS.key(self.index_id, self.id)),
             false => THREADS.at(self.index_id, self.id).set(tx, &self.record),
         }
+    }
+}
+
+/// Deletes the `count` oldest thread hashes of a Thread's removed Emails.
+fn drop_hashes(tx: &mut Transaction, index_id: IndexId, thread: &mut ThreadRecord, count: usize) {
+    let count = count.min(thread.thread_hashes.len());
+    thread.thread_hashes.drain(..count).for_each(|hash| tx.clear(THREAD_HASHES.key(index_id, hash)));
+    thread.reviewed_hashes = thread.reviewed_hashes.saturating_sub(count as u32);
+}
+
+#[boxed]
+impl MailStore {
+    /// Erases the thread hashes of the Emails that were removed before the previous call (invariant I16).
+    pub async fn expire_thread_hashes(&self, account: AccountId) -> Result<()> {
+        let index_id = IndexId::owners(account);
+        let mut range = THREADS.of(index_id).range();
+        while !range.is_empty() {
+            let review = async |tx: &mut Transaction| {
+                let Page { pairs, rest } = tx.page(&range, REVIEW_PAGE).await?;
+                let mut threads = THREADS.entries(&pairs)?;
+                threads.retain(|(_, thread)| !thread.thread_hashes.is_empty());
+                // The head serializes the transactions of an index.
+                if !threads.is_empty()
+                    && let Some(head) = INDEX_HEADS.at(index_id).get(tx).await?
+                {
+                    INDEX_HEADS.at(index_id).set(tx, &head);
+                    for ((_, id), mut thread) in threads {
+                        let reviewed = thread.reviewed_hashes as usize;
+                        drop_hashes(tx, index_id, &mut thread, reviewed);
+                        thread.reviewed_hashes = thread.thread_hashes.len() as u32;
+                        THREADS.at(index_id, id).set(tx, &thread);
+                    }
+                }
+                Ok(rest)
+            };
+            range = self.inner.db.run_idempotent(review).await?;
+        }
+        Ok(())
     }
 }
 

@@ -237,6 +237,9 @@ pub(in crate::mailstore) struct ThreadRecord {
     pub(in crate::mailstore) further_members: u64,
     /// Thread hashes that removed Emails have stored, oldest first.
     pub(in crate::mailstore) thread_hashes: Vec<u64>,
+    /// How many of those the last review has seen. The next one erases them.
+    #[serde(default)]
+    pub(in crate::mailstore) reviewed_hashes: u32,
 }
 
 impl Record for ThreadRecord {
