@@ -96,8 +96,9 @@ fn default_backups_reach_back_before_promotion() {
     north.cli(&["backup", "restore", "--account", &address("ann"), "--at", &before]);
     let list = json(&north, &["backup", "list"]);
     assert!(list["items"][0]["at"].as_i64().is_some_and(|at| at / 1000 <= seconds), "{list}");
-    let verified = north.cli(&["backup", "verify"]).stderr;
-    assert!(verified.contains("other region's bucket were not verified"), "{verified}");
+    let verified = json(&north, &["backup", "verify"])["backups"].as_u64();
+    let backups = list["items"].as_array().map(|items| items.len() as u64);
+    assert!(verified >= backups, "{verified:?} backups are verified of {list}");
 
     north.cli(&["account", "hold", &eve, "--release", "--yes"]);
     for account in [&eve, &bob] {
