@@ -82,9 +82,6 @@ pub struct StoredBackupView {
 pub struct BackupVerificationView {
     /// Backups verified.
     pub backups: u64,
-    /// Listed backups that were not verified, because they are in the other region's bucket.
-    #[serde(default)]
-    pub unverified_backups: u64,
     /// Pieces of metadata read.
     pub pieces: u64,
     /// Number of message body objects that were checked.

@@ -385,18 +385,6 @@ impl BackupService {
         }
     }
 
-    /// Counts the backups that [`Self::list`] takes from the other region.
-    pub async fn count_in_other_region(&self) -> Result<u64> {
-        let other = self.list_other().await;
-        if other.is_empty() {
-            return Ok(0);
-        }
-        let mut listed = self.target().await?.list().await?;
-        let own = listed.len();
-        add_earlier(&mut listed, other, |(at, _)| *at);
-        Ok((listed.len() - own) as u64)
-    }
-
     /// Returns how long a backup stays at most, or `None` without automatic backups, which make it expire.
     pub fn longest_retention(&self) -> Option<Duration> {
         let interval = self.interval()?;
@@ -417,14 +405,20 @@ impl BackupService {
         Ok(points)
     }
 
-    /// Verifies all backups except the other region's, since the record of damage covers only one target. With
-    /// `is_quick`, message bodies are not read.
+    /// Verifies all backups, also the other region's if its bucket answers. With `is_quick`, message bodies are not read.
     pub async fn verify(
         &self,
         is_quick: bool,
         progress: &(dyn Fn(u64) + Send + Sync),
     ) -> Result<BackupVerification> {
-        self.target().await?.verify(&self.source(), is_quick, self.octets_per_second(), progress).await
+        let (source, rate) = (self.source(), self.octets_per_second());
+        let mut report = self.target().await?.verify(&source, is_quick, rate, progress).await?;
+        if !self.list_other().await.is_empty()
+            && let Some(other) = self.other_target().await
+        {
+            other.verify_of_other_region(&source, rate, &mut report, progress).await?;
+        }
+        Ok(report)
     }
 
     /// Returns the record of damage.

@@ -376,12 +376,6 @@ impl ApiCommands {
                 "{missing} objects with metadata have no spare. The next backup writes those that it needs."
             ))?;
         }
-        let unverified = report.unverified_backups;
-        if unverified > 0 {
-            self.output.warn(format!(
-                "{unverified} earlier backups in the other region's bucket were not verified."
-            ))?;
-        }
         anyhow::ensure!(report.problem_count == 0, "verification found problems");
         Ok(())
     }

@@ -77,6 +77,8 @@ pub(super) struct Verifier {
     step_items: usize,
     /// Whether a body object passes if it has the right length.
     is_quick: bool,
+    /// Whether problems get findings and markers.
+    records_damage: bool,
     /// Whether an object that gives read errors counts as damaged, provided that the target can be listed.
     pub(super) accepts_read_errors: bool,
     /// The position of the last item that was checked.
@@ -155,6 +157,32 @@ impl BackupTarget {
         }
     }
 
+    /// Verifies the backups beside the other region's bodies, and adds the result to `report`. Records no damage,
+    /// because no backup of this region could repair it.
+    pub async fn verify_of_other_region(
+        &self,
+        source: &BackupSource,
+        octets_per_second: Option<u64>,
+        report: &mut BackupVerification,
+        progress: &(dyn Fn(u64) + Send + Sync),
+    ) -> Result<()> {
+        let mut verifier =
+            Verifier { records_damage: false, ..Verifier::new(source, self, octets_per_second) };
+        let own_problems = report.problems.len();
+        loop {
+            let Step { checked, is_last, backups, .. } = verifier.step(STEP_OCTETS).await?;
+            checked.into_iter().for_each(|checked| report.add(checked));
+            progress(report.objects);
+            if is_last {
+                report.backups += backups;
+                for problem in &mut report.problems[own_problems..] {
+                    problem.what.insert_str(0, "in the other region's bucket: ");
+                }
+                return Ok(());
+            }
+        }
+    }
+
     /// Reads a manifest or a piece, and its spare. Sterna 1.0 has written no spares.
     pub(super) async fn check_metadata(&self, path: &Path) -> Result<SoundMetadata> {
         let content = match path.filename().and_then(BlobId::parse) {
@@ -199,6 +227,7 @@ impl Verifier {
             sharing: None,
             step_items: SCRUB_STEP_ITEMS,
             is_quick: false,
+            records_damage: true,
             accepts_read_errors: false,
             position: Vec::new(),
             plan: None,
@@ -242,9 +271,12 @@ impl Verifier {
                     continue;
                 }
             }
-            self.record(&step).await?;
-            for (path, error) in std::mem::take(&mut plan.unread) {
-                self.findings.report(&path, &error.to_string()).await;
+            let unread = std::mem::take(&mut plan.unread);
+            if self.records_damage {
+                self.record(&step).await?;
+                for (path, error) in unread {
+                    self.findings.report(&path, &error.to_string()).await;
+                }
             }
             if let Some(last) = step.checked.last() {
                 self.position = last.item.position();

@@ -94,12 +94,8 @@ pub(crate) async fn verify(
         let on_progress = move |done| {
             reached.send_replace(done);
         };
-        let work = async move {
-            let unverified = backups.count_in_other_region().await?;
-            backups.verify(is_quick, &on_progress).await.map(|report| (report, unverified))
-        };
-        let (report, unverified) = progress.follow(seen, Box::pin(work)).await?;
-        Ok(verification(report, unverified))
+        let work = async move { backups.verify(is_quick, &on_progress).await };
+        Ok(verification(progress.follow(seen, Box::pin(work)).await?))
     }))
 }
 
@@ -163,11 +159,10 @@ fn damaged(at: Timestamp) -> StoredBackupView {
     StoredBackupView { at: at.as_millis(), state: "damaged".to_owned(), ..StoredBackupView::default() }
 }
 
-fn verification(report: BackupVerification, unverified_backups: u64) -> BackupVerificationView {
+fn verification(report: BackupVerification) -> BackupVerificationView {
     let problems = report.problems.into_iter();
     BackupVerificationView {
         backups: report.backups,
-        unverified_backups,
         pieces: report.pieces,
         objects: report.objects,
         octets: report.octets,
