@@ -325,7 +325,7 @@ fn erasures_and_holds_of_gap_outlast_merge() {
         ("account erased@", "erased again"),
         ("account closed@", "erased again"),
         ("account boss@gone.test", "erased again"),
-        ("domain gone.test", "deleted"),
+        ("domain gone.test", "purged again"),
         ("account used@", "outstanding here: it was in use"),
         ("account kept@", "outstanding here: it is under a legal hold"),
         ("legal hold of held@", "is undeleted"),
@@ -337,6 +337,8 @@ fn erasures_and_holds_of_gap_outlast_merge() {
     for account in [address("erased"), address("closed"), "boss@gone.test".to_owned()] {
         refused(&north, &["account", "undelete", &account]);
     }
+    refused(&north, &["domain", "undelete", "gone.test"]);
+    assert!(!cli(&north, "domain list").contains("gone.test"));
     assert_eq!(get(&north, "held", "/hold")["reason"], "gap");
     assert!(!logs_in(&north, "held", PASSWORD));
     refused(&north, &["account", "purge", &address("held"), "--yes"]);
