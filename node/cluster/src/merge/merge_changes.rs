@@ -159,6 +159,7 @@ impl ChangesMerge<'_> {
         let mut left = changes.run().await?;
         left.changes.extend(held);
         left.changes.extend(retention.repeat_erasures().await?);
+        left.changes.extend(retention.repeat_domain_purges().await?);
         Ok(left)
     }
 

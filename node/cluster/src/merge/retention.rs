@@ -1,14 +1,14 @@
 //! Applies the erasures of a former primary region, and its legal holds on accounts that are deleted here. As in a
 //! restore, a hold wins over a deletion and over an erasure.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use futures::StreamExt as _;
-use sterna_storage_directory::{Account, Directory, PurgedAccount};
+use sterna_storage_directory::{Account, Directory, Domain, PurgedAccount};
 use sterna_storage_kv::merge::Unmerged;
 use sterna_storage_kv::merge::baseline::Baseline;
 use sterna_storage_mail::mailstore::{LegalHold, MailStore};
-use sterna_storage_types::{AccountId, Result, Timestamp, boxed};
+use sterna_storage_types::{AccountId, DomainId, DomainName, Result, Timestamp, boxed};
 
 use crate::stores::Stores;
 
@@ -69,6 +69,88 @@ impl RetentionMerge<'_> {
             }
         }
     }
+
+    /// Purges the domains that the former region has purged, once their accounts are erased. Returns the lines of the
+    /// report.
+    pub(crate) async fn repeat_domain_purges(&self) -> Result<Vec<Unmerged>> {
+        let mut lines = Vec::new();
+        for (id, name) in self.purged_domains().await? {
+            let key = format!("domain purge {}", id.0).into_bytes();
+            let domain = self.stores.directory.domain_by_id(id).await?;
+            let name = domain.as_ref().map(|domain| domain.name.clone()).or(name);
+            let object = format!("domain {}", name.map_or_else(|| id.to_string(), |name| name.to_string()));
+            if let Some(domain) = domain.filter(|domain| !is_purging(domain)) {
+                let outstanding = match self.purge_domain(&domain, &key).await {
+                    Err(error) if !error.is_temporary() => Some(error.to_string()),
+                    cause => cause?.map(str::to_owned),
+                };
+                if let Some(cause) = outstanding {
+                    let text = format!("purged in the former region. The purge is outstanding here: {cause}");
+                    lines.push(Unmerged::change(object, text));
+                    continue;
+                }
+            }
+            if let Some(baseline) = &self.baseline
+                && !baseline.note(&key).await?.is_empty()
+            {
+                lines.push(Unmerged::change(object, "purged in the former region, and purged again here"));
+            }
+        }
+        Ok(lines)
+    }
+
+    /// Returns the domains that the former region has purged, with their names if it still has those. The record of a
+    /// domain's purge goes with its key, but those of its accounts stay.
+    async fn purged_domains(&self) -> Result<Vec<(DomainId, Option<DomainName>)>> {
+        let former = &self.former_directory;
+        let mut candidates: BTreeMap<DomainId, Option<DomainName>> =
+            former.deleted_domains().await?.into_iter().map(|(id, _)| (id, None)).collect();
+        let mut after = None;
+        loop {
+            let purges = former.purged_accounts(after, ACCOUNT_BATCH).await?;
+            let Some(last) = purges.last() else { break };
+            after = Some(last.id);
+            for purge in purges {
+                candidates.insert(purge.domain, Some(purge.address.domain().clone()));
+            }
+        }
+        let mut purged = Vec::new();
+        for (id, name) in candidates {
+            if former.domain_by_id(id).await?.is_none_or(|domain| is_purging(&domain)) {
+                purged.push((id, name));
+            }
+        }
+        Ok(purged)
+    }
+
+    /// Begins the purge of a domain, which the worker for deleted domains finishes, or returns why it stays.
+    async fn purge_domain(&self, domain: &Domain, note: &[u8]) -> Result<Option<&'static str>> {
+        let directory = &self.stores.directory;
+        let name = &domain.name;
+        if !directory.accounts(name, None, 1).await?.items.is_empty()
+            || !directory.restorable_accounts(name, None, 1).await?.items.is_empty()
+        {
+            return Ok(Some("it still has accounts, or deleted ones"));
+        }
+        if domain.enabled && domain.relay.is_some() {
+            return Ok(Some("it relays mail"));
+        }
+        let Some(baseline) = self.baseline.as_ref().filter(|_| self.applies()) else {
+            return Ok(Some("this merge only reports"));
+        };
+        baseline.extend_note(note, &BTreeSet::from([Action::Erased as u64])).await?;
+        if domain.deletion.is_none() {
+            directory.close_domain(name, false).await?;
+        }
+        if let Some(closed) = directory.domain_by_id(domain.id).await? {
+            directory.begin_domain_purge(&closed).await?;
+        }
+        Ok(None)
+    }
+}
+
+fn is_purging(domain: &Domain) -> bool {
+    domain.deletion.is_some_and(|deletion| deletion.is_purging)
 }
 
 impl RetentionMerge<'_> {
