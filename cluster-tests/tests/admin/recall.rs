@@ -206,6 +206,11 @@ fn recall_by_sender_reaches_members_of_list() {
     send(&server, "bounces@bulk.test", &[&list], MESSAGE);
     mail::wait_for_empty_queue(&server);
     assert_eq!(json(&server, &["recall", "--sender", PHISHER, "--dry-run"])["copies"], 1);
+    assert_eq!(
+        ApiCaller::token(&server).get("/searches")["items"],
+        json!([]),
+        "the recall has left its search"
+    );
     assert_eq!(json(&server, &["recall", "--sender", "bulk.test"])["copies"], 1);
     assert_eq!(count(&token, &bob), 0);
 }

@@ -64,6 +64,9 @@ pub struct StoredSearch {
     pub accounts: u64,
     /// The conditions, in a form that the caller chooses.
     pub request: String,
+    /// Set in the search of a recall, which leaves out the copies that were in their mailboxes before this time.
+    #[serde(default)]
+    pub saved_since: Option<Timestamp>,
 }
 
 impl Record for StoredSearch {

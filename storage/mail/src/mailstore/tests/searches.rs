@@ -58,6 +58,7 @@ async fn expired_search_leaves_no_keys() {
         started: Timestamp::now(),
         accounts: 2,
         request: String::new(),
+        saved_since: None,
     };
     let id = store.start_search(&search, &[ACCOUNT, AccountId(8)]).await.expect("stored");
     let hit = FoundCopy { state: CopyState::Present, gap: None, id: None };

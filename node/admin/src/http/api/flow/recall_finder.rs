@@ -1,23 +1,24 @@
-//! Runs a search across accounts for a recall, within its request: in the mailboxes, and in the queue.
+//! Searches for a recall: the mailboxes by a stored search across accounts, which all nodes share, and the queue.
 
-use std::collections::BTreeSet;
+use std::time::Duration;
 
 use futures::{FutureExt as _, StreamExt as _, TryStreamExt as _, stream};
 use sterna_gateway_delivery::deliver::Envelope;
 use sterna_gateway_delivery::deliver::envelope::DeliveryTarget;
-use sterna_gateway_net::budget;
 use sterna_node_api::MailSearchRequest;
 use sterna_node_mailbox::context::MailboxContext;
 use sterna_node_mailbox::error::MailboxError;
 use sterna_node_mailbox::message_loader::MessageLoader;
 use sterna_node_mailbox::query::Examination;
 use sterna_storage_kv::record::Record as _;
-use sterna_storage_mail::mailstore::{MessageReader, SearchPosition, SearchTask};
+use sterna_storage_mail::mailstore::{MessageReader, StoredSearch};
 use sterna_storage_mail::queue::Entry;
 use sterna_storage_types::{AccountId, MailboxId, QueueId, Result, Timestamp};
+use tokio::time::sleep;
 
 use super::queue_scope;
-use crate::http::api::mail_search::steps::{SEARCHED_ACCOUNTS_CONCURRENCY, Searcher};
+use crate::http::api::mail_search::searches::new_search;
+use crate::http::api::mail_search::steps::Searcher;
 use crate::http::api::mail_search::{accounts, conditions};
 use crate::http::caller::Caller;
 use crate::http::error::{ApiError, ApiResult};
@@ -27,56 +28,69 @@ use crate::http::state::ApiState;
 const QUEUE_BATCH: usize = 500;
 /// Their messages that are read at once.
 const QUEUED_READS_CONCURRENCY: usize = 32;
+/// The first and the longest pause between two reads of a search's progress.
+const FIRST_PAUSE: Duration = Duration::from_millis(10);
+const LONGEST_PAUSE: Duration = Duration::from_millis(500);
+/// How long a repeated recall continues the search of an interrupted one.
+const RESUME_TIME: Duration = Duration::from_hours(1);
 
-/// A search that is not stored.
+/// The search of a recall.
 pub(super) struct RecallSearch<'a> {
     state: &'a ApiState,
     caller: &'a Caller,
     request: &'a MailSearchRequest,
     searcher: Searcher,
     /// The accounts to search, sorted.
-    pub(super) accounts: Vec<AccountId>,
+    accounts: Vec<AccountId>,
 }
 
 impl<'a> RecallSearch<'a> {
-    /// Prepares a search that leaves out the copies which were in their mailboxes before `saved_since`.
     pub(super) async fn new(
         state: &'a ApiState,
         caller: &'a Caller,
         request: &'a MailSearchRequest,
-        saved_since: Option<Timestamp>,
     ) -> ApiResult<Self> {
-        let searcher = Searcher { saved_since, ..Searcher::new(conditions::compile(request)?, false) };
+        let searcher = Searcher::new(conditions::compile(request)?, false);
         let (accounts, _) = Box::pin(accounts::select(state, caller, request)).await?;
         Ok(Self { state, caller, request, searcher, accounts })
     }
 
-    /// Returns the ids of the messages that match in some of the accounts.
-    pub(super) async fn delivered(&self, accounts: &[AccountId]) -> ApiResult<BTreeSet<QueueId>> {
-        let mut works = Vec::with_capacity(accounts.len());
-        for account in accounts {
-            let work = budget::long_work(self.delivered_to(*account));
-            works.push(self.state.budget.metered(self.caller.payer(), work).boxed());
-        }
-        let mut found = stream::iter(works).buffer_unordered(SEARCHED_ACCOUNTS_CONCURRENCY);
-        let mut ids = BTreeSet::new();
-        while let Some(more) = found.try_next().await? {
-            ids.extend(more);
-        }
-        Ok(ids)
+    fn record(&self, saved_since: Timestamp) -> ApiResult<StoredSearch> {
+        let request = serde_json::to_string(self.request).map_err(ApiError::internal)?;
+        let search = new_search(self.caller, request, self.accounts.len());
+        Ok(StoredSearch { saved_since: Some(saved_since), ..search })
     }
 
-    async fn delivered_to(&self, account: AccountId) -> ApiResult<Vec<QueueId>> {
-        let id = QueueId::new(self.state.mail.database().now().await?);
-        let mut ids = Vec::new();
-        let mut next = Some(SearchPosition::default());
-        while let Some(position) = next {
-            let step = self.searcher.step(self.state, SearchTask { id, account, position }).await;
-            let step = step.map_err(|error| ApiError::unavailable(error.to_string()))?;
-            ids.extend(step.found.iter().filter_map(|(_, _, copy)| copy.id.filter(|_| copy.gap.is_none())));
-            next = step.next;
+    /// Starts the search of the mailboxes, without the copies that were in them before `saved_since`.
+    pub(super) async fn start(&self, saved_since: Timestamp) -> ApiResult<QueueId> {
+        let record = self.record(saved_since)?;
+        Ok(self.state.mail.start_search(&record, &self.accounts).await?)
+    }
+
+    /// Returns the search that the same request has left, and when it has begun.
+    pub(super) async fn earlier(&self, saved_since: Timestamp) -> ApiResult<Option<(QueueId, Timestamp)>> {
+        let new = self.record(saved_since)?;
+        let stored = self.state.mail.stored_searches(new.owner.map(|(account, _)| account)).await?;
+        let found = stored.into_iter().find(|(_, old)| {
+            (old.owner, &old.scope, &old.request, old.accounts)
+                == (new.owner, &new.scope, &new.request, new.accounts)
+                && old.saved_since.is_some_and(|since| since <= saved_since)
+                && new.started.since(old.started) < RESUME_TIME
+        });
+        Ok(found.map(|(id, old)| (id, old.started)))
+    }
+
+    /// Waits until a stored search is done or deleted.
+    pub(super) async fn wait(&self, id: QueueId) -> Result<()> {
+        let mail = &self.state.mail;
+        let mut pause = FIRST_PAUSE;
+        while let Some(search) = mail.stored_search(id).await?
+            && mail.search_counts(id).await?.accounts < search.accounts
+        {
+            sleep(pause).await;
+            pause = LONGEST_PAUSE.min(2 * pause);
         }
-        Ok(ids)
+        Ok(())
     }
 
     /// Returns the ids of the messages that match in the queue. They arrive later, so `since` excludes none.

@@ -195,15 +195,26 @@ impl Finder<'_> {
     async fn add_hits(&mut self, search: &str) -> ApiResult<()> {
         let caller = self.reach.caller();
         let (search, view) = load_finished(self.state, caller, search).await.in_field("search")?;
-        let in_queue = RecallSearch::new(self.state, caller, &view.request, None).await?;
+        let in_queue = RecallSearch::new(self.state, caller, &view.request).await?;
         self.add_named(&Box::pin(in_queue.queued(false)).await?).await?;
+        self.add_results(search, None, None).await
+    }
+
+    /// Adds the hits of a stored search, like [`Self::add_arriving`].
+    async fn add_results(
+        &mut self,
+        search: QueueId,
+        since: Option<Timestamp>,
+        until: Option<Timestamp>,
+    ) -> ApiResult<()> {
         let mut after = None;
         loop {
             let hits = self.state.mail.search_results(search, ResultList::Hits, after, PAGE_RESULTS).await?;
             let Some((mailbox, uid, _)) = hits.last() else { return Ok(()) };
             after = Some((*mailbox, *uid));
             let ids: BTreeSet<QueueId> = hits.iter().filter_map(|(_, _, hit)| hit.id).collect();
-            self.add_named(&Vec::from_iter(&ids - &self.selection.ids)).await?;
+            let new = Vec::from_iter(&ids - &self.selection.ids);
+            Box::pin(self.add_arriving(new, since, until)).await?;
         }
     }
 
@@ -215,14 +226,33 @@ impl Finder<'_> {
             Wanted::ArrivedSince(oldest) => oldest,
             Wanted::Recalled => Timestamp::now().minus(2 * RECALL_WINDOW),
         };
-        let saved_since = since.map_or(oldest, |since| since.max(oldest)).minus(SAVE_DATE_TOLERANCE);
-        let search = RecallSearch::new(state, reach.caller(), conditions, Some(saved_since)).await?;
+        let mut saved_since = since.map_or(oldest, |since| since.max(oldest)).minus(SAVE_DATE_TOLERANCE);
+        let search = RecallSearch::new(state, reach.caller(), conditions).await?;
         self.add_arriving(Box::pin(search.queued(true)).await?, since, conditions.until).await?;
-        for accounts in search.accounts.chunks(RECALL_PAGE_MESSAGES) {
-            let ids = &Box::pin(search.delivered(accounts)).await? - &self.selection.ids;
-            self.add_arriving(Vec::from_iter(ids), since, conditions.until).await?;
+        // After the search of an interrupted request, only the mail that has arrived since is left to examine.
+        if let Some((id, started)) = search.earlier(saved_since).await?
+            && Box::pin(self.add_delivered(&search, id, since, conditions.until)).await?
+        {
+            saved_since = saved_since.max(started.minus(SAVE_DATE_TOLERANCE));
         }
-        Ok(())
+        let id = search.start(saved_since).await?;
+        if !Box::pin(self.add_delivered(&search, id, since, conditions.until)).await? {
+            return Err(ApiError::invalid("the search of this recall was deleted"));
+        }
+        Ok(state.mail.delete_search(id).await?)
+    }
+
+    /// Waits for a stored search, and adds its hits. Returns whether they are complete, which a deletion prevents.
+    async fn add_delivered(
+        &mut self,
+        search: &RecallSearch<'_>,
+        id: QueueId,
+        since: Option<Timestamp>,
+        until: Option<Timestamp>,
+    ) -> ApiResult<bool> {
+        search.wait(id).await?;
+        self.add_results(id, since, until).await?;
+        Ok(self.state.mail.stored_search(id).await?.is_some())
     }
 
     /// Adds those of these messages that were accepted since a time, or that arrive between it and `until`.

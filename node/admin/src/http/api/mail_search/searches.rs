@@ -72,6 +72,20 @@ async fn view(state: &ApiState, id: QueueId, search: StoredSearch) -> ApiResult<
     })
 }
 
+/// Returns the record of a search that begins now, and needs no right to mail.
+pub(in crate::http::api) fn new_search(caller: &Caller, request: String, accounts: usize) -> StoredSearch {
+    StoredSearch {
+        owner: caller.account().map(|account| (account.id, account.domain)),
+        author: caller.name(),
+        scope: caller.domains().cloned(),
+        reads_mail: false,
+        started: Timestamp::now(),
+        accounts: accounts as u64,
+        request,
+        saved_since: None,
+    }
+}
+
 pub(crate) async fn start(
     state: Context,
     caller: Caller,
@@ -88,8 +102,7 @@ pub(crate) async fn start(
             "the search is too long: name groups or domains in place of accounts",
         ));
     }
-    let owner = caller.account().map(|account| (account.id, account.domain));
-    if let Some((owner, _)) = owner {
+    if let Some(owner) = caller.account().map(|account| account.id) {
         let stored = state.mail.stored_searches(Some(owner)).await?;
         if stored.iter().filter(|(_, search)| sees(&caller, search)).count() >= STORED_SEARCHES {
             return Err(ApiError::too_large(format!("you have {STORED_SEARCHES} searches: delete one")));
@@ -97,15 +110,7 @@ pub(crate) async fn start(
     }
     let (accounts, refusal) = Box::pin(accounts::select(&state, &caller, &given.0)).await?;
     refusal?;
-    let search = StoredSearch {
-        owner,
-        author: caller.name(),
-        scope: caller.domains().cloned(),
-        reads_mail,
-        started: Timestamp::now(),
-        accounts: accounts.len() as u64,
-        request,
-    };
+    let search = StoredSearch { reads_mail, ..new_search(&caller, request, accounts.len()) };
     // A legal search is as confidential as a hold. Without objects, only those of the whole server see its entry.
     let mut objects = Vec::new();
     for domain in caller.domains().filter(|_| !reads_mail).into_iter().flatten() {

@@ -67,7 +67,10 @@ impl Work for Searches {
             };
             let tasks = mail.search_tasks(id, shards.owned(), TURN_ACCOUNTS).await?;
             if !tasks.is_empty() {
-                let searcher = Searcher::new(selection, search.reads_mail);
+                let searcher = Searcher {
+                    saved_since: search.saved_since,
+                    ..Searcher::new(selection, search.reads_mail)
+                };
                 let turn = Turn { state: self.state.clone(), searcher };
                 let payer = search.owner.map_or(Payer::Node, |(account, _)| Payer::Account(account));
                 self.turns.start(
