@@ -11,7 +11,7 @@ use sterna_node_api::byte_size::FileQuota;
 use sterna_node_api::client::{Refusal, Request, requests};
 use sterna_node_api::routes::{self, RouteId};
 use sterna_node_import::directory_files::quota::SMALLEST_QUOTA_OCTETS;
-use sterna_node_provision::applied::{ConfigRun, Decision, Run, exported_accounts, origin_of};
+use sterna_node_provision::applied::{ConfigRun, Decision, Fingerprints, Run, exported_accounts, origin_of};
 use sterna_node_provision::model::DirectoryState;
 use sterna_node_provision::plan::{Action, Difference, Kind, Removal, Step, domains, plan};
 use sterna_storage_directory::{GROUP_MEMBERS_BATCH, RELAY_RECIPIENTS_BATCH};
@@ -119,19 +119,7 @@ impl ApiCommands {
         if !dry_run {
             record::write(&self.client, &last, &before).await.context("nothing is changed")?;
         }
-        // A file without the table may be an export that has got the name of the applied one.
-        let mut names = arguments.files.iter().map(|path| file::name_of(path));
-        let emptied = names.find(|name| arguments.prune && ConfigRun::has_values_of(&last, name));
-        let table =
-            table.or(emptied.map(|file_name| file::ConfigTable { file_name, values: Default::default() }));
-        let config = match &table {
-            Some(table) => self.apply_config(table, &last, &arguments).await.context("[config]")?,
-            None => AppliedConfig::default(),
-        };
-        if let Some(step) = &config.step {
-            describe(step).lines().try_for_each(|line| self.output.say(line))?;
-        }
-        config.reply.iter().try_for_each(|reply| self.warn_of_config(reply))?;
+        let config = self.take_config(table, &last, &arguments).await?;
         drift.extend(config.drift);
         let mut applied = self.take_all(&steps, dry_run).await?;
         applied.shown.splice(..0, config.step.iter().map(to_json));
@@ -158,6 +146,29 @@ impl ApiCommands {
             }
             _ => anyhow::bail!("{failed} changes failed: run the same command again to retry them"),
         }
+    }
+
+    /// Prints the change of the stored settings and, unless it is a dry run, applies it.
+    async fn take_config(
+        &self,
+        table: Option<file::ConfigTable>,
+        last: &Fingerprints,
+        arguments: &ApplyArgs,
+    ) -> anyhow::Result<AppliedConfig> {
+        // A file without the table may be an export that has got the name of the applied one.
+        let mut names = arguments.files.iter().map(|path| file::name_of(path));
+        let emptied = names.find(|name| arguments.prune && ConfigRun::has_values_of(last, name));
+        let table =
+            table.or(emptied.map(|file_name| file::ConfigTable { file_name, values: Default::default() }));
+        let config = match &table {
+            Some(table) => self.apply_config(table, last, arguments).await.context("[config]")?,
+            None => AppliedConfig::default(),
+        };
+        if let Some(step) = &config.step {
+            describe(step).lines().try_for_each(|line| self.output.say(line))?;
+        }
+        config.reply.iter().try_for_each(|reply| self.warn_of_config(reply))?;
+        Ok(config)
     }
 
     /// Fails if a step creates a deleted domain or something in it. Such an entry would be recorded as new, and replace
