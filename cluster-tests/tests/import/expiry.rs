@@ -102,7 +102,7 @@ fn files_return_no_deleted_mail_after_its_hash_expires() {
     wait_for("the import to skip the message", || {
         months += 1;
         server.stop();
-        store_clock::advance(&mut server, Duration::from_secs(4 * u64::from(MONTH_SECONDS)));
+        store_clock::advance(&server, Duration::from_secs(4 * u64::from(MONTH_SECONDS)));
         clock.set(4 * months * i64::from(MONTH_SECONDS));
         server.run();
         let warnings = server.cli(&import).stderr;

@@ -7,7 +7,6 @@ use sterna_storage_kv::record::Record;
 use sterna_storage_types::{BodyId, Flags, ImportId, MailboxId, Result, SystemFlag, Timestamp, Uid};
 
 use super::mailbox_name::MailboxName;
-use super::records::followed::is_blank_copy;
 
 /// Which changes at the source a repeated import applies. What was changed here always stays as it is.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -76,6 +75,11 @@ pub struct Link {
     pub role: LinkRole,
     /// Whether the source still has it.
     pub presence: Presence,
+}
+
+/// Returns whether a copy stands for an erased one. Its id then ends with the number 0.
+pub(super) fn is_blank_copy(id: ImportId) -> bool {
+    id.0.ends_with(&[0; 8])
 }
 
 impl Link {

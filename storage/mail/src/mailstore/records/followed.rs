@@ -29,16 +29,6 @@ pub(in crate::mailstore) fn number(id: ImportId) -> u64 {
     u128::from_be_bytes(id.0) as u64
 }
 
-/// Returns the id of a copy that stands for an erased one. `content` is random.
-pub(in crate::mailstore) fn blank_copy_id(content: ImportId) -> ImportId {
-    Group::copies(content).at(0)
-}
-
-/// Returns whether an id is a result of [`blank_copy_id`].
-pub(in crate::mailstore) fn is_blank_copy(id: ImportId) -> bool {
-    number(id) == 0
-}
-
 /// Returns whether the position of a link is a UID. Any other is a hash of a file's name or text.
 pub(in crate::mailstore) fn is_uid(position: u64) -> bool {
     u32::try_from(position).is_ok()

@@ -1,12 +1,13 @@
 //! Erases the hashes that imports have recorded of messages that the account no longer has (invariant I16).
 
 use sterna_storage_kv::{Page, PageOptions, Transaction};
-use sterna_storage_types::{AccountId, BodyId, ImportId, MailboxId, MailboxKey, Result, Timestamp, boxed};
+use sterna_storage_types::{
+    AccountId, BodyId, Error, ImportId, MailboxId, MailboxKey, Result, Timestamp, boxed,
+};
 
-use crate::mailstore::import_step::{Link, LinkRole, Place, Presence};
+use crate::mailstore::import_step::{Link, LinkRole, Place, Presence, is_blank_copy};
 use crate::mailstore::records::followed::{
-    CopyRow, Rows, blank_copy_id, covered_id, erased_id, former_copy_id, former_erased_id, is_blank_copy,
-    is_uid, link_id,
+    CopyRow, Group, Rows, covered_id, erased_id, former_copy_id, former_erased_id, is_uid, link_id,
 };
 use crate::mailstore::records::import::{Followed, IMPORTS, ImportRecord, LocalCopy};
 use crate::mailstore::records::message::MESSAGES;
@@ -24,7 +25,7 @@ async fn has_uid(tx: &mut Transaction, account: AccountId, mailbox: MailboxId, u
 /// For files, the dates that their imports have covered take that part.
 async fn detach(tx: &mut Transaction, rows: Rows, id: ImportId, copy: LocalCopy) -> Result<()> {
     let content = ImportId(rand::random());
-    let blank = blank_copy_id(content);
+    let blank = Group::copies(content).at(0);
     let mut links = Vec::new();
     for name in copy.links {
         let Some(link) = rows.link(tx, link_id(name)).await?.filter(|link| link.copy == id) else { continue };
@@ -58,7 +59,10 @@ impl MailStore {
     /// `before`. Both are times of the store clock.
     pub async fn expire_imports(&self, account: AccountId, now: Timestamp, before: Timestamp) -> Result<()> {
         let mut range = IMPORTS.of(account).range();
-        let mailboxes = self.mailboxes(account).await?;
+        let mailboxes = match self.mailboxes(account).await {
+            Err(Error::NotFound(_)) => Vec::new(),
+            listed => listed?,
+        };
         while !range.is_empty() {
             let review = async |tx: &mut Transaction| {
                 let Page { pairs, rest } = tx.page(&range, REVIEW_PAGE.conflicting()).await?;
