@@ -24,7 +24,7 @@ use crate::range::{KeyRange, key_after};
 const JOURNAL_ENTRY_OCTETS: usize = 32 << 10;
 /// Commits after the bookmark at which the journal is given up, so that it cannot fill the disk when no more
 /// backups are made.
-const JOURNAL_COMMITS: u64 = 10_000_000;
+const JOURNAL_COMMITS: u64 = if cfg!(test) { 20 } else { 10_000_000 };
 /// Maximum entries that are deleted together with one batch, which waits for that.
 const DELETED_AT_ONCE: usize = 4;
 
@@ -208,6 +208,32 @@ mod tests {
         let scan = db.full_scan().await.expect("begins").expect("a scan");
         let ranges = scan.written_since(since).collect::<Result<Vec<_>>>().ok()?.concat();
         Some(ranges.iter().filter(|range| range.begin.len() == 1).map(|range| range.begin[0]).collect())
+    }
+
+    #[tokio::test]
+    async fn placed_bookmark_resumes_journal_that_was_given_up() {
+        let folder = tempfile::tempdir().expect("a folder");
+        let config = LocalConfig { path: folder.path().into(), ..LocalConfig::default() };
+        let db = Database::new(LocalEngine::open(config).await.expect("opens"));
+        let commit = async |key: &'static str| {
+            let mut tx = db.begin();
+            tx.set(key, "value");
+            tx.commit().await.expect("commits");
+        };
+        let place = async || {
+            db.run_idempotent(async |tx| Bookmark::place(tx).await).await.expect("places");
+            BOOKMARK.at().get(&mut db.begin()).await.expect("reads").expect("exists")
+        };
+        let first = place().await;
+        commit("1").await;
+        assert_eq!(place().await, first);
+        for _ in 0..=JOURNAL_COMMITS {
+            commit("2").await;
+        }
+        assert_ne!(place().await.id, first.id);
+        let begin = db.full_scan().await.expect("begins").expect("a scan").version();
+        commit("3").await;
+        assert_eq!(written(&db, begin).await, Some(b"3".to_vec()));
     }
 
     #[tokio::test]
