@@ -10,6 +10,10 @@ use crate::table::{Value, presets};
 use crate::tables;
 use crate::transaction::Transaction;
 
+/// Commits after the bookmark at which an embedded engine gives up its list, so that it cannot fill the disk when no
+/// more backups are made.
+pub(crate) const JOURNAL_COMMITS: u64 = if cfg!(test) { 20 } else { 10_000_000 };
+
 tables! {
     /// The bookmark. No copy of the database has it, because versions have a meaning only in their own database.
     pub(crate) BOOKMARK: Bookmark {
@@ -49,11 +53,15 @@ impl Bookmark {
         BOOKMARK.key()
     }
 
-    /// Stores a first bookmark, so that the engine begins to keep the list of written keys. Does nothing if there
-    /// is one.
+    /// Stores a new bookmark, so that the engine begins to keep the list of written keys. Does nothing if it keeps one
+    /// already. A promotion skips so many versions that it gives the list up.
     pub async fn place(tx: &mut Transaction) -> Result<()> {
-        if !BOOKMARK.at().exists(tx).await? {
-            let version = tx.read_version().await?.0 & !Version::MOVED;
+        let stored = tx.get(&Self::key()).await?.and_then(|value| Self::from_value(&value).ok());
+        let version = tx.read_version().await?.0 & !Version::MOVED;
+        // The versions of an external engine count time, and its journal goes on without a bookmark.
+        let is_given_up =
+            |old: Self| !tx.is_external() && version.saturating_sub(old.version) >= JOURNAL_COMMITS;
+        if stored.is_none_or(is_given_up) {
             BOOKMARK.at().set(tx, &Self { id: rand::random(), version });
         }
         Ok(())

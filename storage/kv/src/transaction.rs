@@ -212,6 +212,11 @@ impl Transaction {
         self.octets
     }
 
+    /// See [`Engine::is_external`].
+    pub(crate) fn is_external(&self) -> bool {
+        self.engine.is_external()
+    }
+
     /// Adapts the limit of a batch, in octets or items, to the engine.
     pub fn batch_limit(&self, usual: usize) -> usize {
         batch_limit(&*self.engine, usual)

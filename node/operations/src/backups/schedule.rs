@@ -59,7 +59,7 @@ pub fn workers(backups: BackupService) -> Vec<Worker> {
         last_point: None,
         lacks_backup: false,
         extra_backup: None,
-        extra_backups: 0,
+        awaits_point: false,
     };
     let tasks = backups.shares_work().then(|| tasks_worker(backups.clone()));
     let workers = [
@@ -181,8 +181,8 @@ struct Schedule {
     lacks_backup: bool,
     /// When the last backup has ended that was made only to let restore points continue.
     extra_backup: Option<Instant>,
-    /// Number of such backups since the last restore point.
-    extra_backups: u8,
+    /// Whether no restore point has followed that backup. Another one would then not help either.
+    awaits_point: bool,
 }
 
 impl Schedule {
@@ -196,14 +196,14 @@ impl Schedule {
         self.last_point = Some(Instant::now());
         match self.backups.add_point().await {
             Ok(PointOutcome::Made) => {
-                (self.lacks_backup, self.extra_backups) = (false, 0);
+                (self.lacks_backup, self.awaits_point) = (false, false);
                 publish_points(false);
             }
             Ok(PointOutcome::Busy) => {}
             Ok(PointOutcome::NeedsBackup) => {
                 if !std::mem::replace(&mut self.lacks_backup, true) {
                     // Meaning: no backup can be continued, as after an upgrade.
-                    // Remedy: nothing: one or two backups start, at most every ten minutes. If
+                    // Remedy: nothing: a backup starts, at most every ten minutes. If
                     // `sterna_backup_points_stopped` stays 1, run `sterna backup run`.
                     tracing::warn!("restore points have stopped until a backup reads all metadata");
                 }
@@ -223,19 +223,13 @@ impl Schedule {
 
     /// Makes a backup ahead of the schedule, if that can let restore points continue.
     async fn make_extra_backup(&mut self) {
-        let is_due = match self.extra_backups {
-            0 => is_long_ago(self.extra_backup),
-            // After a promotion, the engine lists the written keys again only from the end of the first backup.
-            1 => true,
-            // A third one would not help either.
-            _ => false,
-        };
-        if !is_due || !is_long_ago(self.failed) {
+        let may_repeat = !self.awaits_point && is_long_ago(self.extra_backup) && is_long_ago(self.failed);
+        if !may_repeat {
             return;
         }
         self.failed = make(&self.backups, Duration::ZERO).await;
         self.extra_backup = Some(Instant::now());
-        self.extra_backups += u8::from(self.failed.is_none());
+        self.awaits_point = self.failed.is_none();
     }
 }
 
@@ -256,7 +250,7 @@ impl Work for Schedule {
         let stands_in = std::mem::replace(&mut self.was_due, due.is_some()) && !backups.is_near_metadata();
         let is_responsible = stands_in || shards.owned().contains(Shard::of_job("backup"));
         if !is_responsible {
-            (self.lacks_backup, self.extra_backups) = (false, 0);
+            (self.lacks_backup, self.awaits_point) = (false, false);
             publish_points(false);
             return Ok(Outcome::CAUGHT_UP);
         }

@@ -16,15 +16,12 @@ use lsm_tree::{AbstractTree, AnyTree, Guard};
 use sterna_storage_types::{Error, Result};
 
 use super::write_batch::{WriteBatch, WriteOp};
-use crate::bookmark::Bookmark;
+use crate::bookmark::{Bookmark, JOURNAL_COMMITS};
 use crate::key::subspace;
 use crate::range::{KeyRange, key_after};
 
 /// Size at which the keys in memory become an entry of the tree, in octets.
 const JOURNAL_ENTRY_OCTETS: usize = 32 << 10;
-/// Commits after the bookmark at which the journal is given up, so that it cannot fill the disk when no more
-/// backups are made.
-const JOURNAL_COMMITS: u64 = if cfg!(test) { 20 } else { 10_000_000 };
 /// Maximum entries that are deleted together with one batch, which waits for that.
 const DELETED_AT_ONCE: usize = 4;
 
