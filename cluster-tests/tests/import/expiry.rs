@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use sterna_cluster_tests::fake_clock::FakeClock;
 use sterna_cluster_tests::host::wait_for;
-use sterna_cluster_tests::server::{DOMAIN, Options, TestServer, address};
+use sterna_cluster_tests::server::{DOMAIN, Options, Service, TestServer, address};
 use sterna_cluster_tests::{needs, require, store_clock};
 
 use crate::support::mail;
@@ -97,18 +97,22 @@ fn files_return_no_deleted_mail_after_its_hash_expires() {
     drop(session);
     add(1_700_000_002);
 
-    // Each review of the account takes a step: it notes the loss, and later erases the hash.
-    let mut months = 0;
-    wait_for("the import to skip the message", || {
-        months += 1;
+    // The first review notes the loss, and the second one erases the hash.
+    for months in [4, 8] {
         server.stop();
         store_clock::advance(&server, Duration::from_secs(4 * u64::from(MONTH_SECONDS)));
-        clock.set(4 * months * i64::from(MONTH_SECONDS));
+        clock.set(months * i64::from(MONTH_SECONDS));
         server.run();
-        let warnings = server.cli(&import).stderr;
-        assert_eq!(mail::count(&server, "ann"), 2, "the deleted message is back, or the new one is missing");
-        warnings.contains("1 messages are skipped").then_some(())
-    });
+        wait_for("the upkeep", || {
+            let (_, metrics) = server.get(Service::Monitoring, "/metrics")?;
+            let series = "sterna_background_done_total{kind=\"upkeep\"} ";
+            let done: f64 = metrics.lines().find_map(|line| line.strip_prefix(series)?.parse().ok())?;
+            (done > 0.0).then_some(())
+        });
+    }
+    let warnings = server.cli(&import).stderr;
+    assert_eq!(mail::count(&server, "ann"), 2, "the deleted message is back, or the new one is missing");
+    assert!(warnings.contains("1 messages are skipped"), "{warnings}");
     server.cli(&["import", "forget", &ann, "--yes"]);
     server.cli(&import);
     assert_eq!(mail::count(&server, "ann"), 3);

@@ -12,7 +12,7 @@ pub struct DomainDeletion {
     pub(crate) was_enabled: bool,
     pub(crate) was_default: bool,
     /// Whether its purge has begun, after which it cannot be undeleted.
-    pub(crate) is_purging: bool,
+    pub is_purging: bool,
 }
 
 /// The other server that hosts a domain's mailboxes. Mail for recipients that are not local accounts or
