@@ -52,8 +52,7 @@ impl Batch {
             self.rows.write_copy(tx, &row);
         }
         let candidates = self.candidates(tx, offer).await?;
-        let is_in_folder = |row: &&CopyRow| self.is_in_folder(row);
-        let occurrence = candidates.iter().filter(is_in_folder).count() as u32;
+        let occurrence = candidates.iter().filter(|row| self.is_in_folder(row)).count() as u32;
         // Without a text, the candidates have the same id at the source.
         let twins = if offer.hashes.is_none() { candidates.clone() } else { Vec::new() };
         let content = offer.hashes.map(|hashes| hashes.content).or(twins.first().map(|row| row.content));
