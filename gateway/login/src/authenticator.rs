@@ -26,13 +26,15 @@ use sterna_storage_directory::{Account, Directory, Rehash};
 use sterna_storage_types::{AccountId, Cache, Credential, DomainName, Login, Secret, Timestamp, boxed};
 use tokio::sync::watch;
 use tokio::time::timeout;
+use tokio_util::sync::CancellationToken;
 
+pub(crate) use self::priority::GivenPassword;
 use self::settings::{Settings, VerifiedPassword};
 use super::app_password;
 use super::config::LoginConfig;
 use super::error::LoginError;
-use super::external::{GivenPassword, Source, WatchedUser};
-use super::password::{CheckPriority, Hashing, PasswordError, PasswordPool, normalize};
+use super::external::{Source, WatchedUser};
+use super::password::{Hashing, PasswordError, PasswordPool, normalize};
 use super::protocol::Protocol;
 use super::recent_logins::{RecentLogins, has_network, has_source};
 use super::sasl::{Accepted, Credentials, Mechanisms, Proof};
@@ -255,9 +257,9 @@ impl Authenticator {
     }
 
     /// Returns the account for `login` (an address, or a local part in the default domain) if the password is
-    /// the account's own or its temporary one. A verification that has started continues, and its result
-    /// counts, even if the caller is cancelled. [`LoginError::Invalid`] is returned after the same delay,
-    /// whatever the cause.
+    /// the account's own or its temporary one. If the caller is cancelled, a verification that waits for its turn
+    /// ends, and one that has started continues. Both count. [`LoginError::Invalid`] is returned after the same
+    /// delay, whatever the cause.
     pub async fn verify_own_password(
         &self,
         login: &str,
@@ -324,7 +326,9 @@ impl Authenticator {
         } else {
             let shared = self.shared.clone();
             let attempt = attempt.clone();
-            let checked = tokio::spawn(async move { shared.check(&attempt).await });
+            let gone = CancellationToken::new();
+            let _caller = gone.clone().drop_guard();
+            let checked = tokio::spawn(async move { shared.check(&attempt, &gone).await });
             checked.await.map_err(|_| LoginError::Unavailable)??
         };
         if let (VerifiedPassword::Temporary(expires), Some(account)) = (verified, &attempt.account) {
@@ -492,16 +496,21 @@ impl Shared {
         decision
     }
 
-    /// Verifies the password and counts the result. Concurrent identical attempts share one verification.
-    async fn check(self: &Arc<Self>, attempt: &LoginAttempt) -> Result<VerifiedPassword, LoginError> {
+    /// Verifies the password and counts the result. Concurrent identical attempts share one verification. If
+    /// `gone` ends it before its turn, another of these attempts takes over.
+    async fn check(
+        self: &Arc<Self>,
+        attempt: &LoginAttempt,
+        gone: &CancellationToken,
+    ) -> Result<VerifiedPassword, LoginError> {
+        let has_started = AtomicBool::new(false);
         let check = async {
             let priority = Box::pin(self.priority(attempt)).await;
-            let (outcome, result) = match Box::pin(self.find_password(attempt, priority)).await {
+            let given = GivenPassword { shared: self, attempt, priority, has_started: &has_started };
+            let (outcome, result) = match Box::pin(self.find_password(given)).await {
                 Ok(Some(verified)) => (Verification::Right, Ok(verified)),
                 Ok(None) => (Verification::Wrong, Err(LoginError::Invalid)),
-                Err(PasswordError::Busy) if priority != CheckPriority::High => {
-                    (Verification::Evicted, Err(LoginError::Unavailable))
-                }
+                Err(PasswordError::Busy) => (Verification::Evicted, Err(LoginError::Unavailable)),
                 Err(_) => (Verification::Unchecked, Err(LoginError::Unavailable)),
             };
             self.finish(attempt.keys, outcome);
@@ -512,26 +521,42 @@ impl Shared {
             }
             result
         };
-        self.successes(attempt).try_load(attempt.credential_hash, check).await.map_err(|error| *error)
+        let abandoned = async {
+            gone.cancelled().await;
+            if has_started.load(Ordering::Relaxed) {
+                std::future::pending::<()>().await;
+            }
+        };
+        let checked = tokio::select! {
+            biased;
+            checked = self.successes(attempt).try_load(attempt.credential_hash, check) => Some(checked),
+            () = abandoned => None,
+        };
+        let Some(checked) = checked else {
+            self.finish(attempt.keys, Verification::Evicted);
+            return Err(LoginError::Unavailable);
+        };
+        // The verification may have been that of another source.
+        checked.map_err(|error| *error).inspect(|_| self.finish(attempt.keys, Verification::Right))
     }
 
     /// Returns which of the account's passwords matches the attempt, if any.
     async fn find_password(
         self: &Arc<Self>,
-        attempt: &LoginAttempt,
-        priority: CheckPriority,
+        given: GivenPassword<'_>,
     ) -> Result<Option<VerifiedPassword>, PasswordError> {
+        let attempt = given.attempt;
         let hash = attempt.account.as_ref().and_then(|account| account.password_hash.clone());
         let external = match attempt.external() {
             Some((source, account)) => {
-                let given = GivenPassword { password: &attempt.prepared, pool: &self.passwords, priority };
+                given.has_started.store(true, Ordering::Relaxed);
                 source.check(&self.directory, account, given).await?
             }
             None => None,
         };
         let is_right = match external {
             Some(is_right) => is_right,
-            None => self.matches_stored_hash(attempt, priority).await?,
+            None => given.matches_stored_hash().await?,
         };
         if is_right {
             if let (Some(account), Some(hash)) = (&attempt.account, hash) {
@@ -543,7 +568,7 @@ impl Shared {
         let Some(temporary) = temporary.filter(|password| password.expires > Timestamp::now()) else {
             return Ok(None);
         };
-        let is_right = self.passwords.check(Some(temporary.hash), attempt.prepared.clone(), priority).await?;
+        let is_right = given.matches(temporary.hash).await?;
         Ok(is_right.then_some(VerifiedPassword::Temporary(temporary.expires)))
     }
 
@@ -672,7 +697,7 @@ mod tests {
     use super::*;
     use crate::password::{HashCost, PASSWORD_CHECKS_WAITING};
     use crate::session_validity::{SessionValidity, check};
-    use crate::throttle::LOGIN_FAILURES;
+    use crate::throttle::{LOGIN_FAILURES, SOURCE_FAILURES};
 
     const HOME: IpAddr = IpAddr::V4(Ipv4Addr::new(192, 0, 2, 1));
     const ELSEWHERE: IpAddr = IpAddr::V4(Ipv4Addr::new(192, 0, 2, 2));
@@ -942,12 +967,44 @@ mod tests {
             // The caller is cancelled as soon as the attempt has started.
             let _ = futures::poll!(Box::pin(login));
         }
-        let mut refused = fixture.login("ann", "right", HOME).await;
-        while refused == Err(LoginError::Locked { retry_after: Duration::from_secs(1) }) {
-            tokio::task::yield_now().await; // let the verifications run
-            refused = fixture.login("ann", "right", HOME).await;
-        }
+        let refused = fixture.login("ann", "right", HOME).await;
         assert!(matches!(refused, Err(LoginError::Locked { .. })), "{refused:?}");
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn client_that_has_gone_costs_no_hash() {
+        let fixture = Fixture::new().await;
+        let passwords = fixture.authenticator.passwords();
+        let held = passwords.hold_low_slots().await;
+        // Paused time passes only when no task can go on.
+        let wait = Duration::from_secs(1);
+        let mut gone = Box::pin(async {
+            tokio::join!(fixture.login("ann", "wrong", HOME), fixture.login("ann", "right", HOME))
+        });
+        assert!(timeout(wait, &mut gone).await.is_err());
+        let mut staying = Box::pin(fixture.login("ann", "right", ELSEWHERE));
+        assert!(timeout(wait, &mut staying).await.is_err());
+        drop(gone);
+        assert!(timeout(wait, &mut staying).await.is_err());
+        drop(held);
+        assert_eq!(staying.await, Ok(()));
+        assert_eq!(passwords.checks.load(Ordering::Relaxed), 1);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn source_lock_stops_waiting_guesses() {
+        let fixture = Fixture::new().await;
+        let passwords = fixture.authenticator.passwords();
+        let held = passwords.hold_low_slots().await;
+        let logins: Vec<String> = (0..300).map(|number| format!("nobody{number}")).collect();
+        let guesses = logins.iter().map(|login| fixture.login(login, "wrong", HOME));
+        let mut guesses = Box::pin(futures::future::join_all(guesses));
+        assert!(timeout(Duration::from_secs(1), &mut guesses).await.is_err());
+        drop(held);
+        assert!(guesses.await.iter().all(Result::is_err));
+        // Checks that are running when the lock begins still end.
+        let hashes = passwords.checks.load(Ordering::Relaxed);
+        assert!((SOURCE_FAILURES..3 * SOURCE_FAILURES).contains(&hashes), "{hashes}");
     }
 
     #[tokio::test]

@@ -10,9 +10,10 @@ use sterna_gateway_net::TlsError;
 use sterna_storage_directory::{ALL_DOMAINS, Account, Directory};
 use sterna_storage_types::{Cache, DomainName, Secret};
 
+use super::authenticator::GivenPassword;
 use super::ldap::{Attempt, LdapAnswer, LdapConfig, LdapDirectory, LdapUser};
 use super::metrics;
-use super::password::{CheckPriority, PasswordError, PasswordPool, is_usable_hash};
+use super::password::{PasswordError, is_usable_hash};
 use super::sql::{SqlConfig, SqlDirectory};
 
 /// Maximum hashes of one LDAP entry that are verified. Each verification occupies a hashing thread.
@@ -183,10 +184,10 @@ impl Source {
         &self,
         directory: &Directory,
         account: &Account,
-        GivenPassword { password, pool, priority }: GivenPassword<'_>,
+        given: GivenPassword<'_>,
     ) -> Result<Option<bool>, PasswordError> {
         let address = &account.address;
-        let mut hashes = match self.ask(directory, account, Some(password)).await? {
+        let mut hashes = match self.ask(directory, account, Some(given.password())).await? {
             LdapAnswer::Checked(is_right) => return Ok(is_right.then_some(true)),
             LdapAnswer::Hashes(hashes) => hashes,
         };
@@ -202,7 +203,7 @@ impl Source {
             return Err(PasswordError::Unchecked);
         }
         for hash in hashes.into_iter().take(LDAP_HASHES) {
-            if pool.check(Some(hash), password.clone(), priority).await? {
+            if given.matches(hash).await? {
                 return Ok(Some(true));
             }
         }
@@ -226,13 +227,6 @@ impl WatchedUser {
     pub(super) fn new(account: &Account, is_refused: bool) -> Self {
         Self { domain: account.address.domain().clone(), refused: is_refused.then(Instant::now) }
     }
-}
-
-/// A password to check, and where its hash is computed.
-pub(super) struct GivenPassword<'a> {
-    pub(super) password: &'a Secret<String>,
-    pub(super) pool: &'a PasswordPool,
-    pub(super) priority: CheckPriority,
 }
 
 /// Returns the id of the entry that the account follows in this LDAP directory, if it follows one.

@@ -8,25 +8,26 @@ use argon2::{Algorithm, Argon2, Params, Version};
 use icu_normalizer::ComposingNormalizerBorrowed;
 use sterna_storage_directory::ScramVerifier;
 use sterna_storage_types::{Live, Secret, boxed, spawn_blocking};
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::sync::Semaphore;
 use zeroize::Zeroizing;
 
 use super::argon2_memory::Argon2Memory;
 use super::foreign_hash::{ForeignHash, decoded, without_prefix};
 use super::ranked_slots::{Rank, RankedSlots, Slot};
 use super::scram;
+use super::throttle::Key;
 
 /// Maximum password length, in octets; RFC 4616 §2 requires at least 255.
 ///
 /// Past the limit: the login fails like any wrong password; the admin API answers `400`.
 pub(super) const PASSWORD_OCTETS: usize = 1024;
-/// Maximum number of password checks that wait for a thread, for each of the two priorities. At about 20 ms
-/// per check and core, a check waits a few seconds at most.
+/// Maximum number of password checks that wait for a thread, for each of the two priorities. A thread checks about
+/// so many in a minute.
 ///
 /// Past the limit: `454 4.7.0`, `NO [UNAVAILABLE]`, `-ERR [SYS/TEMP]`. Clients that logged in from the same
 /// source before have a queue of their own; in the queue for all other clients, the [lowest-ranked
 /// attempt](docs/develop/decisions/0023-password-checks-are-ranked.md) is refused.
-pub(super) const PASSWORD_CHECKS_WAITING: usize = 256;
+pub(super) const PASSWORD_CHECKS_WAITING: usize = 4096;
 /// Maximum memory that a stored hash may require, in KiB, so that an imported hash cannot exhaust the
 /// machine.
 ///
@@ -127,10 +128,10 @@ pub enum CheckPriority {
     Low(Rank),
 }
 
-/// The right to wait for a thread: a place in the queue of high priority, or one of the slots for low priority.
+/// The right to wait for a thread: one of the slots for its priority.
 pub(super) struct Admission {
-    _place: Option<OwnedSemaphorePermit>,
-    _slot: Option<Slot>,
+    _slot: Slot,
+    slots: Arc<RankedSlots>,
 }
 
 /// All that depends on the configured cost.
@@ -152,8 +153,8 @@ impl Hashing {
 /// Bounded thread pool that hashes and verifies passwords; cheap to clone.
 #[derive(Clone)]
 pub struct PasswordPool {
-    /// One permit per high-priority check, running or waiting.
-    high_queue: Arc<Semaphore>,
+    /// One slot per thread, for high-priority checks.
+    high_slots: Arc<RankedSlots>,
     /// A low-priority check needs one of these slots before it may compete with high-priority checks for a
     /// thread. There are half as many slots as threads, so that password guessing leaves processors free for
     /// other work.
@@ -173,7 +174,7 @@ impl PasswordPool {
         let cores = std::thread::available_parallelism().map_or(1, usize::from);
         let workers = workers.clamp(1, cores);
         Ok(Self {
-            high_queue: Arc::new(Semaphore::new(PASSWORD_CHECKS_WAITING + workers)),
+            high_slots: RankedSlots::new(workers, PASSWORD_CHECKS_WAITING),
             low_slots: RankedSlots::new(workers.div_ceil(2), PASSWORD_CHECKS_WAITING),
             running: Arc::new(Semaphore::new(workers)),
             hashing: Live::new(Hashing::new(cost)?),
@@ -192,11 +193,18 @@ impl PasswordPool {
         self.low_slots.free() == 0
     }
 
+    /// Returns the number of a source's checks with low priority that wait.
+    pub(super) fn waiting_from(&self, source: Option<Key>) -> usize {
+        self.low_slots.waiting_from(source)
+    }
+
     /// Makes all checks with low priority wait until the returned guard is dropped.
     #[cfg(test)]
     pub(super) async fn hold_low_slots(&self) -> impl Sized + use<> {
-        futures::future::join_all((0..self.low_slots.free()).map(|_| self.low_slots.acquire(Rank::default())))
-            .await
+        futures::future::join_all(
+            (0..self.low_slots.free()).map(|_| self.low_slots.acquire(Rank::default(), None)),
+        )
+        .await
     }
 
     /// Hashes a new password; returns a PHC string.
@@ -231,18 +239,19 @@ impl PasswordPool {
             || Params::try_from(&parsed).is_ok_and(|params| work(&params) < work(&self.hashing.load().params))
     }
 
-    /// Returns whether the normalized password matches the hash. If there is no hash, it verifies a dummy
-    /// hash in order to take the same time, and returns false.
-    pub async fn check(
+    /// Waits for an admission, and calls [`Self::check_admitted`].
+    #[cfg(test)]
+    pub(super) async fn check(
         &self,
         hash: Option<Secret<String>>,
         prepared: Secret<String>,
         priority: CheckPriority,
     ) -> Result<bool, PasswordError> {
-        self.check_admitted(hash, prepared, self.admit(priority).await?).await
+        self.check_admitted(hash, prepared, self.admit(priority, None).await?).await
     }
 
-    /// Like [`Self::check`], for a check that [`Self::admit`] has let through.
+    /// Returns whether the normalized password matches the hash. If there is no hash, it verifies a dummy
+    /// hash in order to take the same time, and returns false.
     pub(super) async fn check_admitted(
         &self,
         hash: Option<Secret<String>>,
@@ -253,28 +262,29 @@ impl PasswordPool {
         #[cfg(test)]
         self.checks.fetch_add(1, std::sync::atomic::Ordering::Relaxed);
         let hashing = self.hashing.load();
-        self.run_admitted(admission, move || match &hash {
+        let slots = admission.slots.clone();
+        let checked = self.run_admitted(admission, move || match &hash {
             Some(hash) if is_usable_hash(hash.expose()) => is_right(hash, &prepared, &hashing.memory),
             _ => {
                 is_right(&hashing.dummy_hash, &prepared, &hashing.memory);
                 false
             }
-        })
-        .await
+        });
+        checked.await.inspect(|is_right| slots.record(*is_right))
     }
 
-    /// Waits until it is the turn of a check with this priority. Fails if its queue is full, or evicts it.
-    pub(super) async fn admit(&self, priority: CheckPriority) -> Result<Admission, PasswordError> {
-        Ok(match priority {
-            CheckPriority::High => {
-                let place = self.high_queue.clone().try_acquire_owned().map_err(|_| PasswordError::Busy)?;
-                Admission { _place: Some(place), _slot: None }
-            }
-            CheckPriority::Low(rank) => {
-                let slot = self.low_slots.acquire(rank).await.ok_or(PasswordError::Busy)?;
-                Admission { _place: None, _slot: Some(slot) }
-            }
-        })
+    /// Waits until it is the turn of a check with this priority. Fails if its queue evicts it, or after the timeout.
+    pub(super) async fn admit(
+        &self,
+        priority: CheckPriority,
+        source: Option<Key>,
+    ) -> Result<Admission, PasswordError> {
+        let (slots, rank) = match priority {
+            CheckPriority::High => (&self.high_slots, Rank::default()),
+            CheckPriority::Low(rank) => (&self.low_slots, rank),
+        };
+        let slot = slots.acquire(rank, source).await.ok_or(PasswordError::Busy)?;
+        Ok(Admission { _slot: slot, slots: slots.clone() })
     }
 
     async fn run<T: Send + 'static>(
@@ -282,7 +292,7 @@ impl PasswordPool {
         priority: CheckPriority,
         work: impl FnOnce() -> T + Send + 'static,
     ) -> Result<T, PasswordError> {
-        self.run_admitted(self.admit(priority).await?, work).await
+        self.run_admitted(self.admit(priority, None).await?, work).await
     }
 
     async fn run_admitted<T: Send + 'static>(
@@ -378,7 +388,7 @@ mod tests {
         let passwords = cheap();
         let prepared = normalize("x").expect("usable");
         let check = |priority| Box::pin(passwords.check(None, prepared.clone(), priority));
-        let held = passwords.low_slots.acquire(Rank::default()).await.expect("the only one");
+        let held = passwords.low_slots.acquire(Rank::default(), None).await.expect("the only one");
         let mut waiting: Vec<_> = (0..PASSWORD_CHECKS_WAITING).map(|_| check(LOW)).collect();
         for check in &mut waiting {
             assert!(futures::poll!(check).is_pending());
@@ -401,7 +411,7 @@ mod tests {
         let threads = passwords.low_slots.free();
         assert_eq!(threads, std::thread::available_parallelism().map_or(1, usize::from).min(2).div_ceil(2));
         let prepared = normalize("x").expect("usable");
-        let held = passwords.low_slots.acquire(Rank::default()).await.expect("the only one");
+        let held = passwords.low_slots.acquire(Rank::default(), None).await.expect("the only one");
         let mut waiting = Box::pin(passwords.check(None, prepared.clone(), LOW));
         assert!(futures::poll!(&mut waiting).is_pending());
         assert_eq!(passwords.check(None, prepared, CheckPriority::High).await, Ok(false));

@@ -1,10 +1,23 @@
-//! A semaphore with a bounded priority queue, for the password checks of unknown clients.
+//! A semaphore with a bounded queue for password checks, in which sources of equal rank take turns.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
+use std::time::Duration;
 
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
+
+use super::throttle::Key;
+
+/// Maximum number of password checks that wait while most passwords are wrong. A long queue of guesses would only
+/// delay the owners behind them. Also the number of one source's waiting checks whose hints count.
+///
+/// Past the limit: as with `PASSWORD_CHECKS_WAITING`.
+const GUESSES_WAITING: usize = 256;
+/// How long a password check waits for its turn.
+///
+/// Past the limit: `454 4.7.0`, `NO [UNAVAILABLE]`, `-ERR [SYS/TEMP]`.
+const PASSWORD_CHECK_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Position of a password check in the queue. The check with the lowest rank is served first and evicted
 /// last.
@@ -34,11 +47,77 @@ pub(super) struct RankedSlots {
     most_waiting: usize,
 }
 
+/// The rank of a waiting caller, its round, and the number of its arrival. A source has one caller in each round.
+type Position = (Rank, u64, u64);
+
+#[derive(Default)]
 struct State {
     free: usize,
-    /// The waiting callers, ordered by rank and then by arrival. The map is empty while a slot is free.
-    waiting: BTreeMap<(Rank, u64), oneshot::Sender<Slot>>,
+    /// The map is empty while a slot is free.
+    waiting: BTreeMap<Position, (Option<Key>, oneshot::Sender<Slot>)>,
+    /// The sources that have waiting callers.
+    sources: HashMap<Option<Key>, Backlog>,
+    /// The latest round that has been served.
+    round: u64,
     arrivals: u64,
+    /// One bit for each of the last checks since a slot was free. It is set if the password was wrong.
+    wrong: u64,
+}
+
+#[derive(Default)]
+struct Backlog {
+    callers: usize,
+    last_round: u64,
+}
+
+impl State {
+    fn insert(&mut self, mut rank: Rank, source: Option<Key>, sender: oneshot::Sender<Slot>) -> Position {
+        let backlog = self.sources.entry(source).or_default();
+        if backlog.callers >= GUESSES_WAITING {
+            rank.likelihood = Likelihood::Unlikely;
+        }
+        backlog.callers += 1;
+        backlog.last_round = backlog.last_round.max(self.round) + 1;
+        self.arrivals += 1;
+        let position = (rank, backlog.last_round, self.arrivals);
+        self.waiting.insert(position, (source, sender));
+        position
+    }
+
+    fn remove(&mut self, position: Position) -> Option<oneshot::Sender<Slot>> {
+        let (source, sender) = self.waiting.remove(&position)?;
+        let backlog = self.sources.get_mut(&source)?;
+        backlog.callers -= 1;
+        if backlog.callers == 0 {
+            self.sources.remove(&source);
+        }
+        Some(sender)
+    }
+
+    fn take_first(&mut self) -> Option<oneshot::Sender<Slot>> {
+        let position = *self.waiting.first_key_value()?.0;
+        self.round = self.round.max(position.1);
+        self.remove(position)
+    }
+
+    fn evict_excess(&mut self, most_waiting: usize) {
+        let is_attacked = self.wrong.count_ones() > u64::BITS / 2;
+        let most = if is_attacked { most_waiting.min(GUESSES_WAITING) } else { most_waiting };
+        while self.waiting.len() > most
+            && let Some(last) = self.waiting.keys().next_back().copied()
+        {
+            self.remove(last);
+        }
+    }
+}
+
+/// Removes a caller from the queue when it stops waiting.
+struct Waiting<'a>(&'a RankedSlots, Position);
+
+impl Drop for Waiting<'_> {
+    fn drop(&mut self) {
+        self.0.state.lock().remove(self.1);
+    }
 }
 
 /// A slot in use. When it is dropped, the next waiting caller gets it.
@@ -46,7 +125,7 @@ pub(super) struct Slot(Option<Arc<RankedSlots>>);
 
 impl RankedSlots {
     pub(super) fn new(slots: usize, most_waiting: usize) -> Arc<Self> {
-        let state = State { free: slots, waiting: BTreeMap::new(), arrivals: 0 };
+        let state = State { free: slots, ..State::default() };
         Arc::new(Self { state: Mutex::new(state), most_waiting })
     }
 
@@ -55,24 +134,36 @@ impl RankedSlots {
         self.state.lock().free
     }
 
-    /// Waits for a slot. Returns `None` if the caller is evicted, which happens when it is the last entry of
-    /// an overfull queue.
-    pub(super) async fn acquire(self: &Arc<Self>, rank: Rank) -> Option<Slot> {
+    /// Returns the number of waiting callers of a source.
+    pub(super) fn waiting_from(&self, source: Option<Key>) -> usize {
+        self.state.lock().sources.get(&source).map_or(0, |backlog| backlog.callers)
+    }
+
+    /// Records the result of a check that had a slot.
+    pub(super) fn record(&self, is_right: bool) {
+        let mut state = self.state.lock();
+        if state.free == 0 {
+            state.wrong = (state.wrong << 1) | u64::from(!is_right);
+            state.evict_excess(self.most_waiting);
+        }
+    }
+
+    /// Waits for a slot. Returns `None` after the timeout, or if the caller is evicted, which happens when it is the
+    /// last entry of an overfull queue. All callers without a source count as one source.
+    pub(super) async fn acquire(self: &Arc<Self>, rank: Rank, source: Option<Key>) -> Option<Slot> {
         let (sender, receiver) = oneshot::channel();
-        {
+        let position = {
             let mut state = self.state.lock();
             if state.free > 0 {
                 state.free -= 1;
                 return Some(Slot(Some(self.clone())));
             }
-            state.arrivals += 1;
-            let place = (rank, state.arrivals);
-            state.waiting.insert(place, sender);
-            if state.waiting.len() > self.most_waiting {
-                state.waiting.pop_last();
-            }
-        }
-        receiver.await.ok()
+            let position = state.insert(rank, source, sender);
+            state.evict_excess(self.most_waiting);
+            position
+        };
+        let _waiting = Waiting(self, position);
+        tokio::time::timeout(PASSWORD_CHECK_TIMEOUT, receiver).await.ok()?.ok()
     }
 }
 
@@ -81,7 +172,8 @@ impl Drop for Slot {
         let Some(slots) = self.0.take() else { return };
         loop {
             let mut state = slots.state.lock();
-            let Some((_, next)) = state.waiting.pop_first() else {
+            let Some(next) = state.take_first() else {
+                state.wrong = 0;
                 state.free += 1;
                 return;
             };
@@ -107,7 +199,8 @@ mod tests {
     #[tokio::test]
     async fn full_queue_evicts_highest_rank() {
         let slots = RankedSlots::new(1, 3);
-        let acquire = |failures| Box::pin(slots.acquire(Rank { likelihood: Likelihood::Unlikely, failures }));
+        let acquire =
+            |failures| Box::pin(slots.acquire(Rank { likelihood: Likelihood::Unlikely, failures }, None));
         let held = acquire(9).await.expect("free");
         let [mut evicted, mut second, mut cancelled, mut first] = [2, 1, 0, 0].map(acquire);
         for waiting in [&mut evicted, &mut second, &mut cancelled, &mut first] {
@@ -120,5 +213,41 @@ mod tests {
         assert!(matches!(poll!(&mut first), Poll::Ready(Some(_))));
         assert!(second.await.is_some());
         assert_eq!(slots.free(), 1);
+    }
+
+    #[tokio::test]
+    async fn sources_take_turns() {
+        let slots = RankedSlots::new(1, 100);
+        let served = Mutex::new(Vec::new());
+        let held = slots.acquire(Rank::default(), None).await;
+        let check = async |source: u8| {
+            let _slot = slots.acquire(Rank::default(), Some([source; 16])).await.expect("a slot");
+            served.lock().push(source);
+        };
+        let mut checks = Box::pin(futures::future::join_all([1, 1, 1, 2, 2, 3].map(&check)));
+        assert!(poll!(&mut checks).is_pending());
+        drop(held);
+        checks.await;
+        assert_eq!(*served.lock(), [1, 2, 3, 1, 2, 1]);
+        assert!(slots.state.lock().sources.is_empty());
+    }
+
+    #[tokio::test]
+    async fn queue_is_short_while_most_passwords_are_wrong() {
+        let slots = RankedSlots::new(1, 1_000);
+        for (is_right, kept) in [(false, GUESSES_WAITING), (true, 1_000)] {
+            let held = slots.acquire(Rank::default(), None).await;
+            let mut waiting: Vec<_> =
+                (0..1_000).map(|_| Box::pin(slots.acquire(Rank::default(), None))).collect();
+            for caller in &mut waiting {
+                assert!(poll!(caller).is_pending());
+            }
+            assert_eq!(slots.waiting_from(None), 1_000);
+            (0..u64::BITS).for_each(|_| slots.record(is_right));
+            assert_eq!(slots.waiting_from(None), kept);
+            drop(waiting);
+            assert_eq!(slots.waiting_from(None), 0, "cancelled callers leave");
+            drop(held);
+        }
     }
 }

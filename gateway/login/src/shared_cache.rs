@@ -1,5 +1,5 @@
-//! The verified passwords that the nodes of a region share. Each account has one node that remembers keyed
-//! digests of its correct passwords. That node never gets a password, and never hashes one for others
+//! The verified passwords that the nodes of a region share. Each account has two nodes that remember keyed
+//! digests of its correct passwords. They never get a password, and never hash one for others
 //! (`docs/develop/decisions/0058`).
 //!
 //! Likewise, one node counts the guesses at each login for all.
@@ -12,6 +12,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use futures::future::join_all;
 use parking_lot::Mutex;
 use sterna_storage_types::circuit::{Circuit, Permit};
 use sterna_storage_types::{Cache, ClusterKey, Live, Secret, boxed, spawn_detached};
@@ -20,10 +21,18 @@ use tokio::time::Instant;
 use super::external::LOGIN_CACHE_ENTRIES;
 use super::throttle::{Guesses, Key};
 
-/// How long a login waits for the node that remembers its account's password: about twice the time of a hash.
+/// How long a login waits for the nodes that remember its account's password: about twice the time of a hash. In a
+/// burst of logins it waits up to 3 seconds.
 ///
 /// Past the limit: the node that the client is connected to hashes the password.
 const SHARED_LOGIN_TIMEOUT: Duration = Duration::from_millis(100);
+/// Each other call in flight adds this much to that timeout. In a burst of logins the answers are late, and a hash
+/// would be later still.
+const DELAY_PER_CALL: Duration = Duration::from_millis(10);
+/// The longest timeout that results.
+const LONGEST_DELAY: Duration = Duration::from_secs(3);
+/// Number of nodes that remember an account's password, so that one of them can restart.
+const HOLDERS: usize = 2;
 /// Consecutive failures after which a node's accounts go to the other nodes. A single late response must not
 /// move them, because each move costs a hash.
 const FAILURES: u32 = 3;
@@ -47,6 +56,9 @@ pub trait LoginPeers: Send + Sync {
     /// Returns these nodes, this one included. No other node is asked, notified or answered.
     fn nodes(&self) -> Arc<[u64]>;
 
+    /// Returns those of these nodes that remember passwords.
+    fn holders(&self) -> Arc<[u64]>;
+
     /// Returns what [`SharedLoginCache::answer`] returns on `node`, or `None` after a failure or the timeout.
     async fn call(&self, node: u64, request: Bytes, timeout: Duration) -> Option<Bytes>;
 }
@@ -59,16 +71,16 @@ pub struct SharedLoginCache {
     guesses: Mutex<Guesses>,
     /// The circuit of each node, if the last call to it has failed.
     failing: Mutex<HashMap<u64, Circuit>>,
+    /// Each call in flight holds a clone.
+    calls: Arc<()>,
 }
 
 /// The result of [`SharedLoginCache::look_up`].
 pub(crate) enum Lookup {
     /// A node has found that the password matches the hash.
     Verified,
-    /// The account's node does not have this entry.
-    Missing(Entry),
-    /// No node has answered, or the password is not shared.
-    Skipped,
+    /// No node that has answered has the password. These entries are to be inserted if it is correct.
+    Missing(Vec<Entry>),
 }
 
 /// The digest of a password, and the node that is to remember it.
@@ -87,6 +99,7 @@ impl SharedLoginCache {
             digests: Live::new(digests(idle)),
             guesses,
             failing: Mutex::default(),
+            calls: Arc::default(),
         })
     }
 
@@ -106,33 +119,46 @@ impl SharedLoginCache {
         Bytes::from_static(if self.apply(kind, digest) { &[KNOWN] } else { &[UNKNOWN] })
     }
 
-    /// Asks the node of the account `whom` whether the normalized password is known to match `hash`. Without
+    /// Asks the nodes of the account `whom` whether the normalized password is known to match `hash`. Without
     /// a hash it asks for a random digest, so that the time does not show which accounts exist.
     pub(crate) async fn look_up(
-        &self,
+        self: &Arc<Self>,
         whom: &str,
         hash: Option<&Secret<String>>,
         prepared: &Secret<String>,
     ) -> Lookup {
         let key = blake3::derive_key("Sterna: shared cache of logins", self.cluster_key.newest().expose());
         let account_key = *blake3::keyed_hash(&key, whom.as_bytes()).as_bytes();
-        let Some(node) = self.node_of(&account_key) else { return Lookup::Skipped };
+        let nodes = self.nodes_of(&account_key, &self.peers.holders(), HOLDERS);
         let digest = hash.map_or_else(rand::random, |hash| {
             let hash_key = blake3::keyed_hash(&account_key, hash.expose().as_bytes());
             *blake3::keyed_hash(hash_key.as_bytes(), prepared.expose().as_bytes()).as_bytes()
         });
-        let entry = Entry { node, digest };
-        match self.send(ASK, &entry).await.filter(|_| hash.is_some()) {
-            Some(true) => Lookup::Verified,
-            Some(false) => Lookup::Missing(entry),
-            None => Lookup::Skipped,
+        let entries: Vec<Entry> = nodes.into_iter().map(|node| Entry { node, digest }).collect();
+        let mut asked = Vec::new();
+        for entry in &entries {
+            asked.push(self.send(ASK, entry));
         }
+        let mut answers = join_all(asked).await;
+        if hash.is_none() {
+            answers.clear();
+        }
+        let answered = entries.into_iter().zip(&answers);
+        let missing =
+            answered.filter(|(_, answer)| **answer == Some(false)).map(|(entry, _)| entry).collect();
+        if !answers.contains(&Some(true)) {
+            return Lookup::Missing(missing);
+        }
+        self.insert(missing);
+        Lookup::Verified
     }
 
-    /// Notifies the account's node that the password is correct, without waiting for it.
-    pub(crate) fn insert(self: &Arc<Self>, entry: Entry) {
-        let this = self.clone();
-        spawn_detached(async move { this.send(TELL, &entry).await });
+    /// Notifies the account's nodes that the password is correct, without waiting for them.
+    pub(crate) fn insert(self: &Arc<Self>, entries: Vec<Entry>) {
+        for entry in entries {
+            let this = self.clone();
+            spawn_detached(async move { this.send(TELL, &entry).await });
+        }
     }
 
     /// Returns the key with which all nodes hash the logins and passwords of guesses.
@@ -159,27 +185,27 @@ impl SharedLoginCache {
     fn guess_entry(&self, login: Key, fingerprint: u64) -> Option<Entry> {
         let mut digest = [0; 32];
         digest[..16].copy_from_slice(&login);
-        let node = self.node_of(&digest)?;
+        let node = self.nodes_of(&digest, &self.peers.nodes(), 1).pop()?;
         digest[16..18].copy_from_slice(&fingerprint.to_le_bytes()[..2]);
         Some(Entry { node, digest })
     }
 
-    /// Chooses the account's node by rendezvous hashing, among the nodes that answer. Returns `None` if this
-    /// node is alone.
-    fn node_of(&self, account_key: &[u8; 32]) -> Option<u64> {
-        let nodes = Some(self.peers.nodes()).filter(|nodes| nodes.len() > 1)?;
+    /// Chooses up to `count` nodes for an account by rendezvous hashing, among the candidates that answer. Returns
+    /// none if this node is alone.
+    fn nodes_of(&self, account_key: &[u8; 32], candidates: &[u64], count: usize) -> Vec<u64> {
+        let nodes = self.peers.nodes();
+        if nodes.len() <= 1 {
+            return Vec::new();
+        }
         let weight = |node: u64| *blake3::keyed_hash(account_key, &node.to_be_bytes()).as_bytes();
-        let mut left: Vec<_> = nodes.iter().map(|node| (weight(*node), *node)).collect();
+        let mut weighed: Vec<_> = candidates.iter().map(|node| (weight(*node), *node)).collect();
+        weighed.sort_unstable();
         let now = Instant::now().into_std();
         let mut failing = self.failing.lock();
         failing.retain(|node, _| nodes.contains(node));
-        loop {
-            let (_, node) = *left.iter().max()?;
-            if failing.get_mut(&node).is_none_or(|circuit| circuit.permit(now) != Permit::Skip) {
-                return Some(node);
-            }
-            left.retain(|(_, other)| *other != node);
-        }
+        let answers =
+            |node: &u64| failing.get_mut(node).is_none_or(|circuit| circuit.permit(now) != Permit::Skip);
+        weighed.into_iter().rev().map(|(_, node)| node).filter(answers).take(count).collect()
     }
 
     /// Returns whether the entry's node has it after the request, or `None` if that node does not answer.
@@ -188,7 +214,10 @@ impl SharedLoginCache {
             return Some(self.apply(kind, digest));
         }
         let request = [&[kind][..], &digest[..]].concat().into();
-        let response = self.peers.call(node, request, SHARED_LOGIN_TIMEOUT).await;
+        let others = u32::try_from(Arc::strong_count(&self.calls) - 1).unwrap_or(u32::MAX);
+        let timeout = (SHARED_LOGIN_TIMEOUT + DELAY_PER_CALL * others).min(LONGEST_DELAY);
+        let _call = self.calls.clone();
+        let response = self.peers.call(node, request, timeout).await;
         let mut failing = self.failing.lock();
         if let Some(&[response @ (UNKNOWN | KNOWN)]) = response.as_deref() {
             failing.remove(&node);

@@ -28,7 +28,7 @@ const LOGIN_FAILURES_KNOWN_SOURCE: usize = 20;
 ///
 /// Past the limit: the source is locked on this node for all logins that have not succeeded from there
 /// before. An IPv6 /56 has four times this limit, a /48 eight times.
-const SOURCE_FAILURES: usize = 50;
+pub(super) const SOURCE_FAILURES: usize = 50;
 /// Number of different wrong passwords for one login name from all sources from which it has not logged in before. The
 /// limit stops guessing from many networks.
 ///
@@ -86,6 +86,13 @@ pub(super) struct AttemptKeys {
     pub(super) unlocked: Option<Timestamp>,
 }
 
+impl AttemptKeys {
+    /// Returns the hash of the largest network, which takes turns with others in the queue of password checks.
+    pub(super) fn network(&self) -> Option<Key> {
+        self.sources.iter().flatten().next_back().map(|(network, _)| *network)
+    }
+}
+
 /// Decision before the password is verified.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Decision {
@@ -109,9 +116,9 @@ pub(super) enum Verification {
     Wrong,
     /// The password could not be verified.
     Unchecked,
-    /// The check was evicted from a full queue. The attempt still counts towards the limit of its (login,
-    /// source) pair, because the password was probably wrong: a correct password would have matched its hint
-    /// and had a better rank. The client may repeat the attempt.
+    /// The check has left the queue without a hash, or its client has gone. The attempt still counts towards the limit
+    /// of its (login, source) pair, because the password was probably wrong: a correct password would have been
+    /// cached, or have matched its hint and had a better rank. The client may repeat the attempt.
     Evicted,
 }
 
@@ -359,7 +366,8 @@ impl Throttle {
         pair.tried.retain(|tried| tried.wrong || tried.fingerprint != attempt.fingerprint);
     }
 
-    fn source_lock(&mut self, attempt: AttemptKeys, now: Instant) -> Option<Duration> {
+    /// Returns for how long the attempt's source is locked.
+    pub(super) fn source_lock(&mut self, attempt: AttemptKeys, now: Instant) -> Option<Duration> {
         let lock = |(source, share): (Key, usize)| {
             let failures = self.sources.live(&source, now)?.failures;
             let end = self.sources.expiry(&source, now)?;

@@ -10,8 +10,9 @@ use std::task::{Context, Poll};
 use std::time::Duration;
 
 use bytes::BytesMut;
+use futures::FutureExt;
 use sterna_storage_types::{AccountId, boxed};
-use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt, ReadBuf};
+use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt, Interest, ReadBuf};
 use tokio::net::TcpStream;
 use tokio_rustls::server::TlsStream;
 
@@ -30,6 +31,10 @@ pub const TLS_HANDSHAKE: Duration = Duration::from_secs(30);
 const READ_CHUNK_OCTETS: usize = 16 * 1024;
 /// Timeout for sending the last octets of a connection and closing it.
 pub const CLOSE_TIMEOUT: Duration = Duration::from_secs(5);
+/// How long work goes on for a client that has stopped sending. A script may still read the answer.
+const CLOSED_GRACE: Duration = Duration::from_secs(2);
+/// Interval at which longer work looks for the end of its client's input.
+const CLOSED_CHECK_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Byte stream of one connection.
 #[derive(Debug)]
@@ -222,6 +227,26 @@ impl Connection {
     }
 }
 
+impl Connection {
+    /// Awaits `work`, which may be long. Drops it and returns `None` if the client closes the connection meanwhile.
+    /// Reads nothing.
+    pub async fn unless_closed<T>(&mut self, work: impl Future<Output = T>) -> Option<T> {
+        let closed = async move {
+            tokio::time::sleep(CLOSED_GRACE).await;
+            // Unread input keeps a socket ready, so its end cannot be awaited.
+            while !self.stream.is_read_closed() {
+                tokio::time::sleep(CLOSED_CHECK_INTERVAL).await;
+            }
+        };
+        let closed = Box::pin(closed);
+        tokio::select! {
+            biased;
+            outcome = work => Some(outcome),
+            () = closed => None,
+        }
+    }
+}
+
 /// Reads and decompresses; returns the number of decompressed octets. Frees the compressor before it waits
 /// for input.
 async fn read_compressed(
@@ -262,6 +287,16 @@ impl Stream {
     /// Returns whether the stream uses TLS.
     pub fn is_tls(&self) -> bool {
         matches!(self.0, Inner::Tls(_))
+    }
+
+    /// Returns whether the peer has stopped sending, even if some of its input is unread.
+    fn is_read_closed(&self) -> bool {
+        let socket = match &self.0 {
+            Inner::Plain(socket) => socket,
+            Inner::Tls(stream) => stream.get_ref().0.socket(),
+            Inner::Closed => return true,
+        };
+        matches!(socket.ready(Interest::READABLE).now_or_never(), Some(Ok(ready)) if ready.is_read_closed())
     }
 
     /// Returns the negotiated TLS parameters for the Received field; `None` in plaintext.

@@ -26,6 +26,10 @@ impl<S> RecordSocket<S> {
     pub fn new(socket: S) -> Self {
         Self { socket, rest: Bytes::new() }
     }
+
+    pub(crate) fn socket(&self) -> &S {
+        &self.socket
+    }
 }
 
 impl<S: AsyncRead + Unpin> AsyncRead for RecordSocket<S> {

@@ -120,10 +120,12 @@ impl<P: Policy> ServerConnection<P> {
             }
             Step::Authenticate(credentials) => {
                 let started = Instant::now();
-                let verdict = Box::pin(
+                let check = Box::pin(
                     self.policy.authenticate(&self.peer, &credentials).instrument(span("smtp", "login")),
-                )
-                .await;
+                );
+                let Some(verdict) = Box::pin(self.connection.unless_closed(check)).await else {
+                    return Flow::End;
+                };
                 command_ended("smtp", "login", started.elapsed());
                 match verdict {
                     Ok(Some(next)) => self.session.challenge(next),

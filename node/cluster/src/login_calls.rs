@@ -49,7 +49,12 @@ impl LoginCalls {
 
     /// Returns the numbers of these nodes, this one included. There are none if this node takes no part.
     pub fn nodes(&self) -> Arc<[u64]> {
-        self.peers.login_nodes()
+        self.peers.login_nodes().all
+    }
+
+    /// Returns those of these nodes that remember passwords.
+    pub fn holders(&self) -> Arc<[u64]> {
+        self.peers.login_nodes().holders
     }
 
     /// Returns the response of `node`, or `None` after a failure or the timeout.
@@ -59,16 +64,28 @@ impl LoginCalls {
     }
 }
 
+/// The nodes that serve logins in one region.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct LoginNodes {
+    all: Arc<[u64]>,
+    /// Those that are no frontends, because a frontend returns from a restart with a new number. In a region that
+    /// has only frontends, all of them.
+    holders: Arc<[u64]>,
+}
+
 /// Returns the nodes that serve logins in the region of `own`. A node of a
 /// backup region serves none. A node without a region counts as one of the primary region.
-pub(crate) fn login_nodes(nodes: &[Node], primary: Option<&RegionName>, own: NodeId) -> Arc<[u64]> {
+pub(crate) fn login_nodes(nodes: &[Node], primary: Option<&RegionName>, own: NodeId) -> LoginNodes {
     let serving = nodes.iter().filter_map(|node| {
         let region = node.site.region.as_ref().or(primary);
         let serves = node.removed.is_none() && (node.site.is_frontend || region == primary);
-        serves.then_some((node.id, region))
+        serves.then_some((node, region))
     });
-    let own_region = serving.clone().find(|(node, _)| *node == own).map(|(_, region)| region);
-    serving.filter(|(_, region)| Some(*region) == own_region).map(|(node, _)| node.0).collect()
+    let own_region = serving.clone().find(|(node, _)| node.id == own).map(|(_, region)| region);
+    let local = serving.filter(|(_, region)| Some(*region) == own_region).map(|(node, _)| node);
+    let all: Arc<[u64]> = local.clone().map(|node| node.id.0).collect();
+    let lasting: Arc<[u64]> = local.filter(|node| !node.site.is_frontend).map(|node| node.id.0).collect();
+    LoginNodes { holders: if lasting.is_empty() { all.clone() } else { lasting }, all }
 }
 
 #[cfg(test)]
@@ -101,7 +118,9 @@ mod tests {
             node(6, Some("north"), true),
             node(7, Some("north"), true),
         ];
-        let seen_by = |own| login_nodes(&nodes, Some(&region("south")), NodeId(own)).to_vec();
+        let seen_by = |own| login_nodes(&nodes, Some(&region("south")), NodeId(own)).all.to_vec();
+        let holders = |own| login_nodes(&nodes, Some(&region("south")), NodeId(own)).holders.to_vec();
+        assert_eq!([2, 6].map(holders), [vec![1], vec![6, 7]]);
         assert_eq!([1, 2, 6].map(seen_by), [[1, 2], [1, 2], [6, 7]]);
         assert!([3, 5, 8].map(seen_by).iter().all(Vec::is_empty));
     }

@@ -14,6 +14,7 @@ use tokio::sync::watch;
 
 use super::confirmations::Confirmations;
 use super::list_updates::{ListUpdate, ListUpdates};
+use super::login_calls::LoginNodes;
 use super::stated_data::StatedData;
 use super::upgrade_gate;
 
@@ -106,7 +107,7 @@ struct Inner {
     /// A node that runs a release before 1.1, if one has answered before the cluster's data format was raised.
     older_node: watch::Sender<Option<NodeId>>,
     /// The nodes that share verified passwords with this one. Empty until the stored list has been read.
-    login_nodes: Mutex<Arc<[u64]>>,
+    login_nodes: Mutex<LoginNodes>,
     stated: StatedData,
     confirmations: Confirmations,
     /// Cleared when the stored list has been read.
@@ -218,11 +219,11 @@ impl NodeTable {
     }
 
     /// Returns the nodes that share verified passwords with this one.
-    pub(crate) fn login_nodes(&self) -> Arc<[u64]> {
+    pub(crate) fn login_nodes(&self) -> LoginNodes {
         self.0.login_nodes.lock().clone()
     }
 
-    pub(crate) fn set_login_nodes(&self, nodes: Arc<[u64]>) {
+    pub(crate) fn set_login_nodes(&self, nodes: LoginNodes) {
         *self.0.login_nodes.lock() = nodes;
     }
 

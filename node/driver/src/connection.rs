@@ -110,7 +110,8 @@ impl<'c> Driver<'c> {
     ) -> Result<Accepted, LoginError> {
         let authenticator = &self.context.authenticator;
         let source = self.peer().ip();
-        let verified = authenticator.authenticate(credentials, source, protocol).await;
+        let check = authenticator.authenticate(credentials, source, protocol);
+        let verified = self.connection.unless_closed(check).await.unwrap_or(Err(LoginError::Unavailable));
         authenticator.login_ended(protocol, source, &verified);
         verified
     }

@@ -68,6 +68,10 @@ impl LoginPeers for Peers {
         self.0.nodes()
     }
 
+    fn holders(&self) -> Arc<[u64]> {
+        self.0.holders()
+    }
+
     async fn call(&self, node: u64, request: Bytes, timeout: Duration) -> Option<Bytes> {
         self.0.call(node, request, timeout).await
     }

@@ -24,8 +24,9 @@ impl ImapConnection {
             return self.finish_command(tag, Ok(privacy_required()));
         }
         self.checked_at = self.imap.directory.generation();
-        let verified =
-            self.imap.authenticator.verify(login, password, self.connection.peer.ip(), Protocol::Imap).await;
+        let check =
+            self.imap.authenticator.verify(login, password, self.connection.peer.ip(), Protocol::Imap);
+        let verified = self.connection.unless_closed(check).await.unwrap_or(Err(LoginError::Unavailable));
         self.verified(
             tag,
             login,
@@ -64,7 +65,9 @@ impl ImapConnection {
                 Step::Credentials(credentials) => credentials,
             };
             let peer = self.connection.peer.ip();
-            match self.imap.authenticator.authenticate(&credentials, peer, Protocol::Imap).await {
+            let check = self.imap.authenticator.authenticate(&credentials, peer, Protocol::Imap);
+            let checked = self.connection.unless_closed(check).await;
+            match checked.unwrap_or(Err(LoginError::Unavailable)) {
                 Ok(Accepted::Continue(next)) => {
                     exchange = next.exchange;
                     step = self.response(&mut exchange, &next.text).await?;

@@ -11,6 +11,7 @@ use sterna_storage_directory::{Account, Directory, NewAccount, NewDomain, Tempor
 use sterna_storage_kv::{Database, MemoryEngine};
 use sterna_storage_types::{AccountId, ClusterKey, Secret, Timestamp, boxed};
 
+use crate::throttle::SOURCE_FAILURES;
 use crate::{Authenticator, LOGIN_FAILURES, LoginConfig, LoginError, LoginPeers, Protocol, SharedLoginCache};
 
 const HOME: IpAddr = IpAddr::V4(Ipv4Addr::new(192, 0, 2, 1));
@@ -36,6 +37,10 @@ impl LoginPeers for Peers {
 
     fn nodes(&self) -> Arc<[u64]> {
         (0..self.network.lock().caches.len() as u64).collect()
+    }
+
+    fn holders(&self) -> Arc<[u64]> {
+        self.nodes()
     }
 
     async fn call(&self, node: u64, request: Bytes, timeout: Duration) -> Option<Bytes> {
@@ -138,7 +143,10 @@ async fn password_is_hashed_once_on_any_nodes() {
         }
         assert_eq!(cluster.take_all_hashes(), ACCOUNTS, "{nodes} nodes");
         let calls = cluster.take_calls().len();
-        assert!(calls <= ACCOUNTS * nodes && (calls == 0) == (nodes == 1), "{calls} calls of {nodes} nodes");
+        assert!(
+            calls <= 2 * ACCOUNTS * (nodes + 1) && (calls == 0) == (nodes == 1),
+            "{calls} calls of {nodes} nodes"
+        );
     }
 }
 
@@ -189,7 +197,7 @@ async fn guesses_are_hashed_and_locked_where_they_arrive() {
         }
         assert!(matches!(cluster.login(1, login, "right").await, Err(LoginError::Locked { .. })));
         assert_eq!(cluster.take_hashes(), [LOGIN_FAILURES; 3], "{login}");
-        assert_eq!(cluster.take_calls().len(), 2 * LOGIN_FAILURES, "{login}");
+        assert_eq!(cluster.take_calls().len(), 4 * LOGIN_FAILURES, "{login}");
     }
 }
 
@@ -216,22 +224,39 @@ async fn simultaneous_guesses_on_all_nodes_count_together() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn attempt_asks_only_in_its_turn() {
+async fn cached_password_passes_queue_unless_source_guesses() {
     let cluster = Cluster::new(3).await;
     cluster.add("ann").await;
     assert_eq!(cluster.login(0, "ann", "right").await, Ok(()));
-    cluster.take_calls();
-    for node in [1, 2] {
-        let held = cluster.nodes[node].passwords().hold_low_slots().await;
-        let mut login = Box::pin(cluster.login(node, "ann", "right"));
-        // Paused time passes only when no task can go on.
-        assert!(tokio::time::timeout(Duration::from_secs(1), &mut login).await.is_err());
-        assert_eq!(cluster.take_calls(), []);
-        drop(held);
-        assert_eq!(login.await, Ok(()));
-        cluster.take_calls();
+    let held = cluster.nodes[1].passwords().hold_low_slots().await;
+    assert_eq!(cluster.login(1, "ann", "right").await, Ok(()));
+    drop(held);
+
+    let held = cluster.nodes[2].passwords().hold_low_slots().await;
+    // Paused time passes only when no task can go on.
+    let wait = Duration::from_secs(1);
+    for number in 0..SOURCE_FAILURES {
+        let login = format!("nobody{number}");
+        assert!(tokio::time::timeout(wait, Box::pin(cluster.login(2, &login, "wrong"))).await.is_err());
     }
+    let mut login = Box::pin(cluster.login(2, "ann", "right"));
+    assert!(tokio::time::timeout(wait, &mut login).await.is_err());
+    drop(held);
+    assert_eq!(login.await, Ok(()));
     assert_eq!(cluster.take_hashes(), [1, 0, 0]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn entries_outlast_restarts_of_one_node_after_another() {
+    let cluster = Cluster::new(4).await;
+    cluster.add("ann").await;
+    assert_eq!(cluster.login(0, "ann", "right").await, Ok(()));
+    for node in &cluster.nodes {
+        node.shared.shared_cache.get().expect("set").restart(Duration::from_secs(3600));
+        cluster.nodes[0].shared.settings().successes.recent.invalidate_all();
+        assert_eq!(cluster.login(0, "ann", "right").await, Ok(()));
+    }
+    assert_eq!(cluster.take_all_hashes(), 1);
 }
 
 #[tokio::test(start_paused = true)]
@@ -255,7 +280,7 @@ async fn silent_node_delays_only_first_logins() {
     }
     let unanswered = cluster.take_calls().iter().filter(|(node, _)| *node == 2).count();
     assert_eq!(unanswered, 2 * 3, "each node gives up after three calls");
-    assert_eq!(cluster.take_all_hashes(), 60 + 3, "the others agree on the next node");
+    assert_eq!(cluster.take_all_hashes(), 60, "the second node has the entry");
 
     cluster.network.lock().silent = None;
     tokio::time::sleep(Duration::from_secs(30)).await;
