@@ -12,7 +12,7 @@ use futures::future::BoxFuture;
 use sterna_gateway_checks::{BlockedSenders, Judge};
 use sterna_gateway_message::rfc3339;
 use sterna_gateway_net::Drain;
-use sterna_gateway_net::budget::{Budget, Payer, Reservation};
+use sterna_gateway_net::budget::{Budget, Payer, Reservation, delivering};
 use sterna_gateway_smtp::codec::SmtpAddress;
 use sterna_storage_auxiliary::trace::{Term, TracedSteps};
 use sterna_storage_bodies::{BodyStore, Owner, StagedBody};
@@ -339,7 +339,7 @@ impl Deliverer {
             }
             Ok(entry.body)
         });
-        let put = put.await;
+        let put = delivering(Box::pin(put)).await;
         if is_claimed && matches!(put, Err(Error::CommitUnknown)) {
             // The commit may have succeeded. In that case this node has claimed the entry and no other node
             // will process it. So record the possible claim, to make this node's worker look for the entry.

@@ -11,7 +11,7 @@ use futures::{StreamExt, stream};
 use sterna_gateway_checks::phishing::{PHISHING_KEYWORD, is_impersonation};
 use sterna_gateway_checks::spam_fields;
 use sterna_gateway_message::{Summary, offload};
-use sterna_gateway_net::budget::{Reservation, committing, copying};
+use sterna_gateway_net::budget::{Reservation, committing, copying, delivering};
 use sterna_gateway_sieve::{self as sieve, HeaderEdit};
 use sterna_storage_auxiliary::statistics::Measure;
 use sterna_storage_bodies::{BodyStore, StagedBody};
@@ -498,7 +498,7 @@ impl LocalDelivery {
     async fn deliver_protected(&self, delivery: Delivery, message: &LocalMessage) -> Result<Delivered> {
         let source = delivery.arrival.as_ref().and_then(|arrival| arrival.source);
         let own = delivery.message.body.id();
-        let delivered = committing(Box::pin(self.deliver_marked(delivery))).await?;
+        let delivered = committing(Box::pin(delivering(Box::pin(self.deliver_marked(delivery))))).await?;
         if let (Some(source), Some((id, text))) = (source, &message.source)
             && let Some(first) = self.mail.first_body(source.fingerprint).await?
             && first != own

@@ -10,7 +10,7 @@
 //! - `memory`: a [`Reservation`] of memory, taken before the memory is allocated.
 //! - `work`: metered tasks, and long work that leaves the async workers.
 //! - `jobs`: slots for work that outlasts its request.
-//! - `writes`: commits and copies that wait for their payer's share.
+//! - `writes`: commits and copies that wait for their payer's share, and deliveries that wait for a slot.
 
 mod jobs;
 mod kept;
@@ -33,4 +33,4 @@ pub use payer::Payer;
 pub use pool::Budget;
 pub use task::{charge_to, charge_to_client, use_turns_of};
 pub use work::{Metered, compute, long_work, on_behalf_of, spawn_compute};
-pub use writes::{committing, copying};
+pub use writes::{committing, copying, delivering};

@@ -30,6 +30,12 @@ const SMALL_RESERVATION_OCTETS: usize = 1 << 20;
 /// Jobs that one payer may run at once. Their memory leaves room in its share for other requests.
 const PAYER_JOBS: usize = 4;
 
+/// Commits of incoming mail that a node runs at once, for each processor and for at least two. A user's command
+/// waits for no more of them.
+///
+/// Past the limit: further messages wait, and their sources take turns.
+const DELIVERIES_PER_PROCESSOR: usize = 8;
+
 /// Octets per semaphore permit.
 pub(super) const UNIT_OCTETS: usize = 1024;
 /// Units that a reservation may hold without counting as large.
@@ -56,6 +62,9 @@ pub(super) struct Pools {
     /// What must stay free in a pool when a payer exceeds its share.
     pub(super) spare_units: usize,
     processors: Arc<Processors>,
+    /// One permit for each commit of incoming mail.
+    pub(super) deliveries: Semaphore,
+    delivery_slots: usize,
     shares: Mutex<HashMap<Payer, Share>>,
 }
 
@@ -80,6 +89,7 @@ impl Budget {
         let total_units = (octets / UNIT_OCTETS).clamp(1, u32::MAX as usize);
         let large_units = total_units / 4 * 3;
         let max_units = total_units.min(large_units / 4 * 3 + SMALL_UNITS);
+        let delivery_slots = DELIVERIES_PER_PROCESSOR * processors.max(2);
         let pools = Pools {
             units: Arc::new(Semaphore::new(total_units)),
             total_units,
@@ -88,6 +98,8 @@ impl Budget {
             max_units,
             spare_units: (total_units / 8).min(total_units - max_units),
             processors: Processors::new(processors),
+            deliveries: Semaphore::new(delivery_slots),
+            delivery_slots,
             shares: Mutex::default(),
         };
         Self { pools: Arc::new(pools), shared_sources: Live::default() }
@@ -145,7 +157,7 @@ impl Budget {
                 ]
             }),
             processor: processors.share(is_limited),
-            writes: WriteShare::new(is_limited),
+            writes: WriteShare::new(payer, self.pools.delivery_slots),
             jobs: Arc::new(Semaphore::new(if is_limited { PAYER_JOBS } else { Semaphore::MAX_PERMITS })),
             kept: KeptShare::new(if is_limited { total_units / 4 * UNIT_OCTETS } else { usize::MAX }),
         };

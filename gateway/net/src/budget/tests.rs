@@ -379,3 +379,27 @@ async fn writes_wait_only_for_own_payer() {
         assert!(neighbour.now_or_never().is_some());
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn deliveries_are_bounded_and_take_turns_behind_users() {
+    const SLOTS: usize = 16;
+    let budget = Budget::with_processors(16 * MIB, 2);
+    let [flood, other] = [1, 2].map(|host| budget.client([192, 0, 2, host].into()));
+    let started = parking_lot::Mutex::new(Vec::new());
+    let deliver = |payer: Payer| {
+        let started = &started;
+        let stalled = async move {
+            started.lock().push(payer);
+            tokio::time::sleep(DEADLINE).await;
+        };
+        budget.metered(payer, unconstrained(delivering(stalled)))
+    };
+    let mut all: Vec<_> = std::iter::repeat_n(flood, 200).chain([other, ANN]).map(deliver).collect();
+    assert!(all.iter_mut().all(|delivery| delivery.now_or_never().is_none()));
+    assert_eq!(*started.lock(), [vec![flood; SLOTS], vec![ANN]].concat());
+    let began = tokio::time::Instant::now();
+    futures::future::join_all(all).await;
+    assert!(began.elapsed() < 2 * DEADLINE, "stalled commits give up their slots");
+    let place = started.lock().iter().position(|payer| *payer == other);
+    assert!(place.is_some_and(|place| place <= 2 * SLOTS), "{place:?}");
+}

@@ -5,6 +5,8 @@ use std::sync::Arc;
 
 use tokio::sync::Semaphore;
 
+use super::payer::Payer;
+
 /// Commits of one payer at once. So many fill a group commit.
 const COMMITS: usize = 128;
 /// Total size of the copies of messages that one payer makes at once, in KiB. A larger copy is made alone.
@@ -17,14 +19,17 @@ const COMMON_SHARES: usize = 8;
 pub(super) struct WriteShare {
     pub(super) commits: Semaphore,
     pub(super) copied_kib: Semaphore,
+    /// The payer's deliveries that have one of the node's slots, or wait for one. An account needs no slot.
+    pub(super) deliveries: Option<Semaphore>,
 }
 
 impl WriteShare {
-    pub(super) fn new(is_limited: bool) -> Arc<Self> {
-        let shares = if is_limited { 1 } else { COMMON_SHARES };
+    pub(super) fn new(payer: Payer, delivery_slots: usize) -> Arc<Self> {
+        let shares = if payer == Payer::Node { COMMON_SHARES } else { 1 };
         Arc::new(Self {
             commits: Semaphore::new(shares * COMMITS),
             copied_kib: Semaphore::new(shares * COPIED_KIB as usize),
+            deliveries: (!matches!(payer, Payer::Account(_))).then(|| Semaphore::new(delivery_slots)),
         })
     }
 }

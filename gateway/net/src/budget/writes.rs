@@ -1,9 +1,34 @@
-//! Limits the writes that one input multiplies, such as those of a message to a group.
+//! Limits the writes that one input multiplies, such as those of a message to a group, and the deliveries that
+//! compete with users.
 
+use std::pin::pin;
 use std::sync::Arc;
+use std::time::Duration;
 
+use super::pool::Budget;
 use super::task::Task;
 use super::write_share::{COPIED_KIB, WriteShare};
+
+/// How long a delivery keeps its slot. A commit that takes longer waits for something else than the store's
+/// throughput, and goes on without a slot.
+const DELIVERY_SLOT_TIME: Duration = Duration::from_millis(250);
+
+/// Awaits the commit of a message in one of the node's slots for deliveries, unless an account pays for it. No payer has
+/// more commits in the line than there are slots, so payers take turns. Whatever waits for a client, a filter or a
+/// bucket belongs before this call.
+pub async fn delivering<T>(commit: impl Future<Output = T>) -> T {
+    let mut commit = pin!(commit);
+    if let (Some(budget), Some(share)) = (Budget::current(), running_share())
+        && let Some(deliveries) = &share.deliveries
+    {
+        let _place = deliveries.acquire().await;
+        let _slot = budget.pools.deliveries.acquire().await;
+        if let Ok(outcome) = tokio::time::timeout(DELIVERY_SLOT_TIME, commit.as_mut()).await {
+            return outcome;
+        }
+    }
+    commit.await
+}
 
 /// Awaits `commit` once the running task's payer has few enough other commits in flight. Calls must not be
 /// nested.
