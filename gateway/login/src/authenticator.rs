@@ -28,12 +28,12 @@ use tokio::sync::watch;
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
-pub(crate) use self::priority::GivenPassword;
 use self::settings::{Settings, VerifiedPassword};
 use super::app_password;
 use super::config::LoginConfig;
 use super::error::LoginError;
 use super::external::{Source, WatchedUser};
+use super::given_password::GivenPassword;
 use super::password::{Hashing, PasswordError, PasswordPool, normalize};
 use super::protocol::Protocol;
 use super::recent_logins::{RecentLogins, has_network, has_source};
@@ -506,8 +506,15 @@ impl Shared {
         let has_started = AtomicBool::new(false);
         let check = async {
             let priority = Box::pin(self.priority(attempt)).await;
-            let given = GivenPassword { shared: self, attempt, priority, has_started: &has_started };
-            let (outcome, result) = match Box::pin(self.find_password(given)).await {
+            let given = GivenPassword {
+                password: &attempt.prepared,
+                pool: &self.passwords,
+                priority,
+                throttle: &self.throttle,
+                keys: &attempt.keys,
+                has_started: &has_started,
+            };
+            let (outcome, result) = match Box::pin(self.find_password(attempt, given)).await {
                 Ok(Some(verified)) => (Verification::Right, Ok(verified)),
                 Ok(None) => (Verification::Wrong, Err(LoginError::Invalid)),
                 Err(PasswordError::Busy) => (Verification::Evicted, Err(LoginError::Unavailable)),
@@ -543,9 +550,9 @@ impl Shared {
     /// Returns which of the account's passwords matches the attempt, if any.
     async fn find_password(
         self: &Arc<Self>,
+        attempt: &LoginAttempt,
         given: GivenPassword<'_>,
     ) -> Result<Option<VerifiedPassword>, PasswordError> {
-        let attempt = given.attempt;
         let hash = attempt.account.as_ref().and_then(|account| account.password_hash.clone());
         let external = match attempt.external() {
             Some((source, account)) => {
@@ -556,7 +563,7 @@ impl Shared {
         };
         let is_right = match external {
             Some(is_right) => is_right,
-            None => given.matches_stored_hash().await?,
+            None => self.matches_stored_hash(attempt, given).await?,
         };
         if is_right {
             if let (Some(account), Some(hash)) = (&attempt.account, hash) {

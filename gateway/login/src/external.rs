@@ -10,7 +10,7 @@ use sterna_gateway_net::TlsError;
 use sterna_storage_directory::{ALL_DOMAINS, Account, Directory};
 use sterna_storage_types::{Cache, DomainName, Secret};
 
-use super::authenticator::GivenPassword;
+use super::given_password::GivenPassword;
 use super::ldap::{Attempt, LdapAnswer, LdapConfig, LdapDirectory, LdapUser};
 use super::metrics;
 use super::password::{PasswordError, is_usable_hash};
@@ -187,7 +187,7 @@ impl Source {
         given: GivenPassword<'_>,
     ) -> Result<Option<bool>, PasswordError> {
         let address = &account.address;
-        let mut hashes = match self.ask(directory, account, Some(given.password())).await? {
+        let mut hashes = match self.ask(directory, account, Some(given.password)).await? {
             LdapAnswer::Checked(is_right) => return Ok(is_right.then_some(true)),
             LdapAnswer::Hashes(hashes) => hashes,
         };

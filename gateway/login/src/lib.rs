@@ -20,6 +20,7 @@ mod error;
 mod external;
 mod failover;
 mod foreign_hash;
+mod given_password;
 pub mod guessable;
 mod id_token;
 mod identity_provider;

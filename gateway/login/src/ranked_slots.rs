@@ -7,7 +7,8 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
-use super::throttle::Key;
+/// The keyed hash of a network.
+type Key = [u8; 16];
 
 /// Maximum number of password checks that wait while most passwords are wrong. A long queue of guesses would only
 /// delay the owners behind them. Also the number of one source's waiting checks whose hints count.
@@ -220,11 +221,14 @@ mod tests {
         let slots = RankedSlots::new(1, 100);
         let served = Mutex::new(Vec::new());
         let held = slots.acquire(Rank::default(), None).await;
-        let check = async |source: u8| {
-            let _slot = slots.acquire(Rank::default(), Some([source; 16])).await.expect("a slot");
-            served.lock().push(source);
+        let check = |source: u8| {
+            let (slots, served) = (&slots, &served);
+            async move {
+                let _slot = slots.acquire(Rank::default(), Some([source; 16])).await.expect("a slot");
+                served.lock().push(source);
+            }
         };
-        let mut checks = Box::pin(futures::future::join_all([1, 1, 1, 2, 2, 3].map(&check)));
+        let mut checks = Box::pin(futures::future::join_all([1, 1, 1, 2, 2, 3].map(check)));
         assert!(poll!(&mut checks).is_pending());
         drop(held);
         checks.await;

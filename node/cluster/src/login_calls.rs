@@ -9,7 +9,7 @@ use sterna_storage_raft::cluster::{Node, RegionName};
 use sterna_storage_raft::{Channel, NodeId, Transport};
 use sterna_storage_types::boxed;
 
-use crate::node_table::NodeTable;
+use crate::node_table::{LoginNodes, NodeTable};
 use crate::rpc::client::RpcClient;
 
 /// First octet of these calls, which use [`Channel::Changes`].
@@ -62,15 +62,6 @@ impl LoginCalls {
         let request = [&[LOGIN_CALL][..], &request[..]].concat().into();
         self.caller.call(NodeId(node), Channel::Changes, request, timeout.into()).await.ok()
     }
-}
-
-/// The nodes that serve logins in one region.
-#[derive(Debug, Clone, Default)]
-pub(crate) struct LoginNodes {
-    all: Arc<[u64]>,
-    /// Those that are no frontends, because a frontend returns from a restart with a new number. In a region that
-    /// has only frontends, all of them.
-    holders: Arc<[u64]>,
 }
 
 /// Returns the nodes that serve logins in the region of `own`. A node of a

@@ -14,7 +14,6 @@ use tokio::sync::watch;
 
 use super::confirmations::Confirmations;
 use super::list_updates::{ListUpdate, ListUpdates};
-use super::login_calls::LoginNodes;
 use super::stated_data::StatedData;
 use super::upgrade_gate;
 
@@ -112,6 +111,15 @@ struct Inner {
     confirmations: Confirmations,
     /// Cleared when the stored list has been read.
     updates: ListUpdates,
+}
+
+/// The nodes that serve logins in one region.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct LoginNodes {
+    pub(crate) all: Arc<[u64]>,
+    /// Those that are no frontends, because a frontend returns from a restart with a new number. In a region that
+    /// has only frontends, all of them.
+    pub(crate) holders: Arc<[u64]>,
 }
 
 /// A new address that a node has reported for itself, but that is not in the stored node list yet.

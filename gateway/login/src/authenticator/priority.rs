@@ -1,65 +1,18 @@
 //! Decides which password checks run first when more arrive than the node can hash
 //! (`docs/develop/decisions/0023`).
 
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Instant;
 
 use sterna_storage_mail::mailstore::LoginHistory;
-use sterna_storage_types::Secret;
 
 use super::{LoginAttempt, Shared};
-use crate::password::{Admission, CheckPriority, PasswordError};
+use crate::password::CheckPriority;
 use crate::ranked_slots::Likelihood;
 use crate::recent_logins::{KNOWN_SOURCE_TIMEOUT, has_source};
-use crate::throttle::SOURCE_FAILURES;
 
 /// A password that matches the account's stored hint is checked with a higher priority, but only while fewer
 /// than this many attempts from the client's source have been unsuccessful.
 const STORED_HINT_FAILURES: usize = 5;
-
-/// The password of an attempt, on its way to a hash.
-#[derive(Clone, Copy)]
-pub(crate) struct GivenPassword<'a> {
-    pub(super) shared: &'a Shared,
-    pub(super) attempt: &'a LoginAttempt,
-    pub(super) priority: CheckPriority,
-    /// Set once the check goes on even without its client, so that its result counts.
-    pub(super) has_started: &'a AtomicBool,
-}
-
-impl GivenPassword<'_> {
-    /// Returns the normalized password.
-    pub(crate) fn password(&self) -> &Secret<String> {
-        &self.attempt.prepared
-    }
-
-    /// Waits for the attempt's turn, and returns whether the password matches the hash.
-    pub(crate) async fn matches(&self, hash: Secret<String>) -> Result<bool, PasswordError> {
-        let admission = self.admit().await?;
-        self.shared.passwords.check_admitted(Some(hash), self.password().clone(), admission).await
-    }
-
-    /// Waits for the attempt's turn. Fails if earlier attempts have locked its source meanwhile.
-    pub(super) async fn admit(&self) -> Result<Admission, PasswordError> {
-        let keys = self.attempt.keys;
-        let admission = self.shared.passwords.admit(self.priority, keys.network()).await?;
-        let lock = self.shared.throttle.lock().source_lock(keys, Instant::now());
-        if lock.is_some() && self.priority != CheckPriority::High {
-            return Err(PasswordError::Busy);
-        }
-        self.has_started.store(true, Ordering::Relaxed);
-        Ok(admission)
-    }
-
-    /// Returns whether a password from the shared cache may pass without its turn. A wait shows that a guess is not
-    /// in that cache, so an unknown source may learn this only as often as it may fail.
-    pub(super) fn may_skip_queue(&self) -> bool {
-        let keys = self.attempt.keys;
-        let failures = self.shared.throttle.lock().rank(keys, Instant::now()).failures;
-        self.priority == CheckPriority::High
-            || failures + self.shared.passwords.waiting_from(keys.network()) < SOURCE_FAILURES
-    }
-}
 
 impl Shared {
     /// Returns the priority of the attempt's password check.

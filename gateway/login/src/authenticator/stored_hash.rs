@@ -1,42 +1,43 @@
 //! Compares a password with the account's stored hash, unless another node has done so
 //! (`docs/develop/decisions/0058`).
 
-use super::GivenPassword;
+use super::{LoginAttempt, Shared};
+use crate::given_password::GivenPassword;
 use crate::password::PasswordError;
 use crate::shared_cache::Lookup;
 
-impl GivenPassword<'_> {
+impl Shared {
     /// Returns whether the password matches. Without an account or a hash, it takes the same steps and returns
     /// false.
-    pub(super) async fn matches_stored_hash(&self) -> Result<bool, PasswordError> {
-        let Self { shared, attempt, .. } = *self;
-        let mut lookup = Box::pin(self.look_up()).await;
-        if matches!(lookup, Lookup::Verified) && self.may_skip_queue() {
+    pub(super) async fn matches_stored_hash(
+        &self,
+        attempt: &LoginAttempt,
+        given: GivenPassword<'_>,
+    ) -> Result<bool, PasswordError> {
+        let mut lookup = Box::pin(self.look_up(attempt)).await;
+        if matches!(lookup, Lookup::Verified) && given.may_skip_queue() {
             return Ok(true);
         }
-        let is_contended = shared.passwords.is_contended();
-        let admission = self.admit().await?;
+        let is_contended = self.passwords.is_contended();
+        let admission = given.admit().await?;
         // Another node may have verified the password during the wait.
         if is_contended && !matches!(lookup, Lookup::Verified) {
-            lookup = Box::pin(self.look_up()).await;
+            lookup = Box::pin(self.look_up(attempt)).await;
         }
         if matches!(lookup, Lookup::Verified) {
             return Ok(true);
         }
         let hash = attempt.account.as_ref().and_then(|account| account.password_hash.clone());
-        let is_right = shared.passwords.check_admitted(hash, attempt.prepared.clone(), admission).await?;
-        if is_right && let (Some(cache), Lookup::Missing(entries)) = (shared.shared_cache.get(), lookup) {
+        let is_right = self.passwords.check_admitted(hash, attempt.prepared.clone(), admission).await?;
+        if is_right && let (Some(cache), Lookup::Missing(entries)) = (self.shared_cache.get(), lookup) {
             cache.insert(entries);
         }
         Ok(is_right)
     }
 
-    async fn look_up(&self) -> Lookup {
-        let Self { shared, attempt, .. } = *self;
-        match shared.shared_cache.get() {
-            Some(cache) => {
-                cache.look_up(&attempt.whom, shared.settled_hash(attempt), &attempt.prepared).await
-            }
+    async fn look_up(&self, attempt: &LoginAttempt) -> Lookup {
+        match self.shared_cache.get() {
+            Some(cache) => cache.look_up(&attempt.whom, self.settled_hash(attempt), &attempt.prepared).await,
             None => Lookup::Missing(Vec::new()),
         }
     }
