@@ -1,6 +1,7 @@
 //! Logins on the command line, with app passwords, and with LDAP, SQL databases and identity providers.
 
 mod app_passwords;
+mod burst;
 mod command_line;
 mod guesses;
 pub(crate) mod identity_provider;

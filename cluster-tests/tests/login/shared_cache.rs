@@ -6,7 +6,7 @@ use sterna_cluster_tests::server::{Service, TestServer};
 
 use crate::support::mail;
 
-fn hashes(node: &TestServer) -> u64 {
+pub(super) fn hashes(node: &TestServer) -> u64 {
     let (_, page) = node.get(Service::Monitoring, "/metrics").expect("the port is open");
     let count = |line: &str| line.strip_prefix("sterna_password_checks_total ")?.parse().ok();
     page.lines().find_map(count).expect("the series")
