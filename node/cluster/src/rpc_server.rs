@@ -8,13 +8,13 @@ use std::time::Duration;
 use anyhow::Context;
 use hyper::server::conn::http2::Builder;
 use hyper::service::service_fn;
-use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
+use hyper_util::rt::{TokioIo, TokioTimer};
 use rustls::ServerConfig;
 use rustls::server::Acceptor;
 use sterna_gateway_net::{Connection, ConnectionLimits, Drain, Listener, RecordSocket, Stream, TlsMode};
-use sterna_storage_raft::{NodeId, RequestHandler};
+use sterna_storage_raft::{NodeId, RequestHandler, SharedTask};
 use sterna_storage_types::{Timestamp, boxed};
-use tokio::sync::mpsc;
+use tokio::sync::{mpsc, oneshot};
 use tokio_rustls::LazyConfigAcceptor;
 use tokio_rustls::server::TlsStream;
 
@@ -28,7 +28,7 @@ use crate::pki::credentials::CurrentCertificate;
 use crate::pki::identity::Incarnation;
 use crate::pki::tls;
 use crate::rpc::connect::{
-    CALL_WINDOW_OCTETS, CONNECTION_WINDOW_OCTETS, FRAME_OCTETS, PING_INTERVAL, PING_TIMEOUT,
+    CALL_WINDOW_OCTETS, CONNECTION_WINDOW_OCTETS, FRAME_OCTETS, PING_INTERVAL, PING_TIMEOUT, TaskExecutor,
 };
 use crate::rpc::connected_nodes::ConnectedNodes;
 use crate::rpc::connection::{CALLS_IN_FLIGHT, NodeConnection};
@@ -109,7 +109,7 @@ impl RpcServer {
         let peer = connection.peer;
         let guest = self.lobby.enter(peer.ip());
         let outcome = match self.accept(connection, guest).await {
-            Ok(Some(stream)) => self.serve_node(stream, peer).await,
+            Ok(Some(stream)) => self.serve_in_one_task(stream, peer).await,
             Ok(None) => Ok(()),
             Err(reason) => Err(reason),
         };
@@ -160,12 +160,32 @@ impl RpcServer {
         hello.into_stream(config.clone()).await.map_err(|error| error_chain(&error))
     }
 
+    /// Runs a node's connection in one task with its streams. So the header and the body of a response take one
+    /// write. Dropping the future closes the connection.
+    async fn serve_in_one_task(
+        self: Arc<Self>,
+        stream: TlsStream<RecordSocket<Stream>>,
+        peer: SocketAddr,
+    ) -> Result<(), String> {
+        let task = SharedTask::spawn();
+        let (mut ended, outcome) = oneshot::channel();
+        task.clone().add(async move {
+            let served = tokio::select! {
+                served = self.serve_node(stream, peer, task) => served,
+                () = ended.closed() => return,
+            };
+            drop(ended.send(served));
+        });
+        outcome.await.unwrap_or(Ok(()))
+    }
+
     /// Serves a node's calls. Ends when the node disconnects or the node list no longer admits it, when its
     /// certificate expires, or when the shutdown starts.
     async fn serve_node(
         &self,
         stream: TlsStream<RecordSocket<Stream>>,
-        peer: std::net::SocketAddr,
+        peer: SocketAddr,
+        task: SharedTask,
     ) -> Result<(), String> {
         let certificate = stream.get_ref().1.peer_certificates().and_then(|chain| chain.first());
         let facts =
@@ -188,7 +208,7 @@ impl RpcServer {
             let (conversation, turn) = (conversation.clone(), conversation.turns.next());
             async move { Ok::<_, std::convert::Infallible>(conversation.answer(request, turn).await) }
         });
-        let connection = builder().serve_connection(TokioIo::new(stream), service);
+        let connection = builder(task).serve_connection(TokioIo::new(stream), service);
         let mut connection = std::pin::pin!(connection);
         tokio::select! {
             ended = connection.as_mut() => return ended.map_err(|error| error_chain(&error)),
@@ -234,8 +254,8 @@ async fn report_disconnects(
     }
 }
 
-fn builder() -> Builder<TokioExecutor> {
-    let mut builder = Builder::new(TokioExecutor::new());
+fn builder(task: SharedTask) -> Builder<TaskExecutor> {
+    let mut builder = Builder::new(TaskExecutor(task));
     builder
         .timer(TokioTimer::new())
         .keep_alive_interval(PING_INTERVAL)
@@ -260,11 +280,11 @@ mod tests {
     use http_body_util::{BodyExt, Full};
     use hyper::body::Incoming;
     use hyper::{Request, Response};
+    use hyper_util::rt::TokioExecutor;
     use tokio_util::io::InspectWriter;
 
     use super::*;
     use crate::rpc::connect::{read_response, send_request, start_http};
-    use crate::rpc::shared_task::SharedTask;
 
     /// Answers with the number of frames in the request's body.
     async fn count_frames(mut request: Request<Incoming>) -> Result<Response<Full<Bytes>>, hyper::Error> {
@@ -278,7 +298,8 @@ mod tests {
     #[tokio::test]
     async fn call_with_message_body_is_one_frame() {
         let (client, server) = tokio::io::duplex(1 << 20);
-        tokio::spawn(builder().serve_connection(TokioIo::new(server), service_fn(count_frames)));
+        let task = SharedTask::spawn();
+        task.add(builder(task.clone()).serve_connection(TokioIo::new(server), service_fn(count_frames)));
         let connecting = hyper::client::conn::http2::handshake(TokioExecutor::new(), TokioIo::new(client));
         let (mut sender, connection) = connecting.await.expect("connects");
         tokio::spawn(connection);
@@ -292,14 +313,17 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn short_call_takes_one_write() {
+    async fn short_call_and_response_take_one_write_each() {
         let (client, server) = tokio::io::duplex(1 << 20);
-        tokio::spawn(builder().serve_connection(TokioIo::new(server), service_fn(count_frames)));
         let writes = Arc::new(AtomicUsize::new(0));
-        let counter = writes.clone();
-        let client = InspectWriter::new(client, move |_: &[u8]| {
-            counter.fetch_add(1, Ordering::Relaxed);
+        let [client, server] = [client, server].map(|stream| {
+            let counter = writes.clone();
+            InspectWriter::new(stream, move |_: &[u8]| {
+                counter.fetch_add(1, Ordering::Relaxed);
+            })
         });
+        let task = SharedTask::spawn();
+        task.add(builder(task.clone()).serve_connection(TokioIo::new(server), service_fn(count_frames)));
         let mut sender = start_http(client, &SharedTask::spawn()).await.expect("connects");
         for call in 0..10 {
             let before = writes.load(Ordering::Relaxed);
@@ -307,7 +331,7 @@ mod tests {
             read_response(response, 1).await.expect("reads");
             // The first calls overlap with the exchange of settings.
             if call >= 2 {
-                assert_eq!(writes.load(Ordering::Relaxed) - before, 1, "call {call}");
+                assert_eq!(writes.load(Ordering::Relaxed) - before, 2, "call {call}");
             }
         }
     }

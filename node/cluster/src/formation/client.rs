@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use hyper::StatusCode;
+use sterna_storage_raft::SharedTask;
 use sterna_storage_raft::cluster::{ClusterId, NodeAddress};
 use zeroize::Zeroizing;
 
@@ -14,7 +15,6 @@ use crate::pki::identity::Incarnation;
 use crate::pki::tls;
 use crate::rpc::connect::{connect_tls, read_response, send_request, start_http};
 use crate::rpc::handshake::{self, Hello, error_chain};
-use crate::rpc::shared_task::SharedTask;
 use crate::rpc::single_request::JOIN_TIMEOUT;
 
 /// Timeout for asking another node which cluster it belongs to.

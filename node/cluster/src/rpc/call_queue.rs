@@ -10,7 +10,7 @@ use http_body_util::Full;
 use hyper::client::conn::TrySendError;
 use hyper::{Request, Response, StatusCode, body::Incoming};
 use sterna_storage_raft::cluster::NodeAddress;
-use sterna_storage_raft::{CALL_OCTETS, CallError, CallTimeouts, Channel, NodeId};
+use sterna_storage_raft::{CALL_OCTETS, CallError, CallTimeouts, Channel, NodeId, SharedTask};
 use sterna_storage_types::Backoff;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
 use tokio::time::Instant;
@@ -19,7 +19,6 @@ use tokio_util::task::AbortOnDropHandle;
 use super::connect::{self, Dialer, Sender, read_response};
 use super::connection::{CALLS_IN_FLIGHT, CALLS_IN_FLIGHT_OCTETS};
 use super::handshake::{self, error_chain};
-use super::shared_task::SharedTask;
 
 /// Maximum number of calls that wait behind the calls in flight. A further call fails at once, with an error
 /// that says that it was not sent.

@@ -8,12 +8,11 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 use parking_lot::Mutex;
 use sterna_storage_raft::cluster::NodeAddress;
-use sterna_storage_raft::{CALL_OCTETS, CallError, CallTimeouts, Channel, NodeId, Transport};
+use sterna_storage_raft::{CALL_OCTETS, CallError, CallTimeouts, Channel, NodeId, SharedTask, Transport};
 use sterna_storage_types::boxed;
 
 use super::call_queue::CallQueue;
 use super::connect::Dialer;
-use super::shared_task::SharedTask;
 use crate::node_table::NodeTable;
 use crate::pki::credentials::CurrentCertificate;
 use crate::pki::identity::Incarnation;

@@ -6,14 +6,15 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 use http_body_util::{BodyExt, Full, Limited};
 use hyper::client::conn::http2::{Builder, SendRequest};
+use hyper::rt::Executor;
 use hyper::{Request, Response, StatusCode, Uri, body::Incoming};
 use hyper_util::rt::{TokioIo, TokioTimer};
 use parking_lot::Mutex;
 use rustls::ClientConfig;
 use sterna_gateway_net::RecordSocket;
 use sterna_gateway_net::log_rate_limit::LogRateLimit;
-use sterna_storage_raft::NodeId;
 use sterna_storage_raft::cluster::NodeAddress;
+use sterna_storage_raft::{NodeId, SharedTask};
 use sterna_storage_types::Timestamp;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
@@ -25,7 +26,6 @@ use super::connection::{CALLS_IN_FLIGHT, HELLO_OCTETS};
 use super::handshake::{self, Hello, error_chain};
 use super::late_writer::LateWriter;
 use super::reach::{CONNECT_TIMEOUT, connect_any};
-use super::shared_task::SharedTask;
 use crate::node_table::NodeTable;
 use crate::pki::certificate::CertificateInfo;
 use crate::pki::credentials::CurrentCertificate;
@@ -46,6 +46,16 @@ pub(crate) const PING_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// HTTP/2 client of one connection.
 pub(crate) type Sender = SendRequest<Full<Bytes>>;
+
+/// Lets hyper run its futures in the task of their connection.
+#[derive(Clone)]
+pub(crate) struct TaskExecutor(pub(crate) SharedTask);
+
+impl<F: Future + Send + 'static> Executor<F> for TaskExecutor {
+    fn execute(&self, future: F) {
+        self.0.add(future);
+    }
+}
 
 /// Opens connections to other nodes.
 #[derive(Debug, Clone)]
@@ -228,7 +238,7 @@ where
     S: AsyncRead + AsyncWrite + Send + Unpin + 'static,
 {
     let stream = LateWriter::new(stream, task.clone());
-    let mut builder = Builder::new(task.clone());
+    let mut builder = Builder::new(TaskExecutor(task.clone()));
     builder
         .timer(TokioTimer::new())
         .keep_alive_interval(PING_INTERVAL)

@@ -5,9 +5,8 @@ use std::io::{self, IoSlice};
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
 
+use sterna_storage_raft::SharedTask;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
-
-use super::shared_task::SharedTask;
 
 /// A stream on which each write first waits for the futures that are ready in the connection's task. Meanwhile
 /// `h2` adds their frames to its buffer. No timer is involved.

@@ -9,5 +9,4 @@ pub(crate) mod handshake;
 mod late_writer;
 pub(crate) mod pending;
 pub(crate) mod reach;
-pub(crate) mod shared_task;
 pub(crate) mod single_request;

@@ -1,5 +1,5 @@
-//! Runs the futures of a connection in one tokio task. A call passes through several of them. As separate tasks
-//! they would wake another thread at most steps, which costs more than the steps themselves.
+//! Runs the futures of a connection or a group in one tokio task. A call passes through several of them. As separate
+//! tasks they would wake another thread at most steps, which costs more than the steps themselves.
 
 use std::future::poll_fn;
 use std::panic::AssertUnwindSafe;
@@ -9,7 +9,6 @@ use std::task::{Context, Poll, Wake, Waker};
 use futures::channel::mpsc;
 use futures::future::BoxFuture;
 use futures::{FutureExt, StreamExt};
-use hyper::rt::Executor;
 use parking_lot::Mutex;
 use tokio::task::coop::has_budget_remaining;
 
@@ -19,11 +18,11 @@ const SHARED_TASK_ROUNDS: usize = 16;
 /// Handle of a task that runs many futures, which start in the order in which they were added. The task ends
 /// when all handles are dropped and all futures have ended.
 #[derive(Clone)]
-pub(crate) struct SharedTask(mpsc::UnboundedSender<BoxFuture<'static, ()>>);
+pub struct SharedTask(mpsc::UnboundedSender<BoxFuture<'static, ()>>);
 
 impl SharedTask {
     /// Starts the task. Requires a tokio runtime.
-    pub(crate) fn spawn() -> Self {
+    pub fn spawn() -> Self {
         let (sender, added) = mpsc::unbounded::<BoxFuture<'static, ()>>();
         let mut all: BoxFuture<'static, ()> =
             Box::pin(added.for_each_concurrent(None, std::convert::identity));
@@ -33,7 +32,7 @@ impl SharedTask {
     }
 
     /// Adds a future. A panic ends only that future.
-    pub(crate) fn add(&self, future: impl Future + Send + 'static) {
+    pub fn add(&self, future: impl Future + Send + 'static) {
         let mut future = Box::pin(AssertUnwindSafe(future).catch_unwind());
         let polled = poll_fn(move |context| {
             if has_budget_remaining() {
@@ -45,12 +44,6 @@ impl SharedTask {
         });
         // An error means that the runtime is shutting down.
         let _ = self.0.unbounded_send(Box::pin(polled));
-    }
-}
-
-impl<F: Future + Send + 'static> Executor<F> for SharedTask {
-    fn execute(&self, future: F) {
-        self.add(future);
     }
 }
 
