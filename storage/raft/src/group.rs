@@ -2,18 +2,18 @@
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Weak};
-use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
 use openraft::Raft;
 use openraft::async_runtime::WatchReceiver;
 use parking_lot::Mutex;
-use sterna_storage_kv::lsm::workers::{join, spawn};
-use sterna_storage_types::{boxed, spawn_blocking};
+use sterna_storage_kv::lsm::workers::spawn;
+use sterna_storage_types::boxed;
 use tokio::runtime::Handle;
 use tokio::task::JoinHandle as Task;
 
 use super::config::GroupConfig;
+use super::group_loop::{LoopTask, TaskError};
 use super::held_scans::HeldScans;
 use super::remote::RemoteEngine;
 use super::rpc::coalescer::Coalescer;
@@ -79,7 +79,7 @@ pub struct Group {
     pub(super) membership_lock: Arc<tokio::sync::Mutex<()>>,
     /// Held while closing.
     pub(super) closing: tokio::sync::Mutex<()>,
-    pub(super) pipeline: Mutex<Option<JoinHandle<()>>>,
+    pub(super) pipeline: Mutex<Option<LoopTask<()>>>,
     pub(super) tasks: Mutex<Vec<Task<()>>>,
     pub(super) runtime: Handle,
     /// The open folder; `None` once it is closed.
@@ -170,25 +170,33 @@ impl Group {
         self.scans.end_all();
         self.transfer_to_best().await;
         self.state.inbox.close();
-        let thread = self.pipeline.lock().take();
-        let mut joined = spawn_blocking(move || thread.into_iter().for_each(join));
+        let pipeline = self.pipeline.lock().take();
+        let mut joined = std::pin::pin!(join(pipeline));
         // Without a majority, proposals in flight never finish by themselves.
         let is_over = tokio::select! {
-            _ = &mut joined => true,
+            () = &mut joined => true,
             () = self.wait_majority_lost() => false,
             () = tokio::time::sleep(CLOSE_TIMEOUT) => false,
         };
         shut_down(&self.raft).await;
-        if !is_over && joined.await.is_err() {
-            // Meaning: a bug.
-            // Remedy: restart the server if it does not end by itself, and report the log.
-            tracing::error!("closing a group panicked");
+        if !is_over {
+            joined.await;
         }
         self.tasks.lock().drain(..).for_each(|task| task.abort());
         let ending = self.ending.lock().take();
         if let Some(ending) = ending {
             ending.end().await;
         }
+    }
+}
+
+/// Waits until the proposer has ended.
+async fn join(pipeline: Option<LoopTask<()>>) {
+    let Some(pipeline) = pipeline else { return };
+    if pipeline.await == Err(TaskError::Panicked) {
+        // Meaning: a bug.
+        // Remedy: restart the server if it does not end by itself, and report the log.
+        tracing::error!("closing a group panicked");
     }
 }
 
@@ -213,7 +221,7 @@ impl Drop for Group {
         let ended = spawn("raft-end", move || {
             runtime.block_on(shut_down(&raft));
             tasks.into_iter().for_each(|task| task.abort());
-            pipeline.into_iter().for_each(join);
+            runtime.block_on(join(pipeline));
             ending.close_blocking();
         });
         if let Err(error) = ended {

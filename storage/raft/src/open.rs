@@ -13,7 +13,8 @@ use sterna_storage_types::{Error, Result, spawn_blocking};
 use tokio::runtime::Handle;
 
 use super::config::GroupConfig;
-use super::group::{Group, shut_down};
+use super::group::Group;
+use super::group_loop::with_new_loop;
 use super::leader::health::check_leader_health;
 use super::leader::leadership::watch_leadership;
 use super::leader::proposer::Proposer;
@@ -58,7 +59,8 @@ impl Group {
         let opened = spawn_blocking(move || OpenedGroup::open(&opening, log)).await;
         let opened =
             opened.map_err(|error| Error::Unavailable(format!("opening a group: {error}").into()))??;
-        match Self::start(config, transport, &opened).await {
+        let started = with_new_loop(Box::pin(Self::start(config, transport, &opened))).await;
+        match started {
             Ok(group) => {
                 *group.ending.lock() = Some(opened.ending);
                 Ok(group)
@@ -99,14 +101,7 @@ impl Group {
         let raft = raft.map_err(|error| Error::Corrupt(format!("group {}: {error}", config.name).into()))?;
         // A learner counts too: its folder may be an old copy from before it became a voter.
         let has_restarted = raft.is_initialized().await.unwrap_or(false);
-        let runtime = Handle::current();
-        let pipeline = match Proposer::start(state.clone(), raft.clone(), runtime.clone()) {
-            Ok(pipeline) => pipeline,
-            Err(error) => {
-                shut_down(&raft).await;
-                return Err(error);
-            }
-        };
+        let pipeline = Proposer::start(state.clone(), raft.clone());
         let tending = LogRetention {
             raft: raft.clone(),
             state: state.clone(),
@@ -148,7 +143,7 @@ impl Group {
             closing: tokio::sync::Mutex::default(),
             pipeline: Mutex::new(Some(pipeline)),
             tasks: Mutex::new(tasks),
-            runtime,
+            runtime: Handle::current(),
             ending: Mutex::default(),
             config,
         });

@@ -11,6 +11,7 @@ use openraft::{EntryPayload, Membership, StoredMembership};
 use sterna_storage_types::Result;
 
 use super::codec::wire::{Reader, Wire, Writer, corrupt, wire_fields};
+use super::group_loop::LoopRuntime;
 
 openraft::declare_raft_types!(
     /// openraft's types as used here: one leader per term, binary entries.
@@ -20,6 +21,7 @@ openraft::declare_raft_types!(
         NodeId = u64,
         Node = MemberInfo,
         LeaderId = LeaderId<u64, u64>,
+        AsyncRuntime = LoopRuntime,
 );
 
 pub(super) type LogId = LogIdOf<Types>;

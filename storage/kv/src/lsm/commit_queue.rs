@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use parking_lot::{Condvar, Mutex};
 use sterna_storage_types::{Error, Result};
-use tokio::sync::oneshot;
+use tokio::sync::{Notify, oneshot};
 
 use crate::engine::{CommitRequest, Committed, Mutation};
 use crate::range::KeyRange;
@@ -19,11 +19,14 @@ pub const WRITE_BATCH_OCTETS: usize = 1024 * 1024;
 ///
 /// Past the limit: `452 4.3.1`, `NO [UNAVAILABLE]`.
 const COMMIT_QUEUE_OCTETS: usize = 32 * 1024 * 1024;
+/// How often a write stall is checked, because it may end without a notification.
+const STALL_CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Queued transactions and events of type `E`. Events are handled before transactions.
 pub struct CommitQueue<E> {
     state: Mutex<CommitQueueState<E>>,
     filled: Condvar,
+    filled_async: Notify,
 }
 
 struct CommitQueueState<E> {
@@ -99,7 +102,7 @@ impl<E> Default for CommitQueue<E> {
         let events = VecDeque::new();
         let waiting =
             CommitQueueState { commits, octets: 0, events, trouble: [None, None], is_closing: false };
-        Self { state: Mutex::new(waiting), filled: Condvar::new() }
+        Self { state: Mutex::new(waiting), filled: Condvar::new(), filled_async: Notify::new() }
     }
 }
 
@@ -109,6 +112,11 @@ impl PendingCommit {
         let (done, outcome) = oneshot::channel();
         let octets = octets_of(&commit);
         (Self { commit, inline: false, octets, done }, outcome)
+    }
+
+    /// Returns the size of the transaction.
+    pub fn octets(&self) -> usize {
+        self.octets
     }
 
     /// Sends the outcome to the caller, which may have stopped waiting.
@@ -129,20 +137,20 @@ impl<E> CommitQueue<E> {
         }
         waiting.octets += pending.octets;
         waiting.commits.push_back(pending);
-        self.filled.notify_one();
+        self.notify();
         Ok(())
     }
 
     /// Sends an event to the commit thread.
     pub fn send_event(&self, event: E) {
         self.state.lock().events.push_back(event);
-        self.filled.notify_one();
+        self.notify();
     }
 
     /// Records the outcome of a flush or compaction. `None` means success.
     pub(crate) fn set_maintenance_error(&self, with: Maintenance, trouble: Option<Error>) {
         self.state.lock().trouble[with as usize] = trouble;
-        self.filled.notify_one();
+        self.notify();
     }
 
     /// Returns the error of the last flush or compaction, if it failed.
@@ -153,7 +161,7 @@ impl<E> CommitQueue<E> {
     /// Makes the commit thread exit once it has processed the queue.
     pub fn close(&self) {
         self.state.lock().is_closing = true;
-        self.filled.notify_one();
+        self.notify();
     }
 
     /// Waits for the next action. `is_idle` means that no entry is in flight, so the thread may exit.
@@ -166,33 +174,67 @@ impl<E> CommitQueue<E> {
     ) -> NextAction<E> {
         let mut waiting = self.state.lock();
         loop {
-            if let Some(event) = waiting.events.pop_front() {
-                return NextAction::Event(event);
+            if let Some(action) = waiting.action(readiness, is_idle, &waits_for) {
+                return action;
             }
-            if !waiting.commits.is_empty() {
-                match readiness {
-                    ResolverState::Refusing(reason) => return waiting.refuse_all(reason.clone()),
-                    ResolverState::Ready => {
-                        let Some(chore) = waits_for() else {
-                            return NextAction::Resolve(waiting.take_some());
-                        };
-                        if let Some(error) = waiting.trouble[chore as usize].clone() {
-                            return waiting.refuse_all(error.into());
-                        }
-                    }
-                    ResolverState::Busy => {}
-                }
-            }
-            if waiting.is_closing && waiting.commits.is_empty() && is_idle {
-                return NextAction::End;
-            }
-            // The wait has a timeout, because a write stall may end without a notification.
-            self.filled.wait_for(&mut waiting, Duration::from_millis(100));
+            self.filled.wait_for(&mut waiting, STALL_CHECK_INTERVAL);
         }
+    }
+
+    /// Like [`Self::next`], for a task.
+    pub async fn next_async(
+        &self,
+        readiness: &ResolverState,
+        is_idle: bool,
+        waits_for: impl Fn() -> Option<Maintenance>,
+    ) -> NextAction<E> {
+        loop {
+            let is_stalled = {
+                let mut waiting = self.state.lock();
+                if let Some(action) = waiting.action(readiness, is_idle, &waits_for) {
+                    return action;
+                }
+                !waiting.commits.is_empty() && matches!(readiness, ResolverState::Ready)
+            };
+            tokio::select! {
+                () = self.filled_async.notified() => {}
+                () = tokio::time::sleep(STALL_CHECK_INTERVAL), if is_stalled => {}
+            }
+        }
+    }
+
+    fn notify(&self) {
+        self.filled.notify_one();
+        self.filled_async.notify_one();
     }
 }
 
 impl<E> CommitQueueState<E> {
+    fn action(
+        &mut self,
+        readiness: &ResolverState,
+        is_idle: bool,
+        waits_for: &impl Fn() -> Option<Maintenance>,
+    ) -> Option<NextAction<E>> {
+        if let Some(event) = self.events.pop_front() {
+            return Some(NextAction::Event(event));
+        }
+        if self.commits.is_empty() {
+            return (self.is_closing && is_idle).then_some(NextAction::End);
+        }
+        match readiness {
+            ResolverState::Refusing(reason) => Some(self.refuse_all(reason.clone())),
+            ResolverState::Ready => match waits_for() {
+                None => Some(NextAction::Resolve(self.take_some())),
+                Some(chore) => {
+                    let error = self.trouble[chore as usize].clone()?;
+                    Some(self.refuse_all(error.into()))
+                }
+            },
+            ResolverState::Busy => None,
+        }
+    }
+
     fn refuse_all(&mut self, reason: CommitError) -> NextAction<E> {
         self.octets = 0;
         NextAction::Refuse(self.commits.drain(..).collect(), reason)

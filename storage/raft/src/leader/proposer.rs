@@ -1,6 +1,6 @@
-//! The leader's commit thread. Checks waiting transactions for conflicts, including conflicts with
+//! The leader's part of the group's loop. Checks waiting transactions for conflicts, including conflicts with
 //! transactions in flight. Proposes the writes of the conflict-free transactions as one Raft log entry. At
-//! most two entries are in flight. On a node that is not the leader, the thread rejects commits with
+//! most two entries are in flight. On a node that is not the leader, it rejects commits with
 //! `NotLeader`, and the callers then retry on the leader.
 //!
 //! An entry names the term in which its conflicts were checked, and every voter skips an entry that was
@@ -8,20 +8,18 @@
 //! terms.
 
 use std::sync::Arc;
-use std::thread::JoinHandle;
 
 use openraft::Raft;
 use openraft::errors::ClientWriteError;
 use openraft::impls::ProgressResponder;
 use sterna_storage_kv::engine::Version;
 use sterna_storage_kv::lsm::commit_queue::{
-    CommitError, CommitQueue, NextAction, PendingCommit, ResolverState,
+    CommitError, CommitQueue, NextAction, PendingCommit, ResolverState, WRITE_BATCH_OCTETS,
 };
 use sterna_storage_kv::lsm::resolver::{Resolver, Waiters};
-use sterna_storage_kv::lsm::workers::spawn;
-use sterna_storage_types::{Error, Result};
-use tokio::runtime::Handle;
+use sterna_storage_types::{Error, spawn_blocking};
 
+use crate::group_loop::{LoopTask, spawn};
 use crate::storage::event::{Event, ProposalOutcome};
 use crate::storage::state_machine::{ReplicaState, StateMachine};
 use crate::type_config::{ApplyOutcome, Proposal, Types};
@@ -29,12 +27,11 @@ use crate::type_config::{ApplyOutcome, Proposal, Types};
 /// Maximum entries that are proposed and not yet applied.
 const IN_FLIGHT: usize = 2;
 
-/// State of the commit thread.
+/// Turns commits into log entries.
 pub(crate) struct Proposer {
     inbox: Arc<CommitQueue<Event>>,
     state: Arc<ReplicaState>,
     raft: Raft<Types, StateMachine>,
-    runtime: Handle,
     leading: Option<LeaderTerm>,
     // The term in which this node will start to lead, as soon as no proposal of an earlier term is in flight.
     next_term: Option<u64>,
@@ -52,27 +49,22 @@ struct LeaderTerm {
 }
 
 impl Proposer {
-    /// Starts the thread. It ends when the queue is closed.
-    pub(crate) fn start(
-        state: Arc<ReplicaState>,
-        raft: Raft<Types, StateMachine>,
-        runtime: Handle,
-    ) -> Result<JoinHandle<()>> {
+    /// Starts the proposer in the caller's loop. It ends when the queue is closed.
+    pub(crate) fn start(state: Arc<ReplicaState>, raft: Raft<Types, StateMachine>) -> LoopTask<()> {
         let pipeline = Self {
             inbox: state.inbox.clone(),
             state,
             raft,
-            runtime,
             leading: None,
             next_term: None,
             in_flight: Vec::new(),
             next_number: 0,
             has_failed: false,
         };
-        spawn("raft-commit", move || pipeline.run())
+        spawn(pipeline.run())
     }
 
-    fn run(mut self) {
+    async fn run(mut self) {
         loop {
             let readiness = match &self.leading {
                 None if self.next_term.is_none() => ResolverState::Refusing(CommitError::NotLeader),
@@ -80,9 +72,10 @@ impl Proposer {
                 _ => ResolverState::Busy,
             };
             let waits_for = || self.state.store().write_stall();
-            match self.inbox.next(&readiness, self.in_flight.is_empty(), waits_for) {
+            let action = self.inbox.next_async(&readiness, self.in_flight.is_empty(), waits_for).await;
+            match action {
                 NextAction::Event(event) => self.take(event),
-                NextAction::Resolve(pending) => self.resolve(pending),
+                NextAction::Resolve(pending) => self.propose(pending).await,
                 NextAction::Refuse(pending, reason) => {
                     pending.into_iter().for_each(|pending| pending.respond(Err(reason.clone())));
                 }
@@ -131,23 +124,30 @@ impl Proposer {
         }
     }
 
-    fn resolve(&mut self, pending: Vec<PendingCommit>) {
-        let Some(LeaderTerm { term, resolver }) = &mut self.leading else { return };
+    async fn propose(&mut self, pending: Vec<PendingCommit>) {
+        let Some(mut leading) = self.leading.take() else { return };
+        let term = leading.term;
         let floor = Version(self.state.store().oldest_version());
-        let Some((payload, waiters)) = resolver.resolve(pending, floor, &Proposal::head(*term)) else {
-            return;
+        let is_long = pending.iter().any(|pending| pending.octets() > WRITE_BATCH_OCTETS);
+        let resolve = move || {
+            let resolved = leading.resolver.resolve(pending, floor, &Proposal::head(term));
+            (leading, resolved)
         };
+        // A long transaction must not delay the heartbeats.
+        let outcome = if is_long { spawn_blocking(resolve).await } else { Ok(resolve()) };
+        let Ok((leading, resolved)) = outcome else { return };
+        self.leading = Some(leading);
+        let Some((payload, waiters)) = resolved else { return };
         let number = self.next_number;
         self.next_number += 1;
         self.in_flight.push((number, waiters));
         let (responder, outcome) = ProgressResponder::complete_only();
-        let write = self.raft.write(Proposal(payload)).with_leader(*term).responder(responder);
         let report =
             OutcomeReporter { inbox: self.inbox.clone(), number, conclusion: ProposalOutcome::Unknown };
-        if self.runtime.block_on(async { write.await.is_err() }) {
+        if self.raft.write(Proposal(payload)).with_leader(term).responder(responder).await.is_err() {
             return;
         }
-        self.runtime.spawn(async move {
+        spawn(async move {
             report.conclude(match outcome.await {
                 Ok(Ok(response)) if response.data == ApplyOutcome::Applied => ProposalOutcome::Applied,
                 Ok(Ok(_)) | Ok(Err(ClientWriteError::ForwardToLeader(_))) => ProposalOutcome::NotCommitted,

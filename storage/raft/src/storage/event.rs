@@ -1,6 +1,6 @@
-//! Events that the commit thread receives in addition to new commits.
+//! Events that the proposer receives in addition to new commits.
 
-/// Events for the commit thread.
+/// Events for the proposer.
 pub(crate) enum Event {
     /// This node leads in this term and has applied everything that earlier leaders committed.
     Lead(u64),

@@ -232,6 +232,16 @@ impl LogStore {
         Ok(entries)
     }
 
+    /// Like [`Self::read`], but on the blocking pool unless the entries are in memory.
+    pub(crate) async fn read_async(&self, begin: u64, end: u64, octets: usize) -> Result<Vec<LogEntry>> {
+        let is_cached = self.0.tail.lock().first().is_some_and(|first| first.index <= begin);
+        if is_cached {
+            return self.read(begin, end, octets);
+        }
+        let store = self.clone();
+        spawn_blocking(move || store.read(begin, end, octets)).await.unwrap_or(Err(Error::Closed))
+    }
+
     /// Appends entries. They are readable when this returns, and durable when `callback` is called.
     pub(crate) async fn add(&self, entries: Vec<LogEntry>, callback: IOFlushed<Types>) -> Result<()> {
         let record = |entry: &LogEntry| Entry {

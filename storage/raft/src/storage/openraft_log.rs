@@ -40,7 +40,7 @@ impl RaftLogReader<Types> for LogStore {
         // No size limit is needed, because openraft asks for only one entry, or for a few dozen when it
         // starts.
         let (begin, end) = bounds(&range);
-        self.read(begin, end, usize::MAX).map_err(io_error)
+        self.read_async(begin, end, usize::MAX).await.map_err(io_error)
     }
 
     async fn read_vote(&mut self) -> Result<Option<Vote>, io::Error> {
@@ -48,7 +48,7 @@ impl RaftLogReader<Types> for LogStore {
     }
 
     async fn limited_get_log_entries(&mut self, start: u64, end: u64) -> Result<Vec<LogEntry>, io::Error> {
-        self.read(start, end, RAFT_REQUEST_OCTETS).map_err(io_error)
+        self.read_async(start, end, RAFT_REQUEST_OCTETS).await.map_err(io_error)
     }
 
     /// Returns the last entry of each term. openraft asks once, at its start. Its own search would read entries in
@@ -76,7 +76,7 @@ impl RaftLogReader<Types> for LogStore {
                 if begin >= end {
                     return None;
                 }
-                match store.read(begin, end, RAFT_REQUEST_OCTETS) {
+                match store.read_async(begin, end, RAFT_REQUEST_OCTETS).await {
                     Ok(entries) => match entries.last().map(|last| last.log_id.index + 1) {
                         Some(next) => {
                             Some((entries.into_iter().map(emptied).map(Ok).collect::<Vec<_>>(), next))

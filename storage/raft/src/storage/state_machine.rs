@@ -184,6 +184,23 @@ impl StateMachine {
         Self { state, log }
     }
 
+    /// Reads the entries from the log in small batches, because `entries_stream` has left out their write batches.
+    async fn apply_all(self, committed: Vec<EntryResponder<Types>>) -> io::Result<()> {
+        let end = committed.last().map_or(0, |(last, _)| last.log_id.index + 1);
+        let mut read = Vec::new().into_iter();
+        for (LogEntry { log_id, .. }, responder) in committed {
+            if read.as_slice().is_empty() {
+                read = self.log.read(log_id.index, end, RAFT_REQUEST_OCTETS).map_err(io_error)?.into_iter();
+            }
+            let entry = read.next().filter(|entry| entry.log_id == log_id).ok_or_else(missing_entry)?;
+            let outcome = self.apply_one(entry).await.map_err(io_error)?;
+            if let Some(responder) = responder {
+                responder.send(outcome);
+            }
+        }
+        Ok(())
+    }
+
     pub(crate) async fn apply_one(&self, entry: LogEntry) -> Result<ApplyOutcome> {
         let id = entry.log_id;
         let outcome = match entry.payload {
@@ -274,25 +291,14 @@ impl RaftStateMachine<Types> for StateMachine {
         Ok((applied.last, applied.roster.members.clone()))
     }
 
-    /// Reads the entries from the log in small batches, because `entries_stream` has left out their write batches.
     async fn apply<S>(&mut self, entries: S) -> Result<(), io::Error>
     where
         S: Stream<Item = Result<EntryResponder<Types>, io::Error>> + Unpin + OptionalSend,
     {
         let committed: Vec<_> = entries.try_collect().await?;
-        let end = committed.last().map_or(0, |(last, _)| last.log_id.index + 1);
-        let mut read = Vec::new().into_iter();
-        for (LogEntry { log_id, .. }, responder) in committed {
-            if read.as_slice().is_empty() {
-                read = self.log.read(log_id.index, end, RAFT_REQUEST_OCTETS).map_err(io_error)?.into_iter();
-            }
-            let entry = read.next().filter(|entry| entry.log_id == log_id).ok_or_else(missing_entry)?;
-            let outcome = self.apply_one(entry).await.map_err(io_error)?;
-            if let Some(responder) = responder {
-                responder.send(outcome);
-            }
-        }
-        Ok(())
+        // The tree may wait for the disk, so this runs outside the group's loop.
+        let machine = Self::new(self.state.clone(), self.log.clone());
+        tokio::spawn(machine.apply_all(committed)).await.map_err(io::Error::other)?
     }
 
     async fn try_create_snapshot_builder(&mut self, _: bool) -> Option<NoopSnapshotBuilder> {
@@ -328,7 +334,9 @@ impl RaftStateMachine<Types> for StateMachine {
     ) -> Result<Option<SnapshotOf<Types, SnapshotPayload>>, io::Error> {
         let Some(ending) = self.state.snapshot_trailer() else { return Ok(None) };
         let meta = Self::meta(&ending);
-        let whole = self.state.store().full_scan().map_err(io_error)?;
+        let store = self.state.store();
+        let whole =
+            spawn_blocking(move || store.full_scan()).await.map_err(io::Error::other)?.map_err(io_error)?;
         let reserve = self.state.trees.reserve_octets;
         let reader = SnapshotReader::new(whole, self.log.log().health().clone(), reserve, ending);
         let snapshot = SnapshotPayload::Outgoing(Box::new(reader));

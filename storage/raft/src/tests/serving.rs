@@ -145,17 +145,17 @@ async fn lagging_voter_reads_from_others() {
     assert_eq!(counted(&cluster.database(behind)).await, 2);
 }
 
-/// Begins to close the group, and cancels that. The commit thread ends only afterwards: on a busy machine,
+/// Begins to close the group, and cancels that. The proposer ends only afterwards: on a busy machine,
 /// the other threads could otherwise complete the close within its first poll.
 fn cancel_close(group: &Group) {
-    let (cancelled, is_cancelled) = std::sync::mpsc::channel::<()>();
+    let (cancelled, is_cancelled) = tokio::sync::oneshot::channel::<()>();
     let pipeline = group.pipeline.lock().take().expect("the group is open");
-    *group.pipeline.lock() = Some(std::thread::spawn(move || {
-        is_cancelled.recv().expect("the close is cancelled");
-        pipeline.join().expect("no panic");
+    *group.pipeline.lock() = Some(crate::group_loop::spawn(async move {
+        is_cancelled.await.expect("the close is cancelled");
+        pipeline.await.expect("no panic");
     }));
     assert!(group.close().now_or_never().is_none(), "close must still be pending");
-    cancelled.send(()).expect("the thread waits");
+    cancelled.send(()).expect("the task waits");
 }
 
 #[tokio::test(flavor = "multi_thread")]
