@@ -104,10 +104,13 @@ impl GroupConfig {
     /// Returns openraft's settings.
     pub(super) fn consensus(&self) -> Result<Arc<openraft::Config>> {
         let millis = |duration: Duration| duration.as_millis() as u64;
+        let ElectionTiming { heartbeat, election_min, .. } = self.timing;
         let config = openraft::Config {
             cluster_name: self.name.clone(),
-            heartbeat_interval: millis(self.timing.heartbeat),
-            election_timeout_min: millis(self.timing.election_min),
+            heartbeat_interval: millis(heartbeat),
+            // A follower that has just confirmed entries needs no heartbeat. An idle one gets every heartbeat.
+            heartbeat_min_interval: Some(millis(heartbeat.min(election_min.saturating_sub(heartbeat)) / 2)),
+            election_timeout_min: millis(election_min),
             election_timeout_max: millis(self.timing.election_max),
             enable_pre_vote: Some(true),
             // `watch_membership` enables elections once this replica is a member of the group.

@@ -63,13 +63,25 @@ impl Group {
             || self.wait_applied(|progress| progress.version >= version).await.is_some()
     }
 
+    /// Like [`Self::wait_for_version`], for a read. The leader may be delaying the notice of that commit, and sends it
+    /// once this member asks for the read index.
+    async fn catch_up(&self, at: Version) -> bool {
+        let ask = async {
+            let (this, route) = (self.this.clone(), self.route.clone());
+            // The wait for the version decides the outcome.
+            let _ = self.reads.call(move || ask_leader(this.clone(), route.clone())).await;
+            std::future::pending::<bool>().await
+        };
+        tokio::select! {
+            biased;
+            is_applied = self.wait_for_version(at) => is_applied,
+            never = ask => never,
+        }
+    }
+
     /// Reads a key on this member only. Returns `None` if it lags, or meets damage.
     pub(super) async fn get_local(&self, at: Version, key: &[u8]) -> Result<Option<Option<Bytes>>> {
-        if self.wait_for_version(at).await {
-            self.unless_damaged(self.state.store().get(at, key))
-        } else {
-            Ok(None)
-        }
+        if self.catch_up(at).await { self.unless_damaged(self.state.store().get(at, key)) } else { Ok(None) }
     }
 
     /// Reads a range on this member only. Returns `None` if it lags, or meets damage.
@@ -79,7 +91,7 @@ impl Group {
         range: &KeyRange,
         limit: ChunkLimit,
     ) -> Result<Option<Chunk>> {
-        if self.wait_for_version(at).await {
+        if self.catch_up(at).await {
             self.unless_damaged(self.state.store().range(at, range, limit))
         } else {
             Ok(None)
@@ -89,7 +101,7 @@ impl Group {
     /// Answers a batch of reads on this member only. Returns `None` if it lags, or meets damage.
     pub(super) async fn read_local(&self, at: Option<Version>, reads: &[Read]) -> Result<Option<Answers>> {
         let at = match at {
-            Some(at) => self.wait_for_version(at).await.then_some(at),
+            Some(at) => self.catch_up(at).await.then_some(at),
             None => self.read_version_local().await?,
         };
         let Some(at) = at else { return Ok(None) };

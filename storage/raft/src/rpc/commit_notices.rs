@@ -24,11 +24,10 @@ impl AwaitedCommits {
         followers.entry(node).or_insert_with(|| watch::Sender::new(0)).subscribe()
     }
 
-    /// Records that `caller` is going to read the entries below `next`. A caller that is unknown or not a
-    /// follower may read them on any voter.
+    /// Records that `caller` is going to read the entries below `next`. `None` stands for a node that may read them
+    /// on any voter.
     pub(crate) fn raise(&self, caller: Option<NodeId>, next: u64) {
         let followers = self.0.lock();
-        let caller = caller.filter(|node| followers.get(node).is_some_and(|awaited| !awaited.is_closed()));
         for (node, awaited) in followers.iter() {
             if caller.is_none_or(|caller| caller == *node) && *awaited.borrow() < next {
                 awaited.send_replace(next);

@@ -38,9 +38,9 @@ fn has(group: &Group, version: Version) -> bool {
 async fn next_entry_carries_commit_notice() {
     const COMMITS: usize = 50;
     let (cluster, [leader, follower, _]) = start(1, NEVER).await;
-    // Each commit takes an append for each follower. That of a follower also takes its request and its notice.
-    for (group, most) in [(leader, 2), (follower, 4)] {
-        let database = cluster.database(group.config.node);
+    // Each commit takes an append for each follower. Other nodes add their request, and a follower its notice.
+    let [on_leader, on_follower] = [leader, follower].map(|group| cluster.database(group.config.node));
+    for (database, most) in [(on_leader, 2), (on_follower, 4), (Database::new(cluster.remote()), 3)] {
         let before = cluster.net.calls();
         for _ in 0..COMMITS {
             add(&database).await;
@@ -65,9 +65,18 @@ async fn waiting_follower_gets_notice_at_once() {
     wait_until(|| has(&second, version)).await;
 
     // A node without a replica reads on any voter.
-    let version = add(&Database::new(cluster.remote())).await;
+    let remote = Database::new(cluster.remote());
+    let version = add(&remote).await;
+    assert_eq!(counted(&remote).await, 4);
     wait_until(|| has(&first, version) && has(&second, version)).await;
-    assert_eq!(counted(&on_leader).await, 4);
+
+    // It may also read at the version of its commit.
+    let version = add(&remote).await;
+    for follower in [&first, &second] {
+        let read = follower.get_local(version, b"count").await.expect("reads");
+        assert!(read.is_some(), "the follower must not lag");
+    }
+    assert_eq!(counted(&on_leader).await, 5);
 }
 
 #[tokio::test(flavor = "multi_thread")]
