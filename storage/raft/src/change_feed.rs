@@ -1,19 +1,24 @@
 //! Watches on a node without a replica. One open call to a voter returns the fingerprints of all changed keys,
 //! and this node matches them with its watches. The voter keeps no state for the node, so any voter can
 //! continue the feed.
+//!
+//! The call names the watched keys, and the voter delays its response until one of them changes. The response still
+//! has all changes, so the filter only decides when they arrive. A watch that the open call does not name starts a
+//! second call, without a filter.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use parking_lot::Mutex;
 use sterna_storage_kv::Version;
-use sterna_storage_types::spawn_detached;
-use tokio::sync::oneshot;
+use sterna_storage_types::{Error, Result, spawn_detached};
+use tokio::sync::{Notify, oneshot};
 
 use crate::recent_changes::{ChangedKeys, RecentChanges, fingerprint, fingerprints_in};
-use crate::rpc::message::{Request, Response};
+use crate::rpc::message::{ChangesOf, Request, Response};
 use crate::rpc::router::{Router, WATCH_POLL_TIMEOUT};
 
 /// Shortest time between the starts of two calls, so that their number does not grow with the commits.
@@ -22,11 +27,17 @@ const CALL_INTERVAL: Duration = Duration::from_millis(20);
 const FEED_TIMEOUT: Duration = WATCH_POLL_TIMEOUT.saturating_mul(3);
 /// If no voter answers, watches wait this long and then complete spuriously.
 const FAILURE_PAUSE: Duration = Duration::from_secs(1);
+/// Maximum keys that a call names. With more watches, the voter answers after each change.
+const FILTER_KEYS: usize = 1024;
+/// How long calls have no filter after one was of no use. A voter holds an abandoned call until its timeout.
+const FILTER_PAUSE: Duration = Duration::from_secs(1);
 
 /// The watches of a node on one group.
 pub(crate) struct ChangeFeed {
     route: Arc<Router>,
     state: Mutex<FeedState>,
+    /// Notified when a watch begins.
+    registered: Notify,
 }
 
 #[derive(Default)]
@@ -58,7 +69,7 @@ impl Drop for Registration<'_> {
 
 impl ChangeFeed {
     pub(crate) fn new(route: Arc<Router>) -> Arc<Self> {
-        Arc::new(Self { route, state: Mutex::default() })
+        Arc::new(Self { route, state: Mutex::default(), registered: Notify::new() })
     }
 
     /// Waits until the key may have changed after version `at`.
@@ -88,15 +99,22 @@ impl ChangeFeed {
         state.next_number += 1;
         let id = (fingerprint(&watcher.key), state.next_number);
         state.watchers.insert(id, watcher);
+        self.registered.notify_one();
         Some(Registration(self, id))
     }
 
     /// Reads the feed until nobody watches or changes were missed.
     async fn follow(self: Arc<Self>, first: Version) {
         let mut next = Some(first);
+        let mut watched = self.state.lock().filter();
+        let mut filter_from = Instant::now();
         while let Some(after) = next {
             let pause = tokio::time::sleep(CALL_INTERVAL);
-            let changes = match self.route.call_any(&Request::Changes(after), FEED_TIMEOUT).await {
+            let response = match watched.filter(|_| Instant::now() >= filter_from) {
+                Some(watched) => self.call_filtered(ChangesOf { after, watched }, &mut filter_from).await,
+                None => self.call(Request::Changes(after)).await,
+            };
+            let changes = match response {
                 Ok(Response::Changes(changes)) => changes,
                 Ok(_) => None,
                 Err(error) => {
@@ -105,13 +123,54 @@ impl ChangeFeed {
                     None
                 }
             };
+            // The watches that complete now stay in the filter, because most of them begin again.
+            watched = self.state.lock().filter();
             next = self.state.lock().advance(changes);
             pause.await;
+        }
+    }
+
+    async fn call(&self, request: Request) -> Result<Response> {
+        self.route.call_any(&request, FEED_TIMEOUT).await
+    }
+
+    /// Calls with a filter. If a watch needs a call without one, returns the first of the two responses, and
+    /// postpones `filter_from`.
+    async fn call_filtered(&self, request: ChangesOf, filter_from: &mut Instant) -> Result<Response> {
+        let ChangesOf { after, watched } = request.clone();
+        let mut filtered = pin!(self.call(Request::ChangesOf(request)));
+        let is_open = tokio::select! {
+            biased;
+            () = self.wait_for_watch_outside(&watched) => true,
+            response = &mut filtered => match response {
+                Err(Error::Invalid(_)) => false,
+                response => return response,
+            },
+        };
+        *filter_from = Instant::now() + FILTER_PAUSE;
+        tokio::select! {
+            Ok(response) = &mut filtered, if is_open => Ok(response),
+            response = self.call(Request::Changes(after)) => response,
+        }
+    }
+
+    async fn wait_for_watch_outside(&self, watched: &BTreeSet<u32>) {
+        while self.state.lock().is_within(watched) {
+            self.registered.notified().await;
         }
     }
 }
 
 impl FeedState {
+    /// Returns the fingerprints of the watched keys, unless they are too many.
+    fn filter(&self) -> Option<BTreeSet<u32>> {
+        (self.watchers.len() <= FILTER_KEYS).then(|| self.watchers.keys().map(|id| id.0).collect())
+    }
+
+    fn is_within(&self, watched: &BTreeSet<u32>) -> bool {
+        self.watchers.len() <= FILTER_KEYS && self.watchers.keys().all(|id| watched.contains(&id.0))
+    }
+
     /// Completes the watches on changed keys, or all of them if the changes are unknown. Returns the version
     /// after which the feed continues, unless it ends.
     fn advance(&mut self, changes: Option<Vec<ChangedKeys>>) -> Option<Version> {

@@ -2,6 +2,7 @@
 //! that the leader has confirmed, and commits go to the leader. While this member cannot serve requests
 //! itself, it sends them to the other voters, just as a node without a replica does.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
@@ -30,6 +31,8 @@ use crate::rpc::router::WATCH_POLL_TIMEOUT;
 const LAG_TIMEOUT: Duration = Duration::from_secs(1);
 /// After [`LAG_TIMEOUT`] has expired, further reads go directly to other voters for this long.
 const LAG_REDIRECT_TIME: Duration = Duration::from_secs(5);
+/// After this many changed keys, the change feed answers even if none of them is watched.
+const GATHERED_CHANGES: usize = 16_384;
 
 impl Group {
     pub(super) fn check_open(&self) -> Result<()> {
@@ -137,14 +140,17 @@ impl Group {
 
     /// Waits for changes after a version, and returns the response of the change feed. Returns `None` if this
     /// member lags, so that the reader moves to another one.
-    pub(super) async fn changes_local(&self, after: Version) -> Result<Option<Response>> {
+    pub(super) async fn changes_local(
+        &self,
+        after: Version,
+        watched: Option<&BTreeSet<u32>>,
+    ) -> Result<Option<Response>> {
         if self.lags() {
             return Ok(None);
         }
-        let mut progress = self.state.progress.subscribe();
         let mut has_stopped = self.state.has_stopped.subscribe();
         let is_quiet = tokio::select! {
-            _ = progress.wait_for(|progress| progress.version > after.0) => false,
+            () = self.wait_for_changes(after, watched) => false,
             _ = has_stopped.wait_for(|has_stopped| *has_stopped) => return Ok(None),
             () = tokio::time::sleep(WATCH_POLL_TIMEOUT) => true,
         };
@@ -159,6 +165,29 @@ impl Group {
         }
         let changes = self.state.changes.lock().after(after).map(|changes| changes.cloned().collect());
         Ok(Some(Response::Changes(changes)))
+    }
+
+    /// Waits for a change after a version. With `watched`, only such keys count, until many changes have gathered
+    /// or some are unknown.
+    async fn wait_for_changes(&self, after: Version, watched: Option<&BTreeSet<u32>>) {
+        let mut progress = self.state.progress.subscribe();
+        let mut checked = after;
+        let mut gathered = 0;
+        while progress.wait_for(|progress| progress.version > checked.0).await.is_ok() {
+            let Some(watched) = watched else { return };
+            let recent = self.state.changes.lock();
+            let Some(changes) = recent.after(checked) else { return };
+            for changed in changes {
+                gathered += 1 + changed.fingerprints.len() + changed.cleared.len();
+                if gathered >= GATHERED_CHANGES || changed.may_touch(watched) {
+                    return;
+                }
+            }
+            if recent.newest() <= checked {
+                return;
+            }
+            checked = recent.newest();
+        }
     }
 
     /// Gets the read index from the leader, waits until this member has applied the log up to that index, and

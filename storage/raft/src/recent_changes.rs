@@ -1,7 +1,7 @@
 //! The keys that the latest log entries have changed, as fingerprints. Voters keep them for the change feed,
 //! and its readers keep them for watches that begin at an earlier version.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 use std::ops::RangeInclusive;
 use std::time::{Duration, Instant};
 
@@ -59,6 +59,12 @@ impl ChangedKeys {
 
     pub(crate) fn may_include(&self, key: &[u8]) -> bool {
         self.fingerprints.contains(&fingerprint(key)) || self.cleared.iter().any(|range| range.contains(key))
+    }
+
+    /// Returns whether a key with one of these fingerprints may have changed.
+    pub(crate) fn may_touch(&self, watched: &BTreeSet<u32>) -> bool {
+        self.fingerprints.iter().any(|fingerprint| watched.contains(fingerprint))
+            || self.cleared.iter().any(|range| watched.range(fingerprints_in(range)).next().is_some())
     }
 
     fn octets(&self) -> usize {

@@ -1,6 +1,6 @@
 //! Server side of requests: finds the group, checks the incarnations, and handles the request.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
@@ -10,7 +10,9 @@ use openraft::async_runtime::WatchReceiver;
 use openraft::errors::{LinearizableReadError, RaftError};
 use openraft::raft::AppendError;
 use parking_lot::RwLock;
-use sterna_storage_kv::engine::{CommitRequest, Engine, RANGE_CHUNK_OCTETS, READ_BATCH_OCTETS, Read};
+use sterna_storage_kv::engine::{
+    CommitRequest, Engine, RANGE_CHUNK_OCTETS, READ_BATCH_OCTETS, Read, Version,
+};
 use sterna_storage_kv::lsm::commit_queue::{CommitError, PendingCommit};
 use sterna_storage_kv::validation::check_key;
 use sterna_storage_types::{Error, Result, boxed};
@@ -95,7 +97,7 @@ impl GroupRegistry {
             ));
         };
         let permits = match &envelope.call {
-            Request::Watch(_) | Request::Changes(_) => &self.watches,
+            Request::Watch(_) | Request::Changes(_) | Request::ChangesOf(_) => &self.watches,
             Request::ReadVersion(())
             | Request::Get(_)
             | Request::Range(_)
@@ -299,6 +301,7 @@ impl Group {
             | Request::Read(_)
             | Request::Scan(_)
             | Request::Changes(_)
+            | Request::ChangesOf(_)
             | Request::Watch(_)
                 if !self.is_serving() || self.is_closed.load(Ordering::Acquire) =>
             {
@@ -317,7 +320,8 @@ impl Group {
                 answer(here(self.read_local(batch.at, &batch.reads).await), Response::Answers)
             }
             Request::Scan(request) => self.answer_scan(request).await.unwrap_or_else(Response::Failed),
-            Request::Changes(after) => here(self.changes_local(after).await).unwrap_or_else(Response::Failed),
+            Request::Changes(after) => self.answer_changes(after, None).await,
+            Request::ChangesOf(of) => self.answer_changes(of.after, Some(&of.watched)).await,
             Request::Watch(Get { at, key }) => {
                 match tokio::time::timeout(WATCH_POLL_TIMEOUT, self.watch(key, at)).await {
                     Ok(outcome) => answer(outcome, |()| Response::Watched(true)),
@@ -325,6 +329,10 @@ impl Group {
                 }
             }
         }
+    }
+
+    async fn answer_changes(&self, after: Version, watched: Option<&BTreeSet<u32>>) -> Response {
+        here(self.changes_local(after, watched).await).unwrap_or_else(Response::Failed)
     }
 
     async fn answer_scan(&self, ScanRequest { id, step }: ScanRequest) -> Result<Response> {

@@ -1,5 +1,7 @@
 //! Requests and responses between the nodes of a group.
 
+use std::collections::BTreeSet;
+
 use bytes::Bytes;
 use openraft::raft::{TransferLeaderError, TransferLeaderRequest};
 use sterna_storage_kv::engine::{Answers, Chunk, ChunkLimit, CommitRequest, Committed, Read, Version};
@@ -66,6 +68,8 @@ pub(crate) enum Request {
     Read(ReadBatch),
     /// Waits for changes after this version, but at most for `WATCH_POLL_TIMEOUT`.
     Changes(Version),
+    /// Like `Changes`, but waits for a change of a watched key. Sterna 1.1 answers `Invalid`.
+    ChangesOf(ChangesOf),
     /// Like `ReadIndex`; the caller's vote counts towards the majority.
     ReadIndexWith(StoredVote),
     /// Asks for the vote in the receiver's folder.
@@ -78,7 +82,7 @@ pub(crate) enum Request {
 wire_variants!(Request {
     0 => Append, 1 => Vote, 2 => PreVote, 3 => Lead, 4 => Part, 5 => Introduce, 6 => ReadIndex, 7 => ReadVersion,
     8 => Get, 9 => Range, 10 => Commit, 11 => Watch, 12 => Manage, 13 => Read, 14 => Changes,
-    15 => ReadIndexWith, 16 => StoredVote, 17 => Digest, 20 => Scan,
+    15 => ReadIndexWith, 16 => StoredVote, 17 => Digest, 20 => Scan, 30 => ChangesOf,
 });
 
 impl Request {
@@ -95,7 +99,7 @@ impl Request {
             | Self::Introduce(())
             | Self::StoredVote(()) => Channel::Votes,
             Self::Part(_) => Channel::Snapshots,
-            Self::Watch(_) | Self::Changes(_) => Channel::Watches,
+            Self::Watch(_) | Self::Changes(_) | Self::ChangesOf(_) => Channel::Watches,
             _ => Channel::Transactions,
         }
     }
@@ -204,6 +208,16 @@ impl Wire for Get {
         Ok(Self { at: Version::take(input)?, key: take_key(input)? })
     }
 }
+
+/// Asks for all changes after a version, once one of them may concern the sender.
+#[derive(Debug, Clone, PartialEq)]
+pub(crate) struct ChangesOf {
+    pub(crate) after: Version,
+    /// The fingerprints of the watched keys.
+    pub(crate) watched: BTreeSet<u32>,
+}
+
+wire_fields!(ChangesOf { after, watched });
 
 /// Reads part of a range at a version.
 #[derive(Debug, Clone, PartialEq)]

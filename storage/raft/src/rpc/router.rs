@@ -249,7 +249,7 @@ impl Router {
 fn call_timeouts(call: &Request, repeat: Resend, left: Duration) -> CallTimeouts {
     match (repeat, call) {
         (Resend::IfNotSent, _) => CallTimeouts { sending: left.min(CALL_TIMEOUT), answer: left },
-        (Resend::Always, Request::Watch(_) | Request::Changes(_)) => {
+        (Resend::Always, Request::Watch(_) | Request::Changes(_) | Request::ChangesOf(_)) => {
             left.min(WATCH_POLL_TIMEOUT + CALL_TIMEOUT).into()
         }
         (Resend::Always, _) => left.min(CALL_TIMEOUT).into(),

@@ -83,6 +83,34 @@ async fn version_and_reads_take_one_call() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn feed_waits_for_watched_keys() {
+    let cluster = Cluster::of(1, 4).await;
+    let (database, recorder) = frontend(&cluster).await;
+    let calls = || recorder.called(Channel::Watches).len();
+    let write = async |number: u64| {
+        let mut tx = database.begin();
+        tx.set(key(number), "value");
+        tx.commit().await.expect("commits");
+    };
+    let mut watches = watch(&database, 1).await;
+    wait_until(|| calls() == 1).await;
+    for number in 10..60 {
+        write(number).await;
+    }
+    assert_eq!(calls(), 1, "no watched key has changed");
+
+    // The open call does not name this key.
+    let mut late = database.begin().watch(&key(1)).await.expect("watches");
+    assert!(is_pending(&mut late));
+    wait_until(|| calls() > 1).await;
+    write(1).await;
+    completes(late).await;
+    assert!(watches.iter_mut().all(is_pending));
+    write(0).await;
+    completes(watches.remove(0)).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 #[ignore = "slow: .ci/test runs it"]
 async fn calls_do_not_grow_with_watches() {
     let cluster = Cluster::of(1, 2).await;
