@@ -109,7 +109,7 @@ impl RpcServer {
         let peer = connection.peer;
         let guest = self.lobby.enter(peer.ip());
         let outcome = match self.accept(connection, guest).await {
-            Ok(Some(stream)) => self.serve_in_one_task(stream, peer).await,
+            Ok(Some(stream)) => self.clone().serve_in_one_task(stream, peer).await,
             Ok(None) => Ok(()),
             Err(reason) => Err(reason),
         };

@@ -1,8 +1,10 @@
-//! Runs a group's proposer and all tasks of openraft in one [`SharedTask`], the group's loop. So a commit is checked,
-//! appended and handed to the followers' connections without waking a thread at each step.
+//! Runs all tasks of openraft in one [`SharedTask`], the group's loop. So an entry is appended, handed to the followers'
+//! connections and committed without waking a thread at each step.
 //!
 //! The loop also sends the heartbeats. Nothing in it may wait for the disk or compute for long: such work gets
 //! a task or a thread of its own.
+
+#![allow(deprecated, reason = "openraft still exports its default runtime")]
 
 use std::panic::AssertUnwindSafe;
 use std::pin::Pin;
@@ -25,6 +27,11 @@ tokio::task_local! {
 /// Runs `start` with a new loop, which receives all that `start` spawns. The loop ends with its last future.
 pub(crate) async fn with_new_loop<T>(start: BoxFuture<'_, T>) -> T {
     CURRENT.scope(SharedTask::spawn(), start).await
+}
+
+/// Like [`spawn`], but in a new loop.
+pub(crate) fn spawn_apart(future: impl Future<Output = ()> + Send + 'static) -> LoopTask<()> {
+    CURRENT.sync_scope(SharedTask::spawn(), || spawn(future))
 }
 
 /// Adds a future to the caller's loop. Outside a loop, it becomes a task of its own.

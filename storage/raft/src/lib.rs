@@ -31,7 +31,7 @@
 //! - Storage for openraft: `type_config`, `HardStateFile`, `ReplicaIdentity`, `LogStore` with `EntryCache`,
 //!   `StateMachine` with `TreeOpener` and `MemberHistory`.
 //! - Snapshots: `SnapshotPart`, `SnapshotPayload`, `SnapshotTransfers`, sender, `SnapshotReceiver`.
-//! - `SharedTask`, and `group_loop`, in which openraft and the proposer run.
+//! - `SharedTask`, and `group_loop`, in which openraft runs.
 //! - Leader: `Proposer`, leader changes, the leader's health, and the loss of a leader. Then `LogRetention`,
 //!   which runs on every member.
 //! - The engines of `Group` and `RemoteEngine`, the read index, membership changes, status and quorum loss.

@@ -1,4 +1,4 @@
-//! The leader's part of the group's loop. Checks waiting transactions for conflicts, including conflicts with
+//! The leader's commit task. Checks waiting transactions for conflicts, including conflicts with
 //! transactions in flight. Proposes the writes of the conflict-free transactions as one Raft log entry. At
 //! most two entries are in flight. On a node that is not the leader, it rejects commits with
 //! `NotLeader`, and the callers then retry on the leader.
@@ -19,7 +19,7 @@ use sterna_storage_kv::lsm::commit_queue::{
 use sterna_storage_kv::lsm::resolver::{Resolver, Waiters};
 use sterna_storage_types::{Error, spawn_blocking};
 
-use crate::group_loop::{LoopTask, spawn};
+use crate::group_loop::{LoopTask, spawn, spawn_apart};
 use crate::storage::event::{Event, ProposalOutcome};
 use crate::storage::state_machine::{ReplicaState, StateMachine};
 use crate::type_config::{ApplyOutcome, Proposal, Types};
@@ -49,7 +49,8 @@ struct LeaderTerm {
 }
 
 impl Proposer {
-    /// Starts the proposer in the caller's loop. It ends when the queue is closed.
+    /// Starts the proposer, which ends when the queue is closed. It stays out of the group's loop, because it takes
+    /// a lock that the tree holds while it syncs its manifest.
     pub(crate) fn start(state: Arc<ReplicaState>, raft: Raft<Types, StateMachine>) -> LoopTask<()> {
         let pipeline = Self {
             inbox: state.inbox.clone(),
@@ -61,7 +62,7 @@ impl Proposer {
             next_number: 0,
             has_failed: false,
         };
-        spawn(pipeline.run())
+        spawn_apart(pipeline.run())
     }
 
     async fn run(mut self) {
@@ -133,7 +134,7 @@ impl Proposer {
             let resolved = leading.resolver.resolve(pending, floor, &Proposal::head(term));
             (leading, resolved)
         };
-        // A long transaction must not delay the heartbeats.
+        // A long transaction must not hold up a worker of the runtime.
         let outcome = if is_long { spawn_blocking(resolve).await } else { Ok(resolve()) };
         let Ok((leading, resolved)) = outcome else { return };
         self.leading = Some(leading);
