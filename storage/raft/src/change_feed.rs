@@ -27,7 +27,7 @@ const CALL_INTERVAL: Duration = Duration::from_millis(20);
 const FEED_TIMEOUT: Duration = WATCH_POLL_TIMEOUT.saturating_mul(3);
 /// If no voter answers, watches wait this long and then complete spuriously.
 const FAILURE_PAUSE: Duration = Duration::from_secs(1);
-/// Maximum keys that a call names. With more watches, the voter answers after each change.
+/// Maximum watches for which a call has a filter. With more, the voter answers after each change.
 const FILTER_KEYS: usize = 1024;
 /// How long calls have no filter after one was of no use. A voter holds an abandoned call until its timeout.
 const FILTER_PAUSE: Duration = Duration::from_secs(1);
@@ -106,12 +106,16 @@ impl ChangeFeed {
     /// Reads the feed until nobody watches or changes were missed.
     async fn follow(self: Arc<Self>, first: Version) {
         let mut next = Some(first);
-        let mut watched = self.state.lock().filter();
+        let mut earlier = BTreeSet::new();
         let mut filter_from = Instant::now();
         while let Some(after) = next {
             let pause = tokio::time::sleep(CALL_INTERVAL);
-            let response = match watched.filter(|_| Instant::now() >= filter_from) {
-                Some(watched) => self.call_filtered(ChangesOf { after, watched }, &mut filter_from).await,
+            let watched = self.state.lock().filter().filter(|_| Instant::now() >= filter_from);
+            let response = match watched {
+                Some(mut watched) => {
+                    watched.append(&mut earlier);
+                    self.call_filtered(ChangesOf { after, watched }, &mut filter_from).await
+                }
                 None => self.call(Request::Changes(after)).await,
             };
             let changes = match response {
@@ -124,7 +128,7 @@ impl ChangeFeed {
                 }
             };
             // The watches that complete now stay in the filter, because most of them begin again.
-            watched = self.state.lock().filter();
+            earlier = self.state.lock().filter().unwrap_or_default();
             next = self.state.lock().advance(changes);
             pause.await;
         }

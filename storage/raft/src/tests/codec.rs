@@ -15,8 +15,8 @@ use sterna_storage_types::Error;
 use crate::codec::wire;
 use crate::fuzzing::CHECKS;
 use crate::rpc::message::{
-    AdminCommand, DigestReply, DigestRequest, Get, GetRange, GroupRequest, LeaderTransfer, ReplicaInfo,
-    Request, Response, StoredVote,
+    AdminCommand, ChangesOf, DigestReply, DigestRequest, Get, GetRange, GroupRequest, LeaderTransfer,
+    ReplicaInfo, Request, Response, StoredVote,
 };
 use crate::storage::member_history::MemberHistory;
 use crate::storage::snapshot::message::{PartReply, SnapshotPart, SnapshotTrailer};
@@ -172,6 +172,8 @@ fn call() -> impl Strategy<Value = Request> {
         })),
         commit().prop_map(Request::Commit),
         get().prop_map(Request::Watch),
+        (any::<u64>(), proptest::collection::btree_set(any::<u32>(), 0..4))
+            .prop_map(|(after, watched)| Request::ChangesOf(ChangesOf { after: Version(after), watched })),
         any::<(u8, u64)>().prop_map(|(which, node)| Request::Manage(match which % 4 {
             0 => AdminCommand::AddLearner(node),
             1 => AdminCommand::AddVoter(node),
