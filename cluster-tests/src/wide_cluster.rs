@@ -91,6 +91,11 @@ impl WideCluster {
         self.values("sterna_background_keys_read_total ")
     }
 
+    /// Returns how many commits each node has made since its start.
+    pub fn commits(&self) -> Vec<u64> {
+        self.values("sterna_commit_duration_seconds_count{result=\"ok\"} ")
+    }
+
     fn metric(&self, name: &str, kind: &str) -> Vec<u64> {
         self.values(&format!("sterna_background_{name}{{kind=\"{kind}\"}} "))
     }
