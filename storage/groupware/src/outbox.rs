@@ -320,6 +320,9 @@ impl GroupwareStore {
     /// Returns the lanes in these shards that have a task to claim.
     pub async fn due_lanes(&self, shards: ShardSet) -> Result<Vec<(AccountId, Lane)>> {
         let database = self.mail.database();
+        if !database.may_have_tasks(&[SCHEDULING_LANES.all(), INVITATION_NOTES.all()]).await? {
+            return Ok(Vec::new());
+        }
         let now = database.now().await?;
         let mut due = BTreeSet::new();
         let mut blocked = HashSet::new();

@@ -160,6 +160,9 @@ impl Scheduler {
         if shards.owned().contains(Shard::of_job("index existing mail")) {
             store.schedule_existing_mail(TEXT_VERSION).await?;
         }
+        if !store.may_be_due_for_indexing(with_new_documents).await? {
+            return Ok(());
+        }
         let mut last: Option<DueMailbox> = None;
         // The slice of the account with which the previous page has ended.
         let mut current: Option<TimeSlice> = None;

@@ -75,6 +75,9 @@ impl SpamStore {
     pub async fn tasks(&self, shards: ShardSet, from: Option<Bytes>) -> Result<(Vec<Task>, Option<Bytes>)> {
         // The range leaves out the kinds of later releases.
         let range = SPAM_TASKS.prefix().through(TaskKind::Imports).resumed_at(from);
+        if !self.mail.may_have_tasks(std::slice::from_ref(&range)).await? {
+            return Ok((Vec::new(), None));
+        }
         let page = self.mail.begin().own_page(&range, PageOptions::pairs(TASKS_PAGE), shards, locate).await?;
         let times: Vec<_> = page.pairs.iter().map(|(_, token)| import_time(token)).collect();
         let mut tasks = Vec::with_capacity(times.len());

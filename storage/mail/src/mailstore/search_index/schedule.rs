@@ -144,6 +144,13 @@ impl MailStore {
         Ok(due)
     }
 
+    /// Returns false if no mailbox is due. It is a hint for the indexer: see
+    /// [`Database::may_have_tasks`](sterna_storage_kv::Database::may_have_tasks).
+    pub async fn may_be_due_for_indexing(&self, with_new_documents: bool) -> Result<bool> {
+        let lists = due_lists(self.inner.db.now().await?.day(), with_new_documents);
+        self.inner.db.may_have_tasks(&lists.map(|(list, _)| list)).await
+    }
+
     /// Like [`Self::due_for_indexing`], for the mailboxes of `shards` behind `after`. It returns fewer than `limit`
     /// only at the end of the list, and fewer than twice as many.
     pub async fn due_for_indexing_after(
@@ -160,11 +167,6 @@ impl MailStore {
         };
         let mut tx = self.inner.db.begin();
         let today = tx.now().await?.day();
-        let last = if with_new_documents { Urgency::Later } else { Urgency::Now };
-        let lists: [(KeyRange, Locate); 2] = [
-            (DUE_INDEXES.prefix().through(today), |_, _| ShardKey::Account(6)),
-            (DUE_DOCUMENTS.prefix().through(last), |_, _| ShardKey::Account(3)),
-        ];
         let has_bucket = self.inner.bodies.bucket().is_service();
         let due = |key: Bytes| -> Result<DueMailbox> {
             if let Ok((day, mailbox)) = DUE_INDEXES.parse(&key) {
@@ -177,7 +179,7 @@ impl MailStore {
             Ok(DueMailbox { mailbox, reason: IndexReason::Documents, today, includes_tail, key })
         };
         let mut all = Vec::new();
-        for (list, locate) in lists {
+        for (list, locate) in due_lists(today, with_new_documents) {
             let mut left = rest(list);
             while all.len() < limit && !left.is_empty() {
                 let page = tx.own_page(&left, PageOptions::pairs(limit), shards, locate).await?;
@@ -309,6 +311,15 @@ impl MailStore {
         }
         Ok(())
     }
+}
+
+/// Returns the lists of the mailboxes that are due on a day.
+fn due_lists(today: u32, with_new_documents: bool) -> [(KeyRange, Locate); 2] {
+    let last = if with_new_documents { Urgency::Later } else { Urgency::Now };
+    [
+        (DUE_INDEXES.prefix().through(today), |_, _| ShardKey::Account(6)),
+        (DUE_DOCUMENTS.prefix().through(last), |_, _| ShardKey::Account(3)),
+    ]
 }
 
 async fn read_scheduled(tx: &mut Transaction) -> Result<ScheduledRecord> {
