@@ -4,8 +4,9 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures::future::join_all;
 use sterna_storage_kv::Lease;
-use sterna_storage_kv::shards::{FailureLog, Outcome, Worker};
+use sterna_storage_kv::shards::{FailureLog, Outcome, Worker, until_tick};
 use sterna_storage_raft::Role;
 use sterna_storage_raft::cluster::FRONTENDS_LEASE;
 use sterna_storage_transfer::standby;
@@ -130,7 +131,7 @@ impl ClusterNode {
             groups: groups.both(),
         };
         while !self.groups().is_empty() {
-            tokio::time::sleep(VOTERS_CHECK_INTERVAL).await;
+            tokio::time::sleep(until_tick(VOTERS_CHECK_INTERVAL)).await;
             if self.placement.config.has_raft_region() {
                 let Some(topology) = self.placement.topology() else { continue };
                 voters.listed = topology.wanted_voters(&self.voters).to_vec();
@@ -171,9 +172,12 @@ impl ClusterNode {
                 lacks_lease: self.lacks_lease(),
                 ..ClusterHealth::default()
             };
-            for group in self.serving_groups() {
+            let groups = self.serving_groups();
+            let checks: Vec<_> = groups.iter().map(is_available).collect();
+            let answers = join_all(checks).await;
+            for (group, has_answered) in groups.into_iter().zip(answers) {
                 health.disk_silence = health.disk_silence.max(group.disk_silence());
-                if !is_available(&group).await {
+                if !has_answered {
                     if group.name() == CONFIG_GROUP {
                         self.peers.mark_incomplete();
                     }
@@ -184,7 +188,7 @@ impl ClusterNode {
                 }
             }
             self.readiness.set_cluster_health(health);
-            tokio::time::sleep(STORES_CHECK_INTERVAL).await;
+            tokio::time::sleep(until_tick(STORES_CHECK_INTERVAL)).await;
         }
     }
 }

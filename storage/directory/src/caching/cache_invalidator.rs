@@ -4,6 +4,7 @@
 use std::time::Duration;
 
 use sterna_storage_kv::record::Record;
+use sterna_storage_kv::shards::until_tick;
 use sterna_storage_kv::{Database, RangeOptions, Transaction, Versionstamp, Watch};
 use sterna_storage_types::{Error, Result};
 use tokio::sync::watch;
@@ -63,7 +64,7 @@ impl CacheInvalidator {
             let pause = match self.poll().await {
                 Ok(watch) => tokio::select! {
                     result = watch => result.err().map(|_| DIRECTORY_FOLLOW_RETRY),
-                    () = tokio::time::sleep(DIRECTORY_FOLLOW_INTERVAL) => None,
+                    () = tokio::time::sleep(until_tick(DIRECTORY_FOLLOW_INTERVAL)) => None,
                     () = stop.cancelled() => return,
                 },
                 Err(error) => {
@@ -98,8 +99,9 @@ impl CacheInvalidator {
     async fn poll(&mut self) -> Result<Watch> {
         let begun = tokio::time::Instant::now();
         let mut tx = self.database.begin();
-        let watch = tx.watch(&LATEST_CHANGE.key()).await?;
+        // In this order, a node without a replica gets the value and the version in one call.
         let latest = latest(&mut tx).await?;
+        let watch = tx.watch(&LATEST_CHANGE.key()).await?;
         if tx.read_version().await?.is_after_move() && !self.moved.is_cancelled() {
             self.seen = latest;
             self.cache.forget_all();
