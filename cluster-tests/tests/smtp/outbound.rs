@@ -1,7 +1,9 @@
 //! Delivery to remote servers by MX preference, with a real name server on loopback and Postfix's smtp-sink
 //! as the remote servers.
 
-use serde_json::json;
+use std::net::TcpListener;
+
+use serde_json::{Value, json};
 use sterna_cluster_tests::dns::NameServer;
 use sterna_cluster_tests::host::{free_port, loopback_address, wait_for};
 use sterna_cluster_tests::line_client::LineClient;
@@ -72,6 +74,47 @@ fn pause_for_provider_outlasts_change_of_settings() {
     let waits = |id: &String| server.cli(&["queue", "show", id]).stdout.contains("has asked for less mail");
     wait_for("the second attempt", || (pauses() > 1 || mail::queue(&server).iter().any(waits)).then_some(()));
     assert_eq!(pauses(), 1);
+}
+
+/// Returns the number of queue entries that a worker has claimed.
+fn claims(server: &TestServer) -> usize {
+    let listed = server.cli(&["queue", "list", "--json"]).stdout;
+    let listed: Value = serde_json::from_str(&listed).expect("JSON");
+    let entries = listed.as_array().or_else(|| listed["entries"].as_array()).expect("a list");
+    entries.iter().filter(|entry| entry["state"] == "active").count()
+}
+
+#[test]
+fn mail_for_silent_server_waits_unclaimed_and_leaves_together() {
+    const MESSAGES: usize = 90;
+    /// Deliveries that begin without an answer.
+    const BEGUN: usize = 64;
+    const CONNECTIONS: usize = 10;
+    require!(needs::program("smtp-sink"));
+    let names = NameServer::start();
+    let remote = loopback_address();
+    let port = free_port();
+    names.add_mx("silent.test", 10, "mx.silent.test");
+    names.add_address("mx.silent.test", remote);
+    let silent = TcpListener::bind((remote, port)).expect("a free port");
+    let server = server(&names, port);
+    for _ in 0..MESSAGES {
+        mail::submit(&server, "ann", &["friend@silent.test"], "Subject: waits\r\n\r\nHello.\r\n");
+    }
+    let claimed = wait_for("the end of claims", || Some(claims(&server)).filter(|count| *count <= BEGUN));
+    assert_eq!(claimed, BEGUN);
+    drop(silent);
+    wait_for("the end of all attempts", || (claims(&server) == 0).then_some(()));
+    let queued = mail::queue(&server);
+    assert_eq!(queued.len(), MESSAGES);
+
+    // One answer is enough. Only the messages whose connections broke keep their own time.
+    let sink = Sink::accepting(remote, port);
+    server.cli(&["queue", "retry", &queued[0]]);
+    wait_for("the waiting mail", || (mail::queue(&server).len() <= CONNECTIONS).then_some(()));
+    wait_for("one copy of each", || {
+        (sink.messages().len() + mail::queue(&server).len() == MESSAGES).then_some(())
+    });
 }
 
 #[test]
