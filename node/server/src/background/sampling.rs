@@ -16,6 +16,10 @@ use sterna_storage_types::{DomainId, QueueId, Result, Timestamp};
 const SAMPLE_INTERVAL: Duration = Duration::from_secs(60);
 /// Pause between two parts of a long queue. It limits the work, whatever the length of the queue.
 const PART_PAUSE: Duration = Duration::from_secs(5);
+/// Pause after a pass through a long queue, for each of its parts.
+const PASS_PAUSE_PER_PART: Duration = Duration::from_secs(30);
+/// Longest pause between two passes through the queue.
+const PASS_MAX_PAUSE: Duration = Duration::from_secs(15 * 60);
 /// Domains whose samples are stored in one transaction.
 const SAMPLED_DOMAINS: usize = 200;
 /// Determines the shard that samples the queue, and the storage of the whole server.
@@ -24,8 +28,14 @@ const JOB: &str = "statistics";
 /// Returns the workers that sample the queue and the storage.
 pub(crate) fn workers(stores: &Stores, sharing: &WorkSharing) -> [Worker; 2] {
     let store = StatisticsStore::new(stores.mail_db.clone());
-    let sampler =
-        Sampler { stores: stores.clone(), sharing: sharing.clone(), store, after: None, sampled: None };
+    let sampler = Sampler {
+        stores: stores.clone(),
+        sharing: sharing.clone(),
+        store,
+        after: None,
+        parts: 0,
+        sampled: None,
+    };
     [
         Worker::calling("queue_samples", SAMPLE_INTERVAL, sampler.clone(), |sampler, shards| {
             Box::pin(sampler.queue_round(shards))
@@ -49,6 +59,8 @@ struct Sampler {
     store: StatisticsStore,
     /// The last entry of the queue that the present pass has read.
     after: Option<QueueId>,
+    /// Number of parts that the present pass has read.
+    parts: u32,
     /// The hour and the shards of the last complete sample of the storage.
     sampled: Option<(Timestamp, ShardSet)>,
 }
@@ -60,7 +72,12 @@ impl Sampler {
             true => sample_queue(&self.stores, &self.store, self.after).await?,
             false => None,
         };
-        Ok(Outcome::CAUGHT_UP.next_in(if self.after.is_some() { PART_PAUSE } else { SAMPLE_INTERVAL }))
+        self.parts += 1;
+        if self.after.is_some() {
+            return Ok(Outcome::CAUGHT_UP.next_in(PART_PAUSE));
+        }
+        let pause = PASS_PAUSE_PER_PART * std::mem::take(&mut self.parts);
+        Ok(Outcome::CAUGHT_UP.next_in(pause.clamp(SAMPLE_INTERVAL, PASS_MAX_PAUSE)))
     }
 
     /// Samples the storage once an hour, and when this node's shards change.

@@ -9,6 +9,8 @@ use sterna_storage_kv::table::{Counter, presets};
 use sterna_storage_kv::{KeyRange, RangeOptions, Transaction, key_part, tables};
 use sterna_storage_types::{AccountId, BodyId, Error, QueueId, Result, Timestamp};
 
+use super::unreadable::UnreadableEntries;
+
 /// Longest payload of a queue entry, in octets: about 10,000 recipients with their state.
 ///
 /// Past the limit: `452 4.3.1` if the list of recipients takes more than half of this size after alias
@@ -286,6 +288,43 @@ pub(super) async fn read_heads(
         }
     }
     Ok(heads)
+}
+
+/// Like [`read_heads`], with the payloads from the same pass. Ends early once these have `max_octets`.
+pub(super) async fn read_entries(
+    tx: &mut Transaction,
+    after: Option<QueueId>,
+    limit: usize,
+    max_octets: usize,
+    unreadable: &UnreadableEntries,
+) -> Result<Vec<(EntryHeader, Entry)>> {
+    let mut found: Vec<(QueueId, EntryHeader, BytesMut)> = Vec::new();
+    let mut octets = 0;
+    let mut reader = tx.range(QUEUE_PAYLOADS.after(after), RangeOptions::SNAPSHOT);
+    while let Some((key, value)) = reader.next().await? {
+        let is_payload = key.len() > QUEUE_ENTRIES.schema().prefix.len() + size_of::<QueueId>();
+        if is_payload {
+            let (of, _) = QUEUE_PAYLOADS.parse(&key)?;
+            if let Some((_, _, payload)) = found.last_mut().filter(|(id, ..)| *id == of) {
+                payload.extend_from_slice(&value);
+                octets += value.len();
+            }
+            continue;
+        }
+        if found.len() >= limit || octets >= max_octets {
+            break;
+        }
+        let id = QUEUE_ENTRIES.parse(&key)?;
+        match EntryHeader::decode(&value) {
+            Ok(head) => found.push((id, head, BytesMut::new())),
+            Err(error) => unreadable.add(id, &error),
+        }
+    }
+    let entries = found.into_iter().map(|(id, head, payload)| {
+        let entry = head.with(id, payload.freeze());
+        (head, entry)
+    });
+    Ok(entries.collect())
 }
 
 /// Reads the entry's payload.

@@ -185,18 +185,9 @@ impl Queue {
     pub async fn list(&self, after: Option<QueueId>, limit: usize) -> Result<Vec<ListedEntry>> {
         let limit = limit.min(QUEUE_LISTED_BATCH);
         let mut tx = self.inner.db.begin();
-        let heads = self.heads(&mut tx, after, limit).await?;
-        let mut listed = Vec::with_capacity(heads.len());
-        let mut octets = 0;
-        for (id, head) in heads {
-            if octets >= QUEUE_LISTED_OCTETS {
-                break;
-            }
-            let payload = entry::payload(&mut tx, id).await?;
-            octets += payload.len();
-            listed.push(ListedEntry { claimed: head.claim.is_some(), entry: head.with(id, payload) });
-        }
-        Ok(listed)
+        let read = entry::read_entries(&mut tx, after, limit, QUEUE_LISTED_OCTETS, &self.inner.unreadable);
+        let listed = read.await?.into_iter();
+        Ok(listed.map(|(head, entry)| ListedEntry { claimed: head.claim.is_some(), entry }).collect())
     }
 
     /// Counts all readable entries. Reads every header, so it is meant for administrators and metrics, not

@@ -23,19 +23,21 @@ impl Queue {
         let mut octets = 0;
         for _ in 0..SAMPLED_ENTRIES / ENTRIES_PER_TRANSACTION {
             let mut tx = self.inner.db.begin();
-            let heads = self.heads(&mut tx, after, ENTRIES_PER_TRANSACTION).await?;
-            for (id, head) in &heads {
-                after = Some(*id);
+            let room = SAMPLED_OCTETS - octets;
+            let unreadable = &self.inner.unreadable;
+            let read = entry::read_entries(&mut tx, after, ENTRIES_PER_TRANSACTION, room, unreadable).await?;
+            let is_last = read.len() < ENTRIES_PER_TRANSACTION;
+            for (head, entry) in read {
+                after = Some(entry.id);
+                octets += entry.payload.len();
                 if head.junk_since.is_none() && !head.is_scheduled {
-                    let payload = entry::payload(&mut tx, *id).await?;
-                    octets += payload.len();
-                    waiting.push(head.with(*id, payload));
-                }
-                if octets >= SAMPLED_OCTETS {
-                    return Ok((waiting, after));
+                    waiting.push(entry);
                 }
             }
-            if heads.len() < ENTRIES_PER_TRANSACTION {
+            if octets >= SAMPLED_OCTETS {
+                break;
+            }
+            if is_last {
                 return Ok((waiting, None));
             }
         }
