@@ -62,7 +62,7 @@ impl Queue {
         let mut horizon = self.inner.horizon.lock().await;
         claims.extend(self.claim(&mut horizon, now).await?);
         self.claim_late_entries(now, claims).await?;
-        horizon.refresh(&mut self.inner.db.begin(), &self.inner.unreadable).await?;
+        horizon.refresh(&mut self.inner.db.begin(), &self.inner.unreadable, now, self.now()).await?;
         let mut shards = (0..SHARDS).map(|step| first.wrapping_add(step) % SHARDS).peekable();
         while claims.len() < limit && shards.peek().is_some() {
             let wanted = (limit - claims.len()).min(QUEUE_CLAIMED_BATCH);
@@ -254,7 +254,7 @@ impl Queue {
     ) -> Result<()> {
         let before = claimed_header(tx, claim).await?;
         let head = EntryHeader { claim: None, due, crashes: 0, ..before.without_blame() };
-        head.replace(tx, claim.entry.id, Some(&before));
+        head.replace_at(tx, claim.entry.id, &before, self.now());
         if *payload != claim.entry.payload {
             entry::set_payload(tx, claim.entry.id, payload, false)?;
         }

@@ -2,6 +2,8 @@
 //! which are rewritten only when the payload changes. An entry also has at most one index key, by due time, by
 //! claim, by the time since which it is held as junk, or by the account whose hourly limit holds it.
 
+use std::time::Duration;
+
 use bytes::{Bytes, BytesMut};
 use serde::{Deserialize, Serialize};
 use sterna_storage_kv::record::Record;
@@ -24,6 +26,8 @@ const QUEUE_PIECE_OCTETS: usize = 90_000;
 pub(super) const SHARDS: u8 = 64;
 /// Number of counters that wake waiting workers.
 pub(super) const SIGNALS: u8 = 8;
+/// An entry that is rescheduled by at least this time wakes no worker. Each worker finds it before it is due.
+const DISTANT_DUE: Duration = Duration::from_secs(60);
 
 tables! {
     /// The header of an entry.
@@ -61,7 +65,8 @@ tables! {
         ..presets::follows("QUEUE_ENTRIES")
     }
     /// The wake-up counters. One is incremented when an entry is added, rescheduled or released. The last octet of the
-    /// entry's id, modulo [`SIGNALS`], selects it.
+    /// entry's id, modulo [`SIGNALS`], selects it. As many further counters, which no worker watches, are for entries
+    /// that are due only after [`DISTANT_DUE`].
     pub(super) WAKEUPS: Counter {
         key: [b"D\xfe", number: u8],
         reserved: "there are only 64 shards",
@@ -211,8 +216,18 @@ impl EntryHeader {
         Entry { id, created, due, body, body_size, payload, held }
     }
 
-    /// Writes the header and its index key, and clears the index key of `before`.
+    /// Writes the header and its index keys, and clears the index keys of `before`.
     pub(super) fn replace(&self, tx: &mut Transaction, id: QueueId, before: Option<&Self>) {
+        self.write(tx, id, before, 0);
+    }
+
+    /// Like [`Self::replace`], but wakes no worker if the entry is due long after `now`.
+    pub(super) fn replace_at(&self, tx: &mut Transaction, id: QueueId, before: &Self, now: Timestamp) {
+        let first_counter = if self.due >= now.plus(DISTANT_DUE) { SIGNALS } else { 0 };
+        self.write(tx, id, Some(before), first_counter);
+    }
+
+    fn write(&self, tx: &mut Transaction, id: QueueId, before: Option<&Self>, first_counter: u8) {
         if let Some(key) = before.and_then(|before| before.index_key(id)) {
             tx.clear(key);
         }
@@ -220,7 +235,7 @@ impl EntryHeader {
             tx.set(key, Bytes::new());
         }
         if self.claim.is_none() && !self.held {
-            WAKEUPS.at(id.0[9] % SIGNALS).add(tx, 1);
+            WAKEUPS.at(first_counter + id.0[9] % SIGNALS).add(tx, 1);
         }
         QUEUE_ENTRIES.at(id).set(tx, self);
     }
@@ -246,9 +261,9 @@ fn shard_of(id: QueueId) -> u8 {
 }
 
 /// Reads all wake-up counters; 0 for one that does not exist yet.
-pub(super) async fn wakeups(tx: &mut Transaction) -> Result<[u64; SIGNALS as usize]> {
+pub(super) async fn wakeups(tx: &mut Transaction) -> Result<[u64; 2 * SIGNALS as usize]> {
     let options = RangeOptions { snapshot: true, ..RangeOptions::default() };
-    let mut signals = [0; SIGNALS as usize];
+    let mut signals = [0; 2 * SIGNALS as usize];
     for (key, value) in tx.range(WAKEUPS.all(), options).collect().await? {
         let number = key.last().map_or(0, |number| usize::from(*number));
         if let (Some(signal), Ok(count)) = (signals.get_mut(number), value[..].try_into()) {

@@ -31,7 +31,7 @@ impl Queue {
         }
         let earliest = {
             let mut horizon = self.inner.horizon.lock().await;
-            horizon.refresh(&mut tx, &self.inner.unreadable).await?;
+            horizon.refresh(&mut tx, &self.inner.unreadable, now, self.now()).await?;
             horizon.earliest()
         };
         let wait = earliest.map_or(QUEUE_WAIT_MAX, |due| due.since(now)).min(QUEUE_WAIT_MAX);
