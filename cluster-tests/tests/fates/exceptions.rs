@@ -53,6 +53,7 @@ const UNFILLED: &[(Filled, &str, &[&str])] = &[
         ],
     ),
     (NEVER, "it takes an account over its hourly limit", &["LIMITED_ENTRIES", "LIMIT_NOTICES"]),
+    (NEVER, "it takes much mail for a stalled server", &["DESTINATION_ENTRIES"]),
     (NEVER, "it takes LDAP or SQL", &["EXTERNAL_DOMAINS"]),
     (NEVER, "it takes a witness", &["NAMED_STANDBYS"]),
     (

@@ -35,6 +35,10 @@ mod tests {
             (entry::DUE_ENTRIES.key(1, Timestamp::from_millis(-1), id), b"D\x01\0\0\0\0\0\0\0\0queue_id__"),
             (entry::HELD_JUNK.key(time, id), b"D\xfdthe_timequeue_id__"),
             (entry::LIMITED_ENTRIES.key(ann, id), b"D\xfcaccount1queue_id__"),
+            (
+                entry::DESTINATION_ENTRIES.key(entry::DestinationId(*b"destination_____"), group, id),
+                b"D\xfbdestination_____group__1queue_id__",
+            ),
             (entry::WAKEUPS.key(1), b"D\xfe\x01"),
             (entry::CLAIMS.key(run, id), b"D\xffincarnation_____queue_id__"),
             (heartbeat::HEARTBEATS.key(run), b"Nincarnation_____"),

@@ -10,7 +10,9 @@ use sterna_storage_types::{Error, QueueId, Result, Timestamp, boxed};
 use tokio::time::Instant;
 
 use super::due_index::DueIndexCache;
-use super::entry::{self, DUE_ENTRIES, Entry, EntryHeader, Incarnation, SHARDS};
+use super::entry::{
+    self, DUE_ENTRIES, DestinationId, DestinationWait, Entry, EntryHeader, Incarnation, Place, SHARDS,
+};
 use super::heartbeat::{HEARTBEATS, beat};
 use super::late_entries::QUEUE_CLAIMED_BATCH;
 use super::store::Queue;
@@ -26,8 +28,28 @@ pub struct Claim {
     /// How strongly earlier crashes point to this entry as their cause; 0 if none does. The worker stores this
     /// score before it retries the entry ([`Queue::set_blame`]), so that the score remains if the node crashes.
     pub blame: u8,
+    /// What has ended the entry's wait for its destinations, if not its due time.
+    pub wake: Option<Wake>,
     incarnation: Incarnation,
     epoch: u64,
+}
+
+/// The reason for which an entry has stopped waiting for its destinations early.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Wake {
+    /// It is the entry's turn at this destination.
+    Turn(DestinationId),
+    /// An administrator has asked for an attempt.
+    Requested,
+}
+
+/// When an entry is tried again.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct NextAttempt {
+    /// The latest time, by the store clock.
+    pub due: Timestamp,
+    /// The entry's places in the queues of destinations. Its turn at any of them can come earlier.
+    pub places: Vec<Place>,
 }
 
 /// Epoch of an entry that was claimed when it was added.
@@ -60,7 +82,7 @@ impl Queue {
     async fn claim_due_into(&self, now: Timestamp, limit: usize, claims: &mut Vec<Claim>) -> Result<()> {
         let first = self.inner.next_shard.fetch_add(1, Ordering::Relaxed);
         let mut horizon = self.inner.horizon.lock().await;
-        claims.extend(self.claim(&mut horizon, now).await?);
+        claims.extend(self.claim(&mut horizon, now, None).await?);
         self.claim_late_entries(now, claims).await?;
         horizon.refresh(&mut self.inner.db.begin(), &self.inner.unreadable, now, self.now()).await?;
         let mut shards = (0..SHARDS).map(|step| first.wrapping_add(step) % SHARDS).peekable();
@@ -83,7 +105,7 @@ impl Queue {
                 }
             }
             horizon.unknown_claims = ids;
-            claims.extend(self.claim(&mut horizon, now).await?);
+            claims.extend(self.claim(&mut horizon, now, None).await?);
             let mut tx = self.inner.db.begin();
             for shard in read_shards {
                 horizon.refresh_shard(&mut tx, shard, &self.inner.unreadable).await?;
@@ -109,13 +131,19 @@ impl Queue {
     }
 
     /// Claims the entries in `unknown_claims` and clears that list. If a temporary error occurs (such as an
-    /// unknown commit outcome), or if the caller is cancelled, the list is kept for the next call.
-    async fn claim(&self, horizon: &mut DueIndexCache, now: Timestamp) -> Result<Vec<Claim>> {
+    /// unknown commit outcome), or if the caller is cancelled, the list is kept for the next call. Entries that wait
+    /// for the destination `turn` need not be due.
+    pub(super) async fn claim(
+        &self,
+        horizon: &mut DueIndexCache,
+        now: Timestamp,
+        turn: Option<DestinationId>,
+    ) -> Result<Vec<Claim>> {
         let ids = &horizon.unknown_claims;
         if ids.is_empty() {
             return Ok(Vec::new());
         }
-        let claims = self.inner.db.run_idempotent(async |tx| self.claim_all(tx, ids, now).await).await;
+        let claims = self.inner.db.run_idempotent(async |tx| self.claim_all(tx, ids, now, turn).await).await;
         if !claims.as_ref().is_err_and(Error::is_temporary) {
             horizon.unknown_claims.clear();
         }
@@ -135,15 +163,23 @@ impl Queue {
             if ids.is_empty() {
                 return Ok(());
             }
-            let found = self.inner.db.run_idempotent(async |tx| self.claim_all(tx, &ids, now).await).await?;
+            let found =
+                self.inner.db.run_idempotent(async |tx| self.claim_all(tx, &ids, now, None).await).await?;
             let is_found = |id| found.iter().any(|claim| claim.entry.id == id);
             self.inner.late_entries.lock().looked(&ids, is_found, begun);
             claims.extend(found);
         }
     }
 
-    async fn claim_all(&self, tx: &mut Transaction, ids: &[QueueId], now: Timestamp) -> Result<Vec<Claim>> {
+    async fn claim_all(
+        &self,
+        tx: &mut Transaction,
+        ids: &[QueueId],
+        now: Timestamp,
+        turn: Option<DestinationId>,
+    ) -> Result<Vec<Claim>> {
         let incarnation = self.inner.incarnation;
+        entry::read_heads_ahead(tx, ids);
         if !HEARTBEATS.at(incarnation).exists(tx).await? {
             // Other nodes assumed that this node had stopped, and deleted its heartbeat. Write the heartbeat
             // again to show them that this node is still running.
@@ -159,13 +195,21 @@ impl Queue {
                 }
                 head => head?,
             };
+            let wake = before.wait.as_ref().and_then(|wait| wake_of(wait, before.due, turn));
+            let is_due = before.due <= now || matches!(wake, Some(Wake::Turn(_)));
             let head = match before.claim {
                 // An earlier attempt by this node claimed the entry. The outcome of that attempt was unknown,
                 // so the entry has not been passed to a worker yet.
                 Some(holder) if holder == incarnation => before,
-                None if !before.held && before.due <= now => {
-                    let head =
-                        EntryHeader { claim: Some(incarnation), epoch: before.epoch + 1, ..before.clone() };
+                None if !before.held && is_due => {
+                    // After a takeover the entry must be due, since it is then in no queue of a destination.
+                    let head = EntryHeader {
+                        claim: Some(incarnation),
+                        epoch: before.epoch + 1,
+                        due: before.due.min(now),
+                        wait: None,
+                        ..before.clone()
+                    };
                     head.replace(tx, id, Some(&before));
                     head
                 }
@@ -173,7 +217,7 @@ impl Queue {
             };
             let payload = entry::payload(tx, id).await?;
             let EntryHeader { crashes, blame, epoch, .. } = head;
-            claims.push(Claim { entry: head.with(id, payload), crashes, blame, incarnation, epoch });
+            claims.push(Claim { entry: head.with(id, payload), crashes, blame, wake, incarnation, epoch });
         }
         Ok(claims)
     }
@@ -205,7 +249,14 @@ impl Queue {
 
     /// Returns the claim that [`Queue::put_claimed`] made.
     pub fn initial_claim(&self, entry: Entry) -> Claim {
-        Claim { entry, crashes: 0, blame: 0, incarnation: self.inner.incarnation, epoch: FIRST_EPOCH }
+        Claim {
+            entry,
+            crashes: 0,
+            blame: 0,
+            wake: None,
+            incarnation: self.inner.incarnation,
+            epoch: FIRST_EPOCH,
+        }
     }
 
     /// Fails with `NotFound` if the claim is no longer valid: the entry was cancelled, or another node has
@@ -252,8 +303,26 @@ impl Queue {
         due: Timestamp,
         payload: &Bytes,
     ) -> Result<()> {
+        self.wait_in(tx, claim, &NextAttempt { due, places: Vec::new() }, payload).await
+    }
+
+    /// As [`Queue::reschedule_in`]. Until it is due, the entry also waits at its places, from which
+    /// [`Queue::claim_waiting`] takes it.
+    pub async fn wait_in(
+        &self,
+        tx: &mut Transaction,
+        claim: &Claim,
+        next: &NextAttempt,
+        payload: &Bytes,
+    ) -> Result<()> {
         let before = claimed_header(tx, claim).await?;
-        let head = EntryHeader { claim: None, due, crashes: 0, ..before.without_blame() };
+        let due = next.due;
+        let wait = (!next.places.is_empty()).then(|| DestinationWait {
+            places: next.places.clone(),
+            since: self.now(),
+            until: due,
+        });
+        let head = EntryHeader { claim: None, due, wait, crashes: 0, ..before.without_blame() };
         head.replace_at(tx, claim.entry.id, &before, self.now());
         if *payload != claim.entry.payload {
             entry::set_payload(tx, claim.entry.id, payload, false)?;
@@ -272,6 +341,13 @@ impl Queue {
         let head = claimed_header(tx, claim).await?;
         self.clear(tx, claim.entry.id, &head);
         Ok(())
+    }
+}
+
+fn wake_of(wait: &DestinationWait, due: Timestamp, turn: Option<DestinationId>) -> Option<Wake> {
+    match turn.filter(|turn| wait.places.iter().any(|place| place.destination == *turn)) {
+        Some(destination) => Some(Wake::Turn(destination)),
+        None => (due < wait.until).then_some(Wake::Requested),
     }
 }
 

@@ -7,8 +7,8 @@ use sterna_storage_kv::consistency::{Fault, Inspection, Lost, Scan, Subject};
 use sterna_storage_types::{BodyId, QueueId, Result};
 
 use super::entry::{
-    CLAIMS, DUE_ENTRIES, Entry, EntryHeader, HELD_JUNK, LIMITED_ENTRIES, QUEUE_ENTRIES, QUEUE_PAYLOADS,
-    SHARDS,
+    CLAIMS, DESTINATION_ENTRIES, DUE_ENTRIES, Entry, EntryHeader, HELD_JUNK, LIMITED_ENTRIES, QUEUE_ENTRIES,
+    QUEUE_PAYLOADS, SHARDS,
 };
 use crate::account_objects::ACCOUNT_REVISIONS;
 use crate::submissions::scheduled::{SCHEDULED_ENTRIES, Scheduled};
@@ -58,7 +58,7 @@ pub(crate) async fn inspect(mail: &mut Inspection<'_>) -> Result<()> {
         if !has_payload(mail, id).await? || stored_body(mail, head.body).await?.is_none() {
             mail.remove(key, Lost::QueueEntry.of(Subject::QueueEntry(id)));
             mail.clear_range(QUEUE_PAYLOADS.of(id).since(0)).await?;
-            head.index_key(id).into_iter().for_each(|key| mail.write(key, None));
+            head.index_keys(id).into_iter().for_each(|key| mail.write(key, None));
             drop_reference(mail, head.body, Owner::Queue(id));
             continue;
         }
@@ -72,7 +72,7 @@ pub(crate) async fn inspect(mail: &mut Inspection<'_>) -> Result<()> {
                 Lost::QueueState.of(Subject::QueueEntry(id)),
             );
         }
-        if let Some(key) = head.index_key(id) {
+        for key in head.index_keys(id) {
             mail.require((key, Bytes::new())).await?;
         }
         // The purge of an account clears its revision before its other keys.
@@ -94,10 +94,24 @@ pub(crate) async fn inspect(mail: &mut Inspection<'_>) -> Result<()> {
     for index in [due, LIMITED_ENTRIES.scan(), HELD_JUNK.scan(), CLAIMS.scan()] {
         prune(mail, index).await?;
     }
+    prune_destinations(mail).await?;
     let mut scheduled = SCHEDULED_ENTRIES.rows();
     while let Some((key, (account, id), _)) = scheduled.next(mail).await? {
         let head = mail.get(QUEUE_ENTRIES.at(id)).await?;
         if !head.is_some_and(|head| head.is_scheduled && head.submitter == Some(account)) {
+            mail.remove(key, None);
+        }
+    }
+    Ok(())
+}
+
+/// A key without an entry is no sign of a loss here, since earlier releases do not delete these keys.
+async fn prune_destinations(mail: &mut Inspection<'_>) -> Result<()> {
+    let mut index = DESTINATION_ENTRIES.scan();
+    while let Some((key, _)) = index.next(mail).await? {
+        let Some(id) = key.last_chunk().copied().map(QueueId) else { continue };
+        let head = mail.get(QUEUE_ENTRIES.at(id)).await?;
+        if !head.is_some_and(|head| head.index_keys(id).contains(&key)) {
             mail.remove(key, None);
         }
     }

@@ -1,6 +1,7 @@
 //! Stored form of an entry. A small header changes with each claim. The payload is stored in separate pieces,
 //! which are rewritten only when the payload changes. An entry also has at most one index key, by due time, by
-//! claim, by the time since which it is held as junk, or by the account whose hourly limit holds it.
+//! claim, by the time since which it is held as junk, or by the account whose hourly limit holds it. An entry with
+//! a due key can also have a key in the queue of each destination for which it waits.
 
 use std::time::Duration;
 
@@ -48,6 +49,13 @@ tables! {
     pub(super) DUE_ENTRIES: () {
         key: [b"D", shard: u8, due: Timestamp, id: QueueId],
         database: Mail, stripe: Part("shard"), owner: Installation,
+        ..presets::follows("QUEUE_ENTRIES")
+    }
+    /// The entries that wait for a destination, in the order of their turns. Releases before 2.0 leave such keys behind.
+    pub(super) DESTINATION_ENTRIES: () {
+        key: [b"D\xfb", destination: DestinationId, order: u64, id: QueueId],
+        reserved: "there are only 64 shards",
+        database: Mail, stripe: Kind, owner: Installation,
         ..presets::follows("QUEUE_ENTRIES")
     }
     /// The entries that the hourly limit of an account holds.
@@ -123,6 +131,30 @@ pub struct Incarnation(pub(crate) [u8; 16]);
 
 key_part!(Incarnation([u8; 16]));
 
+/// Identifies the queue of a destination. The caller chooses it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct DestinationId(pub [u8; 16]);
+
+key_part!(DestinationId([u8; 16]));
+
+/// The place of an entry in the queue of a destination. It is stored in the header, so it must never change.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Place {
+    /// The destination.
+    pub destination: DestinationId,
+    /// Whether the entry lets the others go first.
+    pub yields: bool,
+}
+
+/// The wait of an entry for its destinations. It is stored in the header, so it must never change.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct DestinationWait {
+    pub(super) places: Vec<Place>,
+    pub(super) since: Timestamp,
+    /// The entry's due time when the wait began. An earlier due time is an administrator's request.
+    pub(super) until: Timestamp,
+}
+
 /// An entry without its payload. Invariant: it has a claim key while claimed, a due key while neither claimed
 /// nor held, and never has both keys.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -166,6 +198,9 @@ pub(super) struct EntryHeader {
     /// Set while an hourly limit is a reason for `held`.
     #[serde(default)]
     pub(super) limit: Option<LimitHold>,
+    /// Set while the entry waits for destinations. A claim ends the wait.
+    #[serde(default)]
+    pub(super) wait: Option<DestinationWait>,
 }
 
 /// The hold of an entry by an hourly limit. It is stored in the header, so it must never change.
@@ -204,6 +239,7 @@ impl EntryHeader {
             is_overdue: false,
             is_announced: false,
             limit: None,
+            wait: None,
         }
     }
 
@@ -228,16 +264,32 @@ impl EntryHeader {
     }
 
     fn write(&self, tx: &mut Transaction, id: QueueId, before: Option<&Self>, first_counter: u8) {
-        if let Some(key) = before.and_then(|before| before.index_key(id)) {
+        for key in before.map(|before| before.index_keys(id)).unwrap_or_default() {
             tx.clear(key);
         }
-        if let Some(key) = self.index_key(id) {
+        for key in self.index_keys(id) {
             tx.set(key, Bytes::new());
         }
         if self.claim.is_none() && !self.held {
             WAKEUPS.at(first_counter + id.0[9] % SIGNALS).add(tx, 1);
         }
         QUEUE_ENTRIES.at(id).set(tx, self);
+    }
+
+    /// Returns [`Self::index_key`], and the entry's keys in the queues of destinations.
+    pub(super) fn index_keys(&self, id: QueueId) -> Vec<Bytes> {
+        let mut keys = Vec::from_iter(self.index_key(id));
+        if let Some(wait) = self.wait.as_ref().filter(|_| self.claim.is_none() && !self.held) {
+            let since = wait.since.as_millis().max(0).cast_unsigned();
+            for place in &wait.places {
+                keys.push(DESTINATION_ENTRIES.key(
+                    place.destination,
+                    (u64::from(place.yields) << 63) | since,
+                    id,
+                ));
+            }
+        }
+        keys
     }
 
     pub(super) fn index_key(&self, id: QueueId) -> Option<Bytes> {
@@ -276,6 +328,11 @@ pub(super) async fn wakeups(tx: &mut Transaction) -> Result<[u64; 2 * SIGNALS as
 /// Reads the entry's header with a conflict range. Fails with `NotFound` if there is no such entry.
 pub(super) async fn head(tx: &mut Transaction, id: QueueId) -> Result<EntryHeader> {
     QUEUE_ENTRIES.at(id).get(tx).await?.ok_or_else(|| Error::NotFound(format!("queue entry {id}").into()))
+}
+
+/// Announces the reads of these headers, so that they share a round trip.
+pub(super) fn read_heads_ahead(tx: &mut Transaction, ids: &[QueueId]) {
+    tx.read_ahead(|| ids.iter().map(|id| QUEUE_ENTRIES.key(*id)));
 }
 
 /// Reads at most `limit` headers after the entry `after`, oldest first, and skips the payloads between them.
@@ -375,7 +432,7 @@ pub(super) fn set_payload(tx: &mut Transaction, id: QueueId, payload: &Bytes, is
 
 /// Deletes the entry with all its keys.
 pub(super) fn clear(tx: &mut Transaction, id: QueueId, head: &EntryHeader) {
-    if let Some(key) = head.index_key(id) {
+    for key in head.index_keys(id) {
         tx.clear(key);
     }
     QUEUE_ENTRIES.at(id).clear(tx);

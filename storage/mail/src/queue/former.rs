@@ -84,6 +84,7 @@ impl Queue {
             submitter: former.head.submitter,
             is_scheduled: former.head.is_scheduled,
             limit: former.head.limit,
+            wait: former.head.wait.clone().map(|wait| entry::DestinationWait { until: entry.due, ..wait }),
             ..plain.clone()
         };
         head.replace(tx, entry.id, Some(&plain));

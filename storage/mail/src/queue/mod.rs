@@ -8,6 +8,7 @@
 //! entries that cannot be read, entries that may be committed late, the index of due times, and the wait for
 //! the next due entry. The module also stores the counts of recipients, the holds of the hourly limit, and the ids of the entries
 //! that were in the queue after a data loss. `former` takes over the entries of a former primary region.
+//! `destinations` has the entries that wait for their turn at another server.
 //! `node_settings` stores what each process reports about its settings. `restored` holds entries after a restore.
 
 mod all_tables;
@@ -15,6 +16,7 @@ mod claim;
 mod clock_lag;
 pub(crate) mod consistency;
 mod crashes;
+mod destinations;
 mod due_index;
 mod entry;
 mod former;
@@ -39,10 +41,10 @@ mod waiting;
 mod tests;
 
 pub(crate) use all_tables::TABLES;
-pub use claim::Claim;
+pub use claim::{Claim, NextAttempt, Wake};
 pub use clock_lag::ClockLag;
 pub use entry::QUEUE_PAYLOAD_OCTETS;
-pub use entry::{Entry, Incarnation, ListedEntry};
+pub use entry::{DestinationId, Entry, Incarnation, ListedEntry, Place};
 pub use former::{FormerEntry, entry_ids};
 pub use heartbeat::{HEARTBEATS, data_format as heartbeat_format};
 pub use hourly_limit::{HourlyCount, ScriptCount};
