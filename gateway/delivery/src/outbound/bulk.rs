@@ -54,6 +54,11 @@ impl BulkMail {
         Self { deliveries: Concurrency::new(limits), in_progress: Mutex::default() }
     }
 
+    /// Returns whether a further delivery of this sender would count as bulk mail.
+    pub(super) fn is_bulk_sender(&self, sender: SenderKey) -> bool {
+        self.in_progress.lock().get(&sender).is_some_and(|count| *count >= BULK_SENDER_DELIVERIES)
+    }
+
     /// Waits for a bulk permit if the delivery is bulk mail. That is the case if `is_bulk` is set, or if the
     /// sender has many other deliveries in progress.
     pub(super) async fn permit(

@@ -4,28 +4,15 @@
 //! All destinations share a fixed number of places for waiting deliveries. A destination gets another place
 //! only if the number of free places is greater than the number that it already holds. Each additional slow
 //! destination therefore gets fewer places than the previous one, and some places are left for other
-//! destinations. A delivery that gets no place returns to the mail queue, and is retried when its destination
-//! is likely to have capacity.
+//! destinations. A delivery that gets no place waits in the stored queue of its destination.
 
 use std::collections::HashMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::time::Duration;
 
 use parking_lot::Mutex;
 use sterna_gateway_smtp::HOSTS_TRACKED;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
-use tokio::time::Instant;
-
-/// Minimum backoff of a queue entry while its destination has too many waiting deliveries.
-const DESTINATION_BUSY_BACKOFF: Duration = Duration::from_secs(5);
-/// Maximum backoff of a queue entry while its destination has too many waiting deliveries.
-const DESTINATION_BUSY_MAX_BACKOFF: Duration = Duration::from_secs(10 * 60);
-/// Time that is assumed between two deliveries to a destination until a measurement is available.
-const BUSY_FIRST_INTERVAL: Duration = Duration::from_millis(10);
-/// Upper limit for the measured time between two deliveries to a destination. The backoff of deliveries to a
-/// busy destination is computed from that time.
-const BUSY_MAX_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Maximum numbers of deliveries.
 #[derive(Clone, Copy)]
@@ -52,33 +39,18 @@ pub(super) struct Concurrency {
 struct DestinationLimit {
     running: Arc<Semaphore>,
     waiting: AtomicUsize,
-    pace: Mutex<Pace>,
 }
 
-/// Spreads out the retries of deliveries that could not wait because too many others were already waiting.
-/// Retries are scheduled at twice the rate at which deliveries finish.
-pub(super) struct Pace {
-    /// Average time between the ends of two deliveries.
-    interval: Duration,
-    last_end: Instant,
-    next_retry: Instant,
-}
-
-/// Too many deliveries are already waiting. Contains the time until the next attempt.
+/// Too many deliveries are already waiting.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct Busy(pub(super) Duration);
+pub(super) struct Busy;
 
 /// Permit to deliver to one destination. Released when dropped.
 pub(super) struct DeliveryPermit {
     _total: OwnedSemaphorePermit,
     _running: OwnedSemaphorePermit,
-    destination: Arc<DestinationLimit>,
-}
-
-impl Drop for DeliveryPermit {
-    fn drop(&mut self) {
-        self.destination.pace.lock().record_end(Instant::now());
-    }
+    /// Keeps the destination's limit from being dropped as unused.
+    _destination: Arc<DestinationLimit>,
 }
 
 /// The place of one waiting delivery. Released when dropped.
@@ -92,25 +64,6 @@ impl Drop for WaitingPlace<'_> {
         let mut all = self.all.lock();
         *all -= 1;
         self.destination.waiting.fetch_sub(1, Ordering::Relaxed);
-    }
-}
-
-impl Pace {
-    pub(super) fn new(now: Instant) -> Self {
-        Self { interval: BUSY_FIRST_INTERVAL, last_end: now, next_retry: now }
-    }
-
-    pub(super) fn record_end(&mut self, now: Instant) {
-        let since_last = now.duration_since(self.last_end).min(BUSY_MAX_INTERVAL);
-        self.interval = (self.interval * 7 + since_last) / 8;
-        self.last_end = now;
-    }
-
-    pub(super) fn retry_after(&mut self, now: Instant) -> Duration {
-        let retry = self.next_retry.max(now + DESTINATION_BUSY_BACKOFF);
-        let retry = retry.min(now + DESTINATION_BUSY_MAX_BACKOFF);
-        self.next_retry = retry + self.interval / 2;
-        retry.duration_since(now)
     }
 }
 
@@ -136,14 +89,13 @@ impl Concurrency {
         let (running, total) = match free {
             Ok(permits) => permits,
             Err(_) => {
-                let busy = || Busy(destination.pace.lock().retry_after(Instant::now()));
-                let _place = self.waiting_place(&destination).ok_or_else(busy)?;
+                let _place = self.waiting_place(&destination).ok_or(Busy)?;
                 let never_closed = "these semaphores are never closed";
                 let running = running.acquire_owned().await.expect(never_closed);
                 (running, total.acquire_owned().await.expect(never_closed))
             }
         };
-        Ok(DeliveryPermit { _total: total, _running: running, destination })
+        Ok(DeliveryPermit { _total: total, _running: running, _destination: destination })
     }
 
     fn waiting_place<'c>(&'c self, destination: &'c DestinationLimit) -> Option<WaitingPlace<'c>> {
@@ -162,15 +114,12 @@ impl Concurrency {
         if let Some(known) = destinations.get(name) {
             return known.clone();
         }
-        let now = Instant::now();
         if destinations.len() >= HOSTS_TRACKED {
-            // Drop unused entries, except those that have retries scheduled in the future.
-            destinations.retain(|_, one| Arc::strong_count(one) > 1 || one.pace.lock().next_retry > now);
+            destinations.retain(|_, one| Arc::strong_count(one) > 1);
         }
         let one = Arc::new(DestinationLimit {
             running: Arc::new(Semaphore::new(self.limits.per_destination)),
             waiting: AtomicUsize::new(0),
-            pace: Mutex::new(Pace::new(now)),
         });
         destinations.insert(name.to_owned(), one.clone());
         one
@@ -218,21 +167,5 @@ mod tests {
             counts.push(waiting.len() - before);
         }
         assert_eq!(counts, [500, 250, 125, 63]);
-    }
-
-    #[tokio::test(start_paused = true)]
-    async fn refused_deliveries_return_as_fast_as_others_end() {
-        let mut pace = Pace::new(Instant::now());
-        for _ in 0..100 {
-            tokio::time::advance(Duration::from_millis(100)).await;
-            pace.record_end(Instant::now());
-        }
-        let now = Instant::now();
-        let retries: Vec<Duration> = (0..1001).map(|_| pace.retry_after(now)).collect();
-        assert_eq!(retries[0], DESTINATION_BUSY_BACKOFF);
-        let all = (retries[1000] - retries[0]).as_secs_f64();
-        assert!((45.0..55.0).contains(&all), "1000 retries span {all} s, expected about 50 s");
-        let last = (0..100_000).map(|_| pace.retry_after(now)).max();
-        assert_eq!(last, Some(DESTINATION_BUSY_MAX_BACKOFF));
     }
 }

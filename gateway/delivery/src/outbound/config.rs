@@ -18,8 +18,8 @@ pub struct OutboundConfig {
     /// Maximum number of parallel deliveries in total.
     pub connections: usize,
     /// Maximum number of waiting deliveries, in total. A destination may use only a part of this number, so
-    /// that a slow destination does not block others. Further deliveries return to the queue for a few
-    /// seconds. Bulk mail has a separate limit of the same size.
+    /// that a slow destination does not block others. Further deliveries wait in the stored queue of their
+    /// destination. Bulk mail has a separate limit of the same size.
     pub waiting: usize,
     /// Rules for interpreting the replies of receivers, in addition to the built-in rules.
     pub replies: Vec<ReplyRule>,

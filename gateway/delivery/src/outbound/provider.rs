@@ -13,7 +13,6 @@ use sterna_gateway_smtp::codec::PeerReply;
 use sterna_storage_types::Backoff;
 use tokio::time::Instant;
 
-use super::concurrency::Pace;
 use super::reply_rules::{PROVIDER_FIRST_PAUSE, ReplyRule, Request, request_in};
 
 /// Maximum pause after a provider has asked this server to slow down.
@@ -21,6 +20,15 @@ const PROVIDER_MAX_PAUSE: Duration = Duration::from_secs(60 * 60);
 /// Controls how fast the connection limit recovers after a provider has asked this server to slow down. The
 /// limit grows by one each time the provider has accepted this many messages per allowed connection.
 const PROVIDER_ACCEPTED: usize = 10;
+/// Minimum backoff of a queue entry while its provider is being limited.
+const PROVIDER_BUSY_BACKOFF: Duration = Duration::from_secs(5);
+/// Maximum backoff of a queue entry while its provider is being limited.
+const PROVIDER_BUSY_MAX_BACKOFF: Duration = Duration::from_secs(10 * 60);
+/// Time that is assumed between two deliveries to a provider until a measurement is available.
+const BUSY_FIRST_INTERVAL: Duration = Duration::from_millis(10);
+/// Upper limit for the measured time between two deliveries to a provider. The backoff of deliveries to a
+/// limited provider is computed from that time.
+const BUSY_MAX_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Providers that have asked for less mail; clones share them. This state is kept only in memory. After a restart,
 /// the next refusal from a provider rebuilds it.
@@ -51,6 +59,34 @@ struct Provider {
     bulk_pace: Pace,
     /// The reply in which the provider asked for less mail.
     reply: String,
+}
+
+/// Spreads out the retries of deliveries that a limited provider could not take.
+/// Retries are scheduled at twice the rate at which deliveries finish.
+struct Pace {
+    /// Average time between the ends of two deliveries.
+    interval: Duration,
+    last_end: Instant,
+    next_retry: Instant,
+}
+
+impl Pace {
+    fn new(now: Instant) -> Self {
+        Self { interval: BUSY_FIRST_INTERVAL, last_end: now, next_retry: now }
+    }
+
+    fn record_end(&mut self, now: Instant) {
+        let since_last = now.duration_since(self.last_end).min(BUSY_MAX_INTERVAL);
+        self.interval = (self.interval * 7 + since_last) / 8;
+        self.last_end = now;
+    }
+
+    fn retry_after(&mut self, now: Instant) -> Duration {
+        let retry = self.next_retry.max(now + PROVIDER_BUSY_BACKOFF);
+        let retry = retry.min(now + PROVIDER_BUSY_MAX_BACKOFF);
+        self.next_retry = retry + self.interval / 2;
+        retry.duration_since(now)
+    }
 }
 
 /// The urgency of a delivery, which determines how it waits for a provider that is being limited.
@@ -282,5 +318,21 @@ mod tests {
             probe.accepted();
         }
         assert!(providers.limited.lock().is_empty(), "the provider is no longer limited");
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn refused_deliveries_return_as_fast_as_others_end() {
+        let mut pace = Pace::new(Instant::now());
+        for _ in 0..100 {
+            tokio::time::advance(Duration::from_millis(100)).await;
+            pace.record_end(Instant::now());
+        }
+        let now = Instant::now();
+        let retries: Vec<Duration> = (0..1001).map(|_| pace.retry_after(now)).collect();
+        assert_eq!(retries[0], PROVIDER_BUSY_BACKOFF);
+        let all = (retries[1000] - retries[0]).as_secs_f64();
+        assert!((45.0..55.0).contains(&all), "1000 retries span {all} s, expected about 50 s");
+        let last = (0..100_000).map(|_| pace.retry_after(now)).max();
+        assert_eq!(last, Some(PROVIDER_BUSY_MAX_BACKOFF));
     }
 }

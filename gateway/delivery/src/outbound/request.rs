@@ -45,13 +45,14 @@ pub type ClaimCheck = dyn Fn() -> BoxFuture<'static, bool> + Send + Sync;
 pub enum DeliveryResult {
     /// The result of each recipient, in the order of the request.
     Attempted(Vec<RecipientResult>),
-    /// Nothing was tried, because too many deliveries are waiting for the destination, or because its
-    /// provider has asked for less mail.
-    Busy {
+    /// Nothing was tried, because too many deliveries are waiting for the destination.
+    Busy,
+    /// Nothing was tried, because the provider has asked for less mail, or this node sends none.
+    Paused {
         /// Time until the next attempt.
         retry_after: Duration,
-        /// The reason for the delay, if the provider has asked for less mail.
-        reason: Option<String>,
+        /// The reason for the delay.
+        reason: String,
     },
     /// The claim on the queue entry was lost or could not be verified, or the entry was put on hold, before the message
     /// was sent.

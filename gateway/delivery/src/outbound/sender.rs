@@ -167,6 +167,13 @@ impl Outbound {
         }
     }
 
+    /// Returns whether the delivery would have to let other mail go first.
+    pub(crate) fn is_bulk(&self, request: &DeliveryRequest) -> bool {
+        request.is_bulk
+            || reports::is_report_sender(&request.transaction.sender)
+            || self.inner.bulk.is_bulk_sender(request.sender_key())
+    }
+
     /// Waits for the permits that this delivery needs before it can start.
     async fn permits(&self, request: &DeliveryRequest) -> Result<(SenderPermit<'_>, DeliveryPermit), Busy> {
         let destination = request.destination.to_string();
@@ -179,16 +186,10 @@ impl Outbound {
     pub async fn deliver(&self, request: &DeliveryRequest) -> DeliveryResult {
         let inner = &*self.inner;
         if let Some(reason) = inner.config.stopped_because {
-            return DeliveryResult::Busy {
-                retry_after: STOPPED_RETRY_INTERVAL,
-                reason: Some(reason.to_owned()),
-            };
+            return DeliveryResult::Paused { retry_after: STOPPED_RETRY_INTERVAL, reason: reason.to_owned() };
         }
         let rule = inner.router.rule(&request.destination);
-        let (sender, _permit) = match self.permits(request).await {
-            Ok(permits) => permits,
-            Err(Busy(retry_after)) => return DeliveryResult::Busy { retry_after, reason: None },
-        };
+        let Ok((sender, _permit)) = self.permits(request).await else { return DeliveryResult::Busy };
         let route = inner.router.route(&request.destination, rule).await;
         let host = route.as_ref().ok().and_then(|route| route.hosts.first()).map_or("", |host| &host.name);
         let urgency = match request.retry_requested {
@@ -199,7 +200,7 @@ impl Outbound {
         let provider = match inner.providers.permit(host, urgency) {
             Ok(permit) => permit,
             Err(Limited { retry_after, reason }) => {
-                return DeliveryResult::Busy { retry_after, reason: Some(reason) };
+                return DeliveryResult::Paused { retry_after, reason };
             }
         };
         // The domain's TLS policies do not apply to DMARC and TLS reports, which must arrive even if TLS

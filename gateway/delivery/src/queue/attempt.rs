@@ -5,7 +5,7 @@
 //! only once. A group of remote recipients can get the message twice only if its delivery was in flight at
 //! the crash.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::{BTreeMap, HashMap, HashSet};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -13,7 +13,7 @@ use sterna_gateway_net::Drain;
 use sterna_gateway_net::budget::Reservation;
 use sterna_storage_bodies::{BodyReader, Owner};
 use sterna_storage_kv::record::Record;
-use sterna_storage_mail::queue::{Claim, Entry};
+use sterna_storage_mail::queue::{Claim, Entry, NextAttempt, Wake};
 use sterna_storage_types::spans::{self, span};
 use sterna_storage_types::{BodyId, Error, QueueId, Result, Timestamp};
 use tokio::sync::OwnedSemaphorePermit;
@@ -21,6 +21,7 @@ use tokio::time::Instant;
 use tracing::Instrument;
 
 use super::bounce::{self, StagedReport};
+use super::destinations::Waits;
 use super::mailbox_servers::MailboxServers;
 use super::remote::DueRecipients;
 use super::reresolve::RoutedRecipients;
@@ -38,6 +39,9 @@ use crate::withheld::restored::{awaits_hold, begin_hold};
 /// postpones the entry by this time, and may claim and postpone it again whenever it is due. The backoff is
 /// short, so that these repetitions add little delay.
 const QUEUE_NEWER_BACKOFF: Duration = Duration::from_secs(60);
+
+/// Number of destinations in whose queues one entry waits. Its mail for further ones is retried by time.
+const QUEUE_ENTRY_PLACES: usize = 1000;
 
 /// Returns whether each unreported failure is junk that is not forwarded, or junk that the server of a relay
 /// domain has not taken.
@@ -130,7 +134,7 @@ impl Worker {
         if begin_hold(&mut envelope) {
             return self.hold(&claim, &envelope.payload(), false).await;
         }
-        let retry_requested = self.retry_requested(&claim.entry, &envelope);
+        let retry_requested = self.retry_requested(&claim, &mut envelope);
         let routed = Box::pin(self.route_due(&claim, &mut envelope)).await;
         let Some(mut routed) = routed else { return lost() };
         Box::pin(self.apply_rules(&claim, &mut envelope, &mut routed)).await;
@@ -144,9 +148,7 @@ impl Worker {
         let Some(positions) = allowed else { return lost() };
         let mut due = DueRecipients { positions, retry_requested, servers };
         Box::pin(self.defer_returned(&claim.entry, &mut envelope, &mut due)).await;
-        if !self.deliver_remote(&claim, &mut envelope, &due, slot).await {
-            return lost();
-        }
+        let Some(waits) = self.deliver_remote(&claim, &mut envelope, &due, slot).await else { return lost() };
         let servers = due.servers;
         self.give_up_expired(&claim, &mut envelope, &servers);
         if envelope.holds_on_failure {
@@ -174,7 +176,7 @@ impl Worker {
             return self.hold(&claim, &envelope.payload(), is_junk).await;
         }
         self.record_list_bounces(&envelope).await;
-        self.end_attempt(&claim, envelope, &servers).await;
+        self.end_attempt(&claim, envelope, &servers, &waits).await;
     }
 
     /// Runs the waiting scripts of the due recipients, and decides where the others go. Returns `None` if the
@@ -229,10 +231,18 @@ impl Worker {
 
     /// Returns the time at which an administrator asked for a retry, if any. Such a request makes the entry
     /// due early. A retry therefore counts as requested if the entry's due time is earlier than the
-    /// `next_attempt` of every pending recipient.
-    fn retry_requested(&self, entry: &Entry, envelope: &Envelope) -> Option<Instant> {
+    /// `next_attempt` of every pending recipient. If the entry has waited for a destination, some recipients are due
+    /// anyway, and this call makes the others due too.
+    fn retry_requested(&self, claim: &Claim, envelope: &mut Envelope) -> Option<Instant> {
+        let entry = &claim.entry;
+        let has_waited = claim.wake == Some(Wake::Requested);
+        if has_waited {
+            for recipient in envelope.recipients.iter_mut().filter(|one| is_open(one)) {
+                recipient.next_attempt = recipient.next_attempt.min(entry.due);
+            }
+        }
         let mut pending = envelope.recipients.iter().filter(|recipient| !recipient.is_final());
-        let is_requested = pending.all(|recipient| entry.due < recipient.next_attempt);
+        let is_requested = has_waited || pending.all(|recipient| entry.due < recipient.next_attempt);
         let age = self.inner.parts.queue.now().since(entry.due);
         Instant::now().checked_sub(age).filter(|_| is_requested)
     }
@@ -445,8 +455,8 @@ impl Worker {
 
     /// Queues the DSN that is due and ends the claim, in one transaction. Retries until it succeeds or the
     /// claim is lost.
-    async fn end_attempt(&self, claim: &Claim, envelope: Envelope, servers: &MailboxServers) {
-        let next = self.next_attempt(claim, &envelope, servers);
+    async fn end_attempt(&self, claim: &Claim, envelope: Envelope, servers: &MailboxServers, waits: &Waits) {
+        let next = self.next_attempt(claim, &envelope, servers, waits);
         let age = self.inner.parts.queue.now().since(claim.entry.created);
         let due = bounce::due_reports(&envelope, &self.schedule(), age);
         let mut reported = envelope.clone();
@@ -470,13 +480,13 @@ impl Worker {
                 report = self.stage_report(id, None, &envelope, &due).await;
             }
             let ended = match report {
-                Ok(report) => self.commit_end(claim, &reported, next, report).await,
+                Ok(report) => self.commit_end(claim, &reported, next.as_ref(), report).await,
                 // The domain no longer exists, so no DSN can be created, now or later.
                 Err(Error::NotFound(what)) => {
                     // Meaning: the sender gets no bounce.
                     // Remedy: nothing can be done.
                     tracing::error!(id = %claim.entry.id, %what, "cannot create DSN, the domain is gone");
-                    self.commit_end(claim, &reported, next, None).await
+                    self.commit_end(claim, &reported, next.as_ref(), None).await
                 }
                 // As long as the DSN cannot be created, save the state without marking the recipients as
                 // reported. A node that takes over the entry then sends the DSN, but does not send the
@@ -485,8 +495,11 @@ impl Worker {
                 Err(_) => return,
             };
             if tries.wait_unless_done(ended).await {
-                return;
+                break;
             }
+        }
+        for place in next.iter().flat_map(|next| &next.places) {
+            self.inner.destinations.note_queued(place.destination);
         }
     }
 
@@ -496,26 +509,41 @@ impl Worker {
         claim: &Claim,
         envelope: &Envelope,
         servers: &MailboxServers,
-    ) -> Option<Timestamp> {
+        waits: &Waits,
+    ) -> Option<NextAttempt> {
+        let now = self.inner.parts.queue.now();
         if envelope.recipients.iter().any(awaits_hold) && !envelope.recipients.iter().any(is_open) {
-            return Some(self.inner.parts.queue.now());
+            return Some(NextAttempt { due: now, places: Vec::new() });
         }
-        let pending = envelope.recipients.iter().filter(|one| is_open(one));
-        let next = pending.map(|one| {
-            let expiry = self.schedule_for(&envelope.sender, one, servers).expiry(claim.entry.created);
+        let retry = now.plus(self.schedule().first_backoff);
+        let late =
+            Some(claim.entry.created.plus(self.schedule().report_delay_after)).filter(|late| *late > now);
+        let mut places = BTreeMap::new();
+        let mut times = Vec::from_iter((!envelope.rule_copies.is_empty()).then_some(retry));
+        for (at, one) in envelope.recipients.iter().enumerate().filter(|(_, one)| is_open(one)) {
+            let schedule = self.schedule_for(&envelope.sender, one, servers);
+            match waits.get(&at) {
+                None => times.push(one.next_attempt),
+                Some(_) if places.len() == QUEUE_ENTRY_PLACES => times.push(retry),
+                // Even without its turn, the entry is looked at for the DSN about its delay, and for a new route.
+                Some(place) => {
+                    places.insert(place.destination, *place);
+                    times.push(now.plus(schedule.max_backoff));
+                    times.extend(late);
+                }
+            }
             // If a directory lookup has failed, it is unknown whether the longer schedule for mailbox servers
             // applies to the recipient. The expiry time is then ignored.
-            if servers.is_complete() { one.next_attempt.min(expiry) } else { one.next_attempt }
-        });
-        let retry = || self.inner.parts.queue.now().plus(self.schedule().first_backoff);
-        next.chain((!envelope.rule_copies.is_empty()).then(retry)).min()
+            times.extend(servers.is_complete().then(|| schedule.expiry(claim.entry.created)));
+        }
+        Some(NextAttempt { due: times.into_iter().min()?, places: places.into_values().collect() })
     }
 
     async fn commit_end(
         &self,
         claim: &Claim,
         envelope: &Envelope,
-        next: Option<Timestamp>,
+        next: Option<&NextAttempt>,
         report: Option<StagedReport>,
     ) -> Result<()> {
         let parts = &self.inner.parts;
@@ -530,7 +558,7 @@ impl Worker {
                 }
                 match next {
                     None => parts.queue.remove_in(tx, claim).await?,
-                    Some(next) => parts.queue.reschedule_in(tx, claim, next, &payload).await?,
+                    Some(next) => parts.queue.wait_in(tx, claim, next, &payload).await?,
                 }
                 submission_status::update(tx, claim.entry.id, envelope).await
             })

@@ -7,7 +7,8 @@
 //! `later_scripts` (scripts that have not run yet), `reresolve` (where each recipient goes), `groups`
 //! (recipients that are groups or mailing lists) with `group_access` (rights), `members` and `served` (one
 //! copy for each member), `archive_copies` (for members and redirects), `quotas`, `daily_limits`,
-//! `remote` (remote recipients) with `own_author`, `mailbox_servers` (recipients of domains that relay
+//! `remote` (remote recipients) with `own_author` and `destinations` (mail that waits for another server),
+//! `mailbox_servers` (recipients of domains that relay
 //! their mail) with `switched_accounts`, `renamed_accounts` and `returned_mail`,
 //! `bounce` (the DSNs that are due), `suspects` (entries that were active in a crash),
 //! [`Worker`] (all entries, until shutdown).
@@ -16,6 +17,7 @@ mod archive_copies;
 mod attempt;
 mod bounce;
 mod daily_limits;
+mod destinations;
 mod downtime;
 mod ended_forwards;
 mod group_access;

@@ -11,12 +11,13 @@ use sterna_gateway_sieve::HeaderEdit;
 use sterna_gateway_smtp::client::{OutgoingRecipient, OutgoingTransaction};
 use sterna_gateway_smtp::codec::MailDomain;
 use sterna_storage_auxiliary::statistics::Measure;
-use sterna_storage_mail::queue::{Claim, Entry};
+use sterna_storage_mail::queue::{Claim, Entry, Wake};
 use sterna_storage_types::spans::span;
 use sterna_storage_types::{Address, Error, QueueId, Result};
 use tokio::time::Instant;
 use tracing::Instrument;
 
+use super::destinations::{Waiting, Waits};
 use super::mailbox_servers::MailboxServers;
 use super::slots::Slot;
 use super::worker::Worker;
@@ -61,6 +62,13 @@ struct EditedHeader {
     edits: Vec<HeaderEdit>,
 }
 
+/// The changes to a group's header that are made just before its delivery.
+struct HeaderChanges {
+    edited: Option<EditedHeader>,
+    /// The address that replaces the author.
+    via: Option<Address>,
+}
+
 impl EditedHeader {
     fn of(envelope: &Envelope, group: &Group) -> Option<Self> {
         let edits = envelope.edits_for(*group.positions.first()?)?;
@@ -103,11 +111,12 @@ pub(super) struct DueRecipients {
 /// order.
 struct GroupResult {
     positions: Vec<usize>,
-    delivery: DeliveryResult,
+    delivery: Result<DeliveryResult, Waiting>,
 }
 
 impl Worker {
-    /// Delivers to the remote recipients. Returns `false` if the claim is lost.
+    /// Delivers to the remote recipients. Returns those that wait for their destinations, or `None` if the claim is
+    /// lost.
     ///
     /// Releases the queue slot before the deliveries start, so that slow deliveries do not keep other entries
     /// waiting. Deliveries have limits of their own.
@@ -117,12 +126,12 @@ impl Worker {
         envelope: &mut Envelope,
         due: &DueRecipients,
         slot: Slot,
-    ) -> bool {
+    ) -> Option<Waits> {
         // A destination names its route by a position, which is valid only in one sender.
         let outbound = &*self.inner.parts.outbound.load();
         let groups = Self::groups(outbound, envelope, due);
         if groups.is_empty() {
-            return true;
+            return Some(Waits::new());
         }
         let (content, list_message) = match self.content(&claim.entry, envelope).await {
             Ok(content) => content,
@@ -132,7 +141,7 @@ impl Worker {
                 tracing::error!(id = %claim.entry.id, %error, "cannot read message body, remote delivery postponed");
                 let all = groups.into_iter().flat_map(|group| group.positions).collect();
                 self.record_failures(claim.entry.id, envelope, &due.servers, postponed(all, &error));
-                return true;
+                return Some(Waits::new());
             }
         };
         let mut requests = Vec::with_capacity(groups.len());
@@ -148,7 +157,7 @@ impl Worker {
                 _ => Ok(request),
             };
             match request {
-                Ok(request) => requests.push((positions, edited, via, request)),
+                Ok(request) => requests.push((positions, HeaderChanges { edited, via }, request)),
                 Err(error) => {
                     self.record_failures(claim.entry.id, envelope, &due.servers, postponed(positions, &error))
                 }
@@ -159,26 +168,28 @@ impl Worker {
         drop((slot, list_message));
         let total = requests.len();
         let mut running = stream::iter(requests)
-            .map(|(positions, edited, via, request)| async move {
+            .map(|(positions, changes, request)| async move {
                 // This only saves the connection: the check before the final dot keeps held mail from leaving.
                 if total > 1 && self.is_held(claim).await {
                     return None;
                 }
-                let delivery = self.deliver_group(outbound, request, edited, via).await;
+                let delivery = self.deliver_group(outbound, request, changes, claim.wake).await;
                 Some(GroupResult { positions, delivery })
             })
             .buffer_unordered(QUEUE_GROUPS_PARALLEL);
         let mut finished = 0;
+        let mut waits = Waits::new();
         while let Some(tried) = running.next().await {
             finished += 1;
             let Some(tried) = tried else { continue };
-            self.record_results(claim.entry.id, envelope, &due.servers, tried);
+            let has_results = tried.delivery.is_ok();
+            waits.extend(self.record_results(claim.entry.id, envelope, &due.servers, tried));
             // Save results at once, so that the message is not sent again after a crash.
-            if finished < total && !self.save_progress(claim, envelope).await {
-                return false;
+            if has_results && finished < total && !self.save_progress(claim, envelope).await {
+                return None;
             }
         }
-        true
+        Some(waits)
     }
 
     /// Returns the address that passes a message on to a group, if the group's route takes no foreign author.
@@ -197,9 +208,10 @@ impl Worker {
         &self,
         outbound: &Outbound,
         mut request: DeliveryRequest,
-        edited: Option<EditedHeader>,
-        via: Option<Address>,
-    ) -> DeliveryResult {
+        changes: HeaderChanges,
+        wake: Option<Wake>,
+    ) -> Result<DeliveryResult, Waiting> {
+        let HeaderChanges { edited, via } = changes;
         let change = async {
             if let Some(EditedHeader { forwarded_by, added_header, edits }) = edited {
                 let content = request.content.edited(added_header, edits).await?;
@@ -216,13 +228,16 @@ impl Worker {
             // Remedy: see `error`.
             tracing::warn!(%error, "cannot change the header of a redirected message");
             let refused = |_| RecipientResult::Refused(RecipientFailure::from(&error).into_temporary());
-            return DeliveryResult::Attempted(request.transaction.recipients.iter().map(refused).collect());
+            return Ok(DeliveryResult::Attempted(
+                request.transaction.recipients.iter().map(refused).collect(),
+            ));
         }
         request.transaction.size_octets = request.content.octets();
         if matches!(request.destination, Destination::MailboxServer { .. }) {
             Box::pin(self.add_relay_mark(&mut request)).await;
         }
-        outbound.deliver(&request).instrument(span("smtp", "delivery")).await
+        let delivery = self.inner.destinations.deliver(outbound, &request, wake);
+        delivery.instrument(span("smtp", "delivery")).await
     }
 
     /// Groups the recipients that can share a transaction because they have the same destination and get the
@@ -348,26 +363,35 @@ impl Worker {
         }
     }
 
+    /// Records the results of a group. Returns its recipients if they wait for their destination.
     fn record_results(
         &self,
         id: QueueId,
         envelope: &mut Envelope,
         servers: &MailboxServers,
         tried: GroupResult,
-    ) {
+    ) -> Waits {
         match tried.delivery {
-            DeliveryResult::Busy { retry_after, reason } => {
-                self.postpone(envelope, &tried.positions, retry_after);
-                if let Some(reason) = reason {
-                    note_reason(envelope, &tried.positions, &reason);
+            // These recipients stay due, so that each later claim of the entry tries them.
+            Err(Waiting { place, reason }) => {
+                let now = self.inner.parts.queue.now();
+                for at in &tried.positions {
+                    let recipient = &mut envelope.recipients[*at];
+                    recipient.next_attempt = recipient.next_attempt.min(now);
                 }
+                note_reason(envelope, &tried.positions, &reason);
+                return tried.positions.iter().map(|at| (*at, place)).collect();
+            }
+            Ok(DeliveryResult::Paused { retry_after, reason }) => {
+                self.postpone(envelope, &tried.positions, retry_after);
+                note_reason(envelope, &tried.positions, &RecipientFailure::temporary("4.4.5", reason, None));
             }
             // If the claim is lost, the next write of the entry fails with `NotFound`.
-            DeliveryResult::ClaimUnconfirmed => {
+            Ok(DeliveryResult::ClaimUnconfirmed | DeliveryResult::Busy) => {
                 let soon = QUEUE_CLAIM_BACKOFF.mul_f64(0.5 + rand::random::<f64>());
                 self.postpone(envelope, &tried.positions, soon);
             }
-            DeliveryResult::Attempted(outcomes) => {
+            Ok(DeliveryResult::Attempted(outcomes)) => {
                 let mut refused = Vec::new();
                 for (at, outcome) in tried.positions.into_iter().zip(outcomes) {
                     match outcome {
@@ -395,6 +419,7 @@ impl Worker {
                 self.record_failures(id, envelope, servers, refused);
             }
         }
+        Waits::new()
     }
 }
 
@@ -408,12 +433,12 @@ fn with_delivered_to(content: Content, forwarded_by: Option<&str>) -> Content {
 
 /// Records why recipients have to wait, so that a DSN can give the reason. Applies only to recipients that
 /// have not been tried yet.
-fn note_reason(envelope: &mut Envelope, positions: &[usize], reason: &str) {
+fn note_reason(envelope: &mut Envelope, positions: &[usize], reason: &RecipientFailure) {
     for at in positions {
         let recipient = &envelope.recipients[*at];
         if recipient.attempts == 0 {
             let next_attempt = recipient.next_attempt;
-            envelope.record_failure(*at, RecipientFailure::temporary("4.4.5", reason, None), next_attempt);
+            envelope.record_failure(*at, reason.clone(), next_attempt);
         }
     }
 }

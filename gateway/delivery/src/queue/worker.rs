@@ -16,6 +16,7 @@ use tokio::sync::mpsc::Receiver;
 use tokio::sync::{Mutex, Semaphore};
 use tokio::time::Instant;
 
+use super::destinations::Destinations;
 use super::downtime;
 use super::schedule::RetrySchedule;
 use super::slots::Slots;
@@ -111,6 +112,7 @@ pub(super) struct Inner {
     /// The key for the marks of relayed mail. It is read when it is first needed.
     pub(super) relay_marks: std::sync::OnceLock<RelayMarks>,
     pub(super) slots: Slots,
+    pub(super) destinations: Destinations,
     /// Locks under which recipients are counted against daily limits, chosen by the hash of a counter.
     pub(super) counting: [Mutex<()>; 32],
     /// When the worker was created.
@@ -130,6 +132,7 @@ impl Worker {
             signers: SignerCache::default(),
             relay_marks: std::sync::OnceLock::new(),
             slots: Slots::new(config.load().entries.max(1)),
+            destinations: Destinations::default(),
             config,
             counting: Default::default(),
             created: Instant::now(),
@@ -149,6 +152,7 @@ impl Worker {
     pub async fn run(&self, drain: Drain) {
         drain.spawn(Outbound::close_idle_connections(self.inner.parts.outbound.clone(), drain.clone()));
         drain.spawn_until_shutdown(downtime::make_up(self.inner.parts.queue.clone()));
+        drain.spawn_until_shutdown(self.clone().serve_destinations(drain.clone()));
         let permits = self.inner.slots.all.clone();
         let handed = self.inner.parts.deliverer.handoff().open();
         drain.spawn(self.clone().take_new(handed, permits.clone(), drain.clone()));

@@ -1,0 +1,338 @@
+//! Decides which deliveries to a destination begin, and which wait in its stored queue. For each destination, a node
+//! keeps a counter of the deliveries since the last answer, and the due time of a probe. While the destination
+//! answers, its queue is emptied as fast as deliveries end. Otherwise only the probe is claimed.
+
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use sterna_gateway_net::Drain;
+use sterna_gateway_smtp::HOSTS_TRACKED;
+use sterna_storage_mail::queue::{Claim, DestinationId, Place, Wake};
+use sterna_storage_types::Result;
+use tokio::sync::Notify;
+use tokio::time::Instant;
+
+use super::worker::{QUEUE_BACKOFF, Worker};
+use crate::deliver::RecipientFailure;
+use crate::outbound::{DeliveryRequest, DeliveryResult, Outbound, RecipientResult};
+
+/// Time between two probes of a destination that does not answer. The backoff of its hosts applies too.
+const DESTINATION_PROBE_INTERVAL: Duration = Duration::from_secs(30);
+/// Pause of a destination's queue after one of its deliveries has found no place to wait in memory.
+const DESTINATION_BUSY_PAUSE: Duration = Duration::from_secs(5);
+/// Interval at which a node looks for queues of destinations that other nodes have filled.
+const DESTINATION_SEARCH_INTERVAL: Duration = Duration::from_secs(20);
+/// Number of entries that are claimed together from the queue of a destination.
+const DESTINATION_CLAIMS: usize = 16;
+
+/// The recipients of an entry that wait for their destinations, by their positions in the envelope.
+pub(super) type Waits = BTreeMap<usize, Place>;
+
+/// A delivery that has to wait in the queue of its destination.
+pub(super) struct Waiting {
+    pub(super) place: Place,
+    pub(super) reason: RecipientFailure,
+}
+
+/// What this node knows about the destinations.
+#[derive(Default)]
+pub(super) struct Destinations {
+    known: Mutex<Known>,
+    /// Signals a change to a destination for which entries wait.
+    changed: Notify,
+}
+
+#[derive(Default)]
+struct Known {
+    states: HashMap<DestinationId, State>,
+    /// The destinations for which entries may wait.
+    queued: BTreeSet<DestinationId>,
+}
+
+#[derive(Default)]
+struct State {
+    /// Deliveries that run, or wait for a connection.
+    running: usize,
+    /// Entries in progress that were claimed from the destination's queue.
+    claimed: usize,
+    /// Deliveries that have begun since the last answer.
+    unanswered: usize,
+    /// Whether the last delivery that ended had an answer.
+    is_answering: bool,
+    /// When the next probe may begin; `None` for at once.
+    probe_due: Option<Instant>,
+    /// End of the last [`DESTINATION_BUSY_PAUSE`].
+    busy_until: Option<Instant>,
+}
+
+/// The limits of one destination.
+#[derive(Clone, Copy)]
+struct Limits {
+    connections: usize,
+    /// Entries from its queue that are in progress at once.
+    claimed: usize,
+    /// Deliveries that begin without an answer.
+    unanswered: usize,
+}
+
+impl Limits {
+    fn of(outbound: &Outbound) -> Self {
+        let connections = outbound.config().connections_per_destination.max(1);
+        let claimed = 2 * connections.max(DESTINATION_CLAIMS);
+        Self { connections, claimed, unanswered: 2 * claimed }
+    }
+}
+
+impl State {
+    fn may_probe(&self, limits: Limits, now: Instant) -> bool {
+        self.running < limits.connections && self.probe_due.is_none_or(|due| due <= now)
+    }
+
+    /// Returns how many entries to claim from the destination's queue now.
+    fn room(&self, limits: Limits, now: Instant) -> usize {
+        if !self.is_answering || self.unanswered >= limits.unanswered {
+            return usize::from(self.claimed == 0 && self.may_probe(limits, now));
+        }
+        let is_busy = self.running >= limits.claimed && self.busy_until.is_some_and(|until| now < until);
+        if is_busy || self.claimed + DESTINATION_CLAIMS > limits.claimed { 0 } else { DESTINATION_CLAIMS }
+    }
+
+    fn record(&mut self, result: &DeliveryResult, now: Instant) {
+        self.is_answering = false;
+        if matches!(result, DeliveryResult::Busy) {
+            self.unanswered = self.unanswered.saturating_sub(1);
+            self.busy_until = Some(now + DESTINATION_BUSY_PAUSE);
+            self.probe_due = self.busy_until;
+        } else if failure_of_all(result, &["4.4.1", "4.4.2", "4.4.3"]).is_none() {
+            self.is_answering = true;
+            self.unanswered = 0;
+        }
+    }
+
+    fn is_in_use(&self) -> bool {
+        self.running > 0 || self.claimed > 0
+    }
+}
+
+/// Returns the first failure, if all recipients have failed with one of these statuses.
+fn failure_of_all<'r>(result: &'r DeliveryResult, statuses: &[&str]) -> Option<&'r RecipientFailure> {
+    let DeliveryResult::Attempted(results) = result else { return None };
+    let mut first = None;
+    for result in results {
+        match result {
+            RecipientResult::Refused(failure)
+                if failure.is_temporary && statuses.contains(&failure.status.as_str()) =>
+            {
+                first = first.or(Some(failure));
+            }
+            _ => return None,
+        }
+    }
+    first
+}
+
+impl Destinations {
+    /// Changes the state of a destination. Forgets it if nothing is left to remember.
+    fn update<T>(&self, id: DestinationId, change: impl FnOnce(&mut State) -> T) -> T {
+        let mut known = self.known.lock();
+        let Known { states, queued } = &mut *known;
+        if states.len() >= HOSTS_TRACKED && states.len() == states.capacity() {
+            states.retain(|id, state| state.is_in_use() || queued.contains(id));
+        }
+        let state = states.entry(id).or_default();
+        let result = change(state);
+        if queued.contains(&id) {
+            self.changed.notify_one();
+        } else if !state.is_in_use() && state.is_answering {
+            states.remove(&id);
+        }
+        result
+    }
+
+    /// Records that entries wait for the destination. Beyond the limit, they wait for a later search.
+    pub(super) fn note_queued(&self, id: DestinationId) {
+        let mut known = self.known.lock();
+        if known.queued.len() < HOSTS_TRACKED && known.queued.insert(id) {
+            self.changed.notify_one();
+        }
+    }
+
+    /// Returns the destinations whose queues can advance, each with a number of entries, and the time of the next
+    /// probe of the others.
+    fn ready(&self, limits: Limits, now: Instant) -> (Vec<(DestinationId, usize)>, Option<Instant>) {
+        let known = self.known.lock();
+        let mut ready = Vec::new();
+        let mut probes = Vec::new();
+        for id in &known.queued {
+            let state = known.states.get(id);
+            match state.map_or(1, |state| state.room(limits, now)) {
+                0 => probes.extend(state.and_then(|state| state.probe_due).filter(|due| *due > now)),
+                room => ready.push((*id, room)),
+            }
+        }
+        (ready, probes.into_iter().min())
+    }
+
+    /// Makes the delivery, unless it has to wait for its turn.
+    pub(super) async fn deliver(
+        &self,
+        outbound: &Outbound,
+        request: &DeliveryRequest,
+        wake: Option<Wake>,
+    ) -> Result<DeliveryResult, Waiting> {
+        let name = request.destination.to_string();
+        let mut id = DestinationId([0; 16]);
+        id.0.copy_from_slice(&blake3::hash(name.to_ascii_lowercase().as_bytes()).as_bytes()[..16]);
+        let limits = Limits::of(outbound);
+        let has_turn = wake == Some(Wake::Turn(id));
+        let is_requested = request.retry_requested.is_some();
+        let waiting = |status: &str, text: String| Waiting {
+            place: Place { destination: id, yields: outbound.is_bulk(request) },
+            reason: RecipientFailure::temporary(status, text, None),
+        };
+        let begins = self.update(id, |state| {
+            let now = Instant::now();
+            let begins = has_turn
+                || is_requested
+                || state.unanswered < limits.unanswered
+                || state.may_probe(limits, now);
+            if begins {
+                state.running += 1;
+                state.unanswered += 1;
+                state.probe_due = Some(now + DESTINATION_PROBE_INTERVAL);
+            }
+            begins
+        });
+        if !begins {
+            return Err(waiting("4.4.1", format!("{name} has not answered for earlier messages")));
+        }
+        let _running = Running { destinations: self, id };
+        let result = outbound.deliver(request).await;
+        let is_stalled = self.update(id, |state| {
+            state.record(&result, Instant::now());
+            has_turn || state.unanswered >= limits.unanswered
+        });
+        if matches!(result, DeliveryResult::Busy) {
+            return Err(waiting("4.4.5", format!("earlier messages wait for {name}")));
+        }
+        // Without a connection the message is not at fault, so it needs no backoff of its own. It goes to the end of
+        // the queue, so that another message is the next probe.
+        match failure_of_all(&result, &["4.4.1"]).filter(|_| is_stalled && !is_requested).cloned() {
+            Some(reason) => Err(Waiting { place: Place { destination: id, yields: true }, reason }),
+            None => Ok(result),
+        }
+    }
+}
+
+/// Counts a delivery in [`State::running`] until it is dropped.
+struct Running<'d> {
+    destinations: &'d Destinations,
+    id: DestinationId,
+}
+
+impl Drop for Running<'_> {
+    fn drop(&mut self) {
+        self.destinations.update(self.id, |state| state.running -= 1);
+    }
+}
+
+/// Counts an entry in [`State::claimed`] until it is dropped.
+struct Turn {
+    worker: Worker,
+    id: DestinationId,
+}
+
+impl Drop for Turn {
+    fn drop(&mut self) {
+        self.worker.inner.destinations.update(self.id, |state| state.claimed -= 1);
+    }
+}
+
+impl Worker {
+    /// Starts the entries in the queues of destinations when it is their turn. Never returns.
+    pub(super) async fn serve_destinations(self, drain: Drain) {
+        let mut next_search = Instant::now();
+        loop {
+            if let Err(error) = self.advance_destinations(&mut next_search, &drain).await {
+                tracing::warn!(%error, "cannot read queue, retrying");
+                tokio::time::sleep(QUEUE_BACKOFF).await;
+            }
+        }
+    }
+
+    /// Advances each queue that has room. If none has, waits for a change.
+    async fn advance_destinations(&self, next_search: &mut Instant, drain: &Drain) -> Result<()> {
+        let destinations = &self.inner.destinations;
+        let queue = &self.inner.parts.queue;
+        if *next_search <= Instant::now() {
+            let mut last = None;
+            for _ in 0..HOSTS_TRACKED {
+                last = queue.next_destination(last).await?;
+                let Some(id) = last else { break };
+                destinations.note_queued(id);
+            }
+            *next_search = Instant::now() + DESTINATION_SEARCH_INTERVAL;
+        }
+        let limits = Limits::of(&self.inner.parts.outbound.load());
+        let (ready, next_probe) = destinations.ready(limits, Instant::now());
+        if ready.is_empty() {
+            let until = next_probe.map_or(*next_search, |probe| probe.min(*next_search));
+            // The next round looks again, however the wait has ended.
+            let _ = tokio::time::timeout_at(until, destinations.changed.notified()).await;
+        }
+        for (id, room) in ready {
+            // Claim nothing while all slots are taken.
+            drop(self.inner.slots.all.acquire().await);
+            // The mark is removed before the read, so that an entry that arrives meanwhile sets it again.
+            destinations.known.lock().queued.remove(&id);
+            let claimed = queue.claim_waiting(id, room).await;
+            if !matches!(claimed, Ok((_, false))) {
+                destinations.note_queued(id);
+            }
+            for claim in claimed?.0 {
+                self.start_turn(id, claim, drain);
+            }
+        }
+        Ok(())
+    }
+
+    fn start_turn(&self, id: DestinationId, claim: Claim, drain: &Drain) {
+        self.inner.destinations.update(id, |state| state.claimed += 1);
+        let turn = Turn { worker: self.clone(), id };
+        let own_drain = drain.clone();
+        drain.spawn(async move {
+            let Ok(slot) = turn.worker.inner.slots.all.clone().acquire_owned().await else { return };
+            turn.worker.process(claim, slot, &own_drain).await;
+            drop(turn);
+        });
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const LIMITS: Limits = Limits { connections: 10, claimed: 32, unanswered: 64 };
+
+    fn refused(status: &str) -> DeliveryResult {
+        DeliveryResult::Attempted(vec![RecipientResult::Refused(RecipientFailure::temporary(
+            status, "", None,
+        ))])
+    }
+
+    #[test]
+    fn stalled_destination_gets_one_probe_until_it_answers() {
+        let now = Instant::now();
+        let due = now + DESTINATION_PROBE_INTERVAL;
+        let mut state = State { unanswered: 64, probe_due: Some(due), ..State::default() };
+        state.record(&refused("4.4.1"), now);
+        assert_eq!((state.room(LIMITS, now), state.room(LIMITS, due)), (0, 1));
+        state.claimed = 1;
+        assert_eq!(state.room(LIMITS, due), 0);
+        state.record(&refused("4.2.2"), now);
+        assert_eq!(state.room(LIMITS, now), DESTINATION_CLAIMS);
+        state.record(&DeliveryResult::Busy, now);
+        assert_eq!(state.room(LIMITS, now), 0);
+    }
+}
