@@ -40,6 +40,8 @@ use crate::withheld::restored::{awaits_hold, begin_hold};
 /// short, so that these repetitions add little delay.
 const QUEUE_NEWER_BACKOFF: Duration = Duration::from_secs(60);
 
+/// Age up to which an attempt begins without a check for a hold. The check before the final dot remains.
+const QUEUE_NEW_ENTRY_AGE: Duration = Duration::from_millis(100);
 /// Number of destinations in whose queues one entry waits. Its mail for further ones is retried by time.
 const QUEUE_ENTRY_PLACES: usize = 1000;
 
@@ -109,7 +111,8 @@ impl Worker {
     /// Makes one delivery attempt at the cost of the message's payer.
     pub(super) async fn metered_attempt(&self, claim: Claim, envelope: Envelope, slot: Slot) {
         // The wait for the slot may have been long.
-        if self.is_held(&claim).await {
+        let is_new = self.inner.parts.queue.now().since(claim.entry.created) < QUEUE_NEW_ENTRY_AGE;
+        if !is_new && self.is_held(&claim).await {
             return self.retry_at(&claim, claim.entry.due).await;
         }
         let metered = self.inner.parts.budget.metered(envelope.payer(), self.attempt(claim, envelope, slot));
@@ -547,6 +550,12 @@ impl Worker {
         report: Option<StagedReport>,
     ) -> Result<()> {
         let parts = &self.inner.parts;
+        if next.is_none() && report.is_none() && envelope.submission.is_none() {
+            // The removal reads only the header, with a conflict, so it needs no new read version.
+            if parts.database.optimistic(parts.queue.remove(claim)).await.is_ok() {
+                return Ok(());
+            }
+        }
         let payload = envelope.payload();
         parts
             .database
