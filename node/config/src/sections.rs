@@ -435,7 +435,7 @@ pub struct OutboundSection {
     /// Maximum concurrent deliveries to one domain.
     ///
     /// Past the limit: deliveries wait. A destination gets at most half of the slots for waiting deliveries;
-    /// its other deliveries return to the queue for 5 seconds to 10 minutes.
+    /// its other deliveries stay in the queue until their turn.
     pub connections_per_destination: usize,
     /// Routes, which set the relay host, source addresses and TLS for particular domains or for all domains.
     pub route: Vec<RouteSection>,

@@ -550,11 +550,10 @@ impl Worker {
         report: Option<StagedReport>,
     ) -> Result<()> {
         let parts = &self.inner.parts;
-        if next.is_none() && report.is_none() && envelope.submission.is_none() {
-            // The removal reads only the header, with a conflict, so it needs no new read version.
-            if parts.database.optimistic(parts.queue.remove(claim)).await.is_ok() {
-                return Ok(());
-            }
+        // A plain removal reads only the header, with a conflict, so it needs no new read version.
+        let is_removal = next.is_none() && report.is_none() && envelope.submission.is_none();
+        if is_removal && parts.database.optimistic(parts.queue.remove(claim)).await.is_ok() {
+            return Ok(());
         }
         let payload = envelope.payload();
         parts

@@ -323,7 +323,11 @@ impl Queue {
             until: due,
         });
         let head = EntryHeader { claim: None, due, wait, crashes: 0, ..before.without_blame() };
-        head.replace_at(tx, claim.entry.id, &before, self.now());
+        // A node of 1.1 finds only the entries for which it is woken.
+        match self.inner.has_earlier_release.load(Ordering::Relaxed) {
+            true => head.replace(tx, claim.entry.id, Some(&before)),
+            false => head.replace_at(tx, claim.entry.id, &before, self.now()),
+        }
         if *payload != claim.entry.payload {
             entry::set_payload(tx, claim.entry.id, payload, false)?;
         }

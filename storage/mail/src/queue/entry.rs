@@ -51,7 +51,8 @@ tables! {
         database: Mail, stripe: Part("shard"), owner: Installation,
         ..presets::follows("QUEUE_ENTRIES")
     }
-    /// The entries that wait for a destination, in the order of their turns. Releases before 2.0 leave such keys behind.
+    /// The entries that wait for a destination, in the order of their turns. A node of 1.1 leaves such keys
+    /// behind.
     pub(super) DESTINATION_ENTRIES: () {
         key: [b"D\xfb", destination: DestinationId, order: u64, id: QueueId],
         reserved: "there are only 64 shards",

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::sync::atomic::AtomicU8;
+use std::sync::atomic::{AtomicBool, AtomicU8};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -79,6 +79,8 @@ pub(super) struct Inner {
     pub(super) horizon: tokio::sync::Mutex<DueIndexCache>,
     /// Watches on the wake-up counters, keyed by counter number. Contains only watches that have not fired.
     pub(super) wakeups: Mutex<BTreeMap<u8, Watch>>,
+    /// Whether the heartbeats, as last read, show a node of a release before 2.0.
+    pub(super) has_earlier_release: AtomicBool,
     pub(super) unreadable: UnreadableEntries,
     pub(super) late_entries: Mutex<LateEntries>,
 }
@@ -116,6 +118,7 @@ impl Queue {
             next_shard: AtomicU8::new(rand::random()),
             horizon: tokio::sync::Mutex::default(),
             wakeups: Mutex::default(),
+            has_earlier_release: AtomicBool::new(true),
             unreadable: UnreadableEntries::default(),
             late_entries: Mutex::default(),
         };

@@ -2,6 +2,7 @@
 //! remaining nodes process its entries.
 
 use std::collections::HashMap;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -134,6 +135,8 @@ impl Queue {
         let heartbeats = heartbeats(&mut self.inner.db.begin()).await?;
         let formats = heartbeats.values().flatten().map(|value| heartbeat::data_format(value));
         self.inner.db.formats().set_running(formats);
+        let is_mixed = heartbeats.values().flatten().any(|value| heartbeat::is_of_earlier_release(value));
+        self.inner.has_earlier_release.store(is_mixed, Ordering::Relaxed);
         Ok(heartbeats)
     }
 
