@@ -1,5 +1,5 @@
-//! Input queue of the commit thread. It holds transactions and events, such as the outcome of an earlier log
-//! entry. The total size of the queued transactions is limited.
+//! Input queue of the commit thread, which is a task in a Raft group. It holds transactions and events, such as
+//! the outcome of an earlier log entry. The total size of the queued transactions is limited.
 
 use std::collections::VecDeque;
 use std::time::Duration;

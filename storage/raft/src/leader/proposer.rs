@@ -82,6 +82,8 @@ impl Proposer {
                 }
                 NextAction::End => return,
             }
+            // Refusals and conflicts never wait. The outcomes of proposals arrive in this task too.
+            tokio::task::coop::consume_budget().await;
         }
     }
 
