@@ -138,8 +138,8 @@ impl ChangeFeed {
         self.route.call_any(&request, FEED_TIMEOUT).await
     }
 
-    /// Calls with a filter. If a watch needs a call without one, returns the first of the two responses, and
-    /// postpones `filter_from`.
+    /// Calls with a filter. If a new watch is outside it or the voter refuses it, also calls without one, returns
+    /// the first response, and postpones `filter_from`.
     async fn call_filtered(&self, request: ChangesOf, filter_from: &mut Instant) -> Result<Response> {
         let ChangesOf { after, watched } = request.clone();
         let mut filtered = pin!(self.call(Request::ChangesOf(request)));

@@ -1,14 +1,16 @@
 //! The calls of a node without a replica: batches of reads, scans, and the change feed.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use bytes::Bytes;
 use futures::FutureExt;
 use parking_lot::Mutex;
 use sterna_storage_kv::{Database, KeyRange, Watch};
-use sterna_storage_types::boxed;
+use sterna_storage_types::{Error, boxed};
 
 use super::{Cluster, PATIENCE, count_surely, wait_until};
+use crate::rpc::message::{GroupRequest, Request, Response};
 use crate::{CallError, CallTimeouts, Channel, NodeId, RemoteEngine, Transport};
 
 const NODE: NodeId = NodeId(100);
@@ -17,6 +19,8 @@ const NODE: NodeId = NodeId(100);
 struct Recorder {
     transport: Arc<dyn Transport>,
     calls: Mutex<Vec<(NodeId, Channel)>>,
+    /// Whether `ChangesOf` gets the response of Sterna 1.1.
+    refuses_filters: AtomicBool,
 }
 
 #[boxed]
@@ -29,6 +33,11 @@ impl Transport for Recorder {
         timeouts: CallTimeouts,
     ) -> Result<Bytes, CallError> {
         self.calls.lock().push((to, channel));
+        if self.refuses_filters.load(Ordering::Relaxed)
+            && matches!(GroupRequest::decode(&request).expect("decodes").call, Request::ChangesOf(_))
+        {
+            return Ok(Response::Failed(Error::Invalid("unknown request".into())).encode());
+        }
         self.transport.call(to, channel, request, timeouts).await
     }
 }
@@ -40,7 +49,11 @@ impl Recorder {
 }
 
 async fn frontend(cluster: &Cluster) -> (Database, Arc<Recorder>) {
-    let recorder = Arc::new(Recorder { transport: cluster.net.of(NODE), calls: Mutex::default() });
+    let recorder = Arc::new(Recorder {
+        transport: cluster.net.of(NODE),
+        calls: Mutex::default(),
+        refuses_filters: AtomicBool::new(false),
+    });
     let voters = cluster.groups.keys().copied().collect();
     let database =
         Database::new(Arc::new(RemoteEngine::new("mail", NODE, voters, recorder.clone(), cluster.life)));
@@ -111,6 +124,20 @@ async fn feed_waits_for_watched_keys() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn feed_continues_if_voter_refuses_filter() {
+    let cluster = Cluster::of(1, 5).await;
+    let (database, recorder) = frontend(&cluster).await;
+    recorder.refuses_filters.store(true, Ordering::Relaxed);
+    let mut watches = watch(&database, 3).await;
+    wait_until(|| recorder.called(Channel::Watches).len() > 1).await;
+    for number in [2, 1] {
+        count_surely(&database, number).await;
+        completes(watches.pop().expect("a watch")).await;
+        assert!(watches.iter_mut().all(is_pending));
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 #[ignore = "slow: .ci/test runs it"]
 async fn calls_do_not_grow_with_watches() {
     let cluster = Cluster::of(1, 2).await;
@@ -123,7 +150,9 @@ async fn calls_do_not_grow_with_watches() {
     tx.commit().await.expect("commits");
     completes(watches.remove(0)).await;
     assert!(watches.iter_mut().all(is_pending));
-    assert!(recorder.called(Channel::Watches).len() <= 4);
+    // One call has a filter of the first watches, two report the commits, one is open, and one may have timed out.
+    let calls = recorder.called(Channel::Watches).len();
+    assert!(calls <= 5, "{calls} calls");
 }
 
 #[tokio::test(flavor = "multi_thread")]
