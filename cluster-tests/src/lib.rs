@@ -13,6 +13,7 @@ pub mod browser_script;
 pub mod bulk_mail;
 pub mod certificates;
 pub mod cluster;
+pub mod counts;
 pub mod crash_writer;
 pub mod data_copy;
 pub mod dav_client;

@@ -214,6 +214,11 @@ impl TestServer {
         self.environment.push((INTERVALS, intervals));
     }
 
+    /// Loads a shared library into the server from the next start on.
+    pub(crate) fn preload(&mut self, library: &'static str) {
+        self.environment.push(("LD_PRELOAD", library));
+    }
+
     /// Kills the process with SIGKILL.
     pub fn kill(&mut self) {
         let mut child = self.child.take().expect("a running server");

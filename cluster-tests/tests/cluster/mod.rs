@@ -2,6 +2,7 @@
 
 mod certificates;
 pub(crate) mod configuration;
+mod costs;
 mod failover;
 mod formation;
 
