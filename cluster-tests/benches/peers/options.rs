@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use anyhow::{Context as _, Result, bail};
 
-use crate::scenarios::{GROUPS, day};
+use crate::scenarios::{GROUPS, INTERFACES, day};
 use crate::server::PeerKind;
 
 /// Help text, printed with each error in the arguments.
@@ -13,8 +13,12 @@ cargo bench -p sterna-cluster-tests --bench peers -- [options]
   --rows A,B      groups of figures to measure: disk smtp checks outgoing append fetch store search idle memory
                   cluster config written rss
                   attack crowd queue folder million directory growth growth-mail growth-rebuild growth-engines
-                  day day-delivery day-login day-backup day-fill day-large day-purge
+                  features costs overload day day-delivery day-login day-backup day-fill day-large day-purge
                   (default: all before attack)
+  --only A,B      rows of costs: watchers noop select list fetch store move append paced saturated outgoing
+                  rows of overload: logins restart senders failover silent backlog
+                  interfaces of features: smtp submission imap pop3 sieve jmap dav api command
+  --short         one run of 1.5 s; costs and overload leave out the baseline's cluster, and the row watchers
   --runs N        runs of each figure (default 3)
   --peers A,B     servers to compare with: none, or maildir sdbox hibernating indexing
                   (default: the first three)
@@ -42,6 +46,10 @@ The environment variable STERNA_BIN names the server's binary (default: the one 
 pub(crate) struct Options {
     /// Names of the groups to measure, see [`GROUPS`].
     pub(crate) rows: Vec<&'static str>,
+    /// Rows that are selected within these groups; empty for all.
+    pub(crate) only: Vec<String>,
+    /// Whether to leave out what takes long and seldom changes.
+    pub(crate) is_short: bool,
     /// Number of times that each figure is measured.
     pub(crate) runs: usize,
     /// Servers to compare with.
@@ -107,7 +115,8 @@ const QUICK: Sizes = Sizes {
 };
 
 /// Groups that run only if `--rows` names them, because they take long.
-const ON_REQUEST: [&str; 10] = [
+const ON_REQUEST: [&str; 11] = [
+    "features",
     "attack",
     "crowd",
     "queue",
@@ -125,6 +134,8 @@ impl Options {
     pub(crate) fn parse(arguments: impl Iterator<Item = String>) -> Result<Self> {
         let mut options = Self {
             rows: GROUPS.iter().map(|group| group.name).filter(|name| !ON_REQUEST.contains(name)).collect(),
+            only: Vec::new(),
+            is_short: false,
             runs: 3,
             peers: vec![PeerKind::Maildir, PeerKind::Sdbox, PeerKind::Hibernating],
             baseline: None,
@@ -142,6 +153,8 @@ impl Options {
                 // Cargo passes this to every benchmark.
                 "--bench" => {}
                 "--rows" => options.rows = value()?.split(',').map(group_named).collect::<Result<_>>()?,
+                "--only" => options.only = value()?.split(',').map(row_named).collect::<Result<_>>()?,
+                "--short" => (options.is_short, options.runs, options.seconds) = (true, 1, 1.5),
                 "--runs" => options.runs = value()?.parse()?,
                 "--peers" => options.peers = peers_named(&value()?)?,
                 "--baseline" => {
@@ -167,6 +180,21 @@ impl Options {
         }
         Ok(options)
     }
+
+    /// Returns whether `--only` names this row.
+    pub(crate) fn names(&self, row: &str) -> bool {
+        self.only.iter().any(|named| named == row)
+    }
+
+    /// Returns whether `--only` names this row, or is absent.
+    pub(crate) fn wants(&self, row: &str) -> bool {
+        self.only.is_empty() || self.names(row)
+    }
+}
+
+fn row_named(name: &str) -> Result<String> {
+    let found = day::rows().chain(INTERFACES).find(|known| *known == name);
+    found.map(str::to_owned).with_context(|| format!("--only: unknown row {name:?}\n{USAGE}"))
 }
 
 fn group_named(name: &str) -> Result<&'static str> {

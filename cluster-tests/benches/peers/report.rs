@@ -17,6 +17,11 @@ pub(crate) fn progress(began: Instant, text: &str) {
     eprintln!("[{:>4} s] {text}", began.elapsed().as_secs());
 }
 
+/// Prints a line of a group that has its own table.
+pub(crate) fn line(text: &str) {
+    println!("{text}");
+}
+
 /// Prints all figures that have results, then the failures.
 pub(crate) fn print(book: &BenchResults) {
     println!("{:<68} {:<12}{:>34}  {:>8}  target", "figure", "server", "min / median / max", "ratio");

@@ -22,7 +22,10 @@ impl Sinks {
         for address in addresses {
             let counters = File::create(sinks.folder.path().join(sinks.children.len().to_string()))?;
             let mut command = Command::new("smtp-sink");
-            command.args(["-c", "-u", "root", &format!("{address}:{port}"), "200"]);
+            if rustix::process::geteuid().is_root() {
+                command.args(["-u", "root"]);
+            }
+            command.args(["-c", &format!("{address}:{port}"), "200"]);
             command.stdin(Stdio::null()).stdout(counters).stderr(Stdio::null());
             sinks.children.push(command.spawn().context("smtp-sink (Debian: postfix)")?);
             wait_for("smtp-sink", || TcpStream::connect((address, port)).ok());

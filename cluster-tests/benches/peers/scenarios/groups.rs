@@ -3,8 +3,8 @@
 use anyhow::Result;
 
 use super::{
-    Bench, BenchContext, append, attack, checks, cluster, cold, config, crowd, directory, disk, fetch, fill,
-    folder, growth, idle, memory, million, outgoing, queue, search, smtp, store, written,
+    Bench, BenchContext, append, attack, checks, cluster, cold, config, crowd, directory, disk, features,
+    fetch, fill, folder, growth, idle, memory, million, outgoing, queue, search, smtp, store, written,
 };
 use crate::server::Server;
 use crate::turns::Turn;
@@ -25,7 +25,7 @@ const SINGLE_SERVERS: &[&str] = &["maildir", "sdbox", "baseline", "sterna"];
 
 /// All groups, in the order in which they are measured. The order matters for `rss`, which measures memory.
 /// Its figure reflects only the groups from `cluster` onwards, because `cluster` restarts the server.
-pub(crate) const GROUPS: [Group; 24] = [
+pub(crate) const GROUPS: [Group; 25] = [
     group("disk", &["maildir", "sdbox", "sterna"], disk::measure),
     group("memory", &["hibernating", "baseline", "sterna"], memory::measure),
     Group { needs_mailboxes: true, ..group("fetch", SINGLE_SERVERS, measure_fetch) },
@@ -50,6 +50,7 @@ pub(crate) const GROUPS: [Group; 24] = [
     group("growth-mail", &["indexing", "cluster", "baseline", "sterna"], growth::mail::measure),
     group("growth-engines", &["sterna"], growth::engines::measure),
     group("growth-rebuild", &["sterna"], growth::rebuild::measure),
+    group("features", &["baseline", "sterna"], features::measure),
 ];
 
 const fn group(

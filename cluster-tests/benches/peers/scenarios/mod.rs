@@ -12,6 +12,7 @@ pub(crate) mod day;
 mod deliver;
 mod directory;
 mod disk;
+mod features;
 mod fetch;
 mod fill;
 mod folder;
@@ -28,4 +29,5 @@ mod store;
 mod written;
 
 pub(crate) use context::{Bench, BenchContext};
+pub(crate) use features::INTERFACES;
 pub(crate) use groups::{GROUPS, measure_all};

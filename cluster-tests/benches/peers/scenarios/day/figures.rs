@@ -31,15 +31,22 @@ impl Recorder<'_> {
     }
 
     /// As [`Self::record`], with the load of the machine.
-    pub(super) fn record_with(
+    pub(super) fn record_with(self, figure: DayFigure<'_>, value: f64, load: Option<Load>) {
+        self.record_in("day", figure, value, load);
+    }
+
+    /// As [`Self::record_with`], under the key `GROUP-FORM-KEY`.
+    pub(super) fn record_in(
         self,
+        group: &str,
         DayFigure(key, title, unit, goal): DayFigure<'_>,
         value: f64,
         load: Option<Load>,
     ) {
         let form = self.form;
         let mut book = self.bench.book.lock();
-        let key = book.declare(&format!("day-{form}-{key}"), &format!("day, {form}: {title}"), unit, goal);
+        let key =
+            book.declare(&format!("{group}-{form}-{key}"), &format!("{group}, {form}: {title}"), unit, goal);
         book.record(key, self.server, value, load);
     }
 

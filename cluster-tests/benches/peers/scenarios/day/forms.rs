@@ -66,6 +66,20 @@ pub(super) fn measure(bench: Bench<'_>, folder: &Path, internet: &Internet, save
     }
 }
 
+/// Compares the CPU time of the voters' day with that of one server, which is the baseline if there is one.
+pub(super) fn compare_days(bench: Bench<'_>) {
+    let median = |key, server| bench.book.lock().spread(key, server).map(|spread| spread.median);
+    let Some(single_ms) = median("day-one-cpu", BASELINE).or_else(|| median("day-one-cpu", OWN)) else {
+        return;
+    };
+    for server in [OWN, BASELINE] {
+        let Some(cpu_ms) = median("day-voters-cpu", server) else { continue };
+        let figure =
+            DayFigure("cpu-ratio", "CPU per operation against one server", "times", Goal::AtMost(1.7));
+        Recorder { bench, server, form: Form::Voters.name() }.record(figure, cpu_ms / single_ms);
+    }
+}
+
 /// Starts and fills the servers. One that fails is left out.
 fn start_all<'a>(bench: Bench<'a>, folder: &Path, internet: &Internet) -> Vec<Contestant<'a>> {
     let options = bench.options;

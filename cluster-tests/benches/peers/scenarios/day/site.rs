@@ -22,7 +22,7 @@ use crate::server::{PASSWORD, Peer, PeerKind, Server as _, Submission, Users};
 const CHEAP_HASH: &str =
     "$argon2id$v=19$m=8192,t=1,p=1$U3Rlcm5hQmVuY2htYXJrcw$PT/5/yQtF2sTLTFv0w/sgRPYWai7yiiRk/iLTIucxP4";
 /// Hash of the password with the default cost.
-const DEFAULT_HASH: &str =
+pub(super) const DEFAULT_HASH: &str =
     "$argon2id$v=19$m=19456,t=2,p=1$U3Rlcm5hQmVuY2htYXJrcw$RLVUE2/yO9FVt08GUvL895lkd0IQ8mRYwGILPBLMCy8";
 /// Number of accounts with [`DEFAULT_HASH`]. They follow those of the company.
 pub(super) const HASHED_ACCOUNTS: usize = 200;
