@@ -11,6 +11,7 @@ use std::time::{Duration, Instant};
 use parking_lot::Mutex;
 
 use crate::engine::Version;
+use crate::leader_call::KnownReads;
 
 /// Longest time for which a version is used for new transactions. An engine that is short of memory keeps a
 /// version for only half a second.
@@ -32,7 +33,10 @@ struct Command {
 
 /// The newest version that the transactions of a database have seen.
 #[derive(Default)]
-pub(crate) struct NewestVersion(Mutex<Option<SeenVersion>>);
+pub(crate) struct NewestVersion {
+    seen: Mutex<Option<SeenVersion>>,
+    pub(crate) known: Arc<KnownReads>,
+}
 
 #[derive(Clone, Copy)]
 pub(crate) struct SeenVersion {
@@ -68,7 +72,7 @@ impl NewestVersion {
     /// Makes a version of the local replica the newest one, so that other commands find the records of whatever
     /// is read at it. Returns false if no version or a higher one is known.
     pub(crate) fn raise(&self, version: Version) -> bool {
-        let mut newest = self.0.lock();
+        let mut newest = self.seen.lock();
         let Some(known) = newest.as_mut().filter(|known| known.version <= version) else { return false };
         known.version = version;
         known.received = Instant::now();
@@ -77,7 +81,7 @@ impl NewestVersion {
 
     /// Records a new read version, or the version of a commit.
     pub(crate) fn record(&self, version: Version, requested: Instant) {
-        let mut newest = self.0.lock();
+        let mut newest = self.seen.lock();
         let mut seen = SeenVersion { version, requested, received: Instant::now() };
         // Answers to concurrent requests arrive in any order. An answer to a later request counts even if it
         // is lower, because versions go back after a data loss.
@@ -88,6 +92,12 @@ impl NewestVersion {
         *newest = Some(seen);
     }
 
+    /// Returns whether a command is running, and needs a new version for its next transaction.
+    pub(crate) fn is_awaited(self: &Arc<Self>) -> bool {
+        COMMAND.try_with(|command| Arc::ptr_eq(&command.newest, self)).unwrap_or(false)
+            && self.reusable().is_none()
+    }
+
     /// Returns the version for a transaction of the running command, if no new one is needed.
     pub(crate) fn reusable(self: &Arc<Self>) -> Option<SeenVersion> {
         let needs = |command: &Command| {
@@ -95,9 +105,9 @@ impl NewestVersion {
         };
         let (since, follows_replica) = COMMAND.try_with(needs).ok()??;
         if let Some(requested) = since.filter(|since| follows_replica && since.elapsed() < REUSE_TIME) {
-            return self.0.lock().map(|seen| SeenVersion { requested, ..seen });
+            return self.seen.lock().map(|seen| SeenVersion { requested, ..seen });
         }
-        self.0.lock().filter(|seen| Some(seen.requested) > since && seen.requested.elapsed() < REUSE_TIME)
+        self.seen.lock().filter(|seen| Some(seen.requested) > since && seen.requested.elapsed() < REUSE_TIME)
     }
 }
 
@@ -168,7 +178,7 @@ mod tests {
         assert_eq!(newest.command_at(Some(Version(5)), reused()).await, Some(Version(5)));
         assert_eq!(newest.command(Some(Instant::now()), reused()).await, None);
         newest.record(Version(4), earlier);
-        assert_eq!(newest.0.lock().map(|seen| seen.version), Some(Version(5)));
+        assert_eq!(newest.seen.lock().map(|seen| seen.version), Some(Version(5)));
         let conflicting = async {
             renew();
             reused().await
@@ -188,7 +198,7 @@ mod tests {
     #[test]
     fn only_later_request_lowers_version() {
         let newest = NewestVersion::default();
-        let version = || newest.0.lock().map(|seen| seen.version);
+        let version = || newest.seen.lock().map(|seen| seen.version);
         let requested = Instant::now();
         newest.record(Version(7), requested);
         newest.record(Version(6), requested);

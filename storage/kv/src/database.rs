@@ -5,20 +5,25 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
+use bytes::Bytes;
 use futures::future::BoxFuture;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use sterna_storage_types::{OperationId, Result, boxed};
+use sterna_storage_types::{Error, OperationId, Result, boxed};
 
 use super::clock::reading::LazyClock;
 use super::command_version::{self, NewestVersion};
 use super::commit_activity::CommitActivity;
 use super::commit_journal::CommitJournal;
 use super::data_format::CommonFormat;
-use super::engine::{Answer, Committed, Distance, Engine, LocalReplica, PairScan, Read, batch_limit};
+use super::engine::{
+    Answer, Call, CallHandler, Committed, Distance, Engine, LocalReplica, PairScan, Read, RecordedReads,
+    batch_limit,
+};
 use super::idempotency;
 use super::key::subspace;
 use super::latest_state::LatestState;
+use super::leader_call;
 use super::range::{KeyRange, Page, PageOptions, key_after};
 use super::retry::{COMMIT_UNKNOWN_TIMEOUT, RetryPolicy};
 use super::transaction::Transaction;
@@ -171,6 +176,75 @@ impl Database {
         let is_empty =
             |answer: &Answer| matches!(answer, Answer::Chunk(chunk) if chunk.pairs.is_empty() && !chunk.more);
         Ok(!found.answers.iter().all(is_empty))
+    }
+
+    /// See [`Engine::takes_calls`].
+    pub fn takes_calls(&self) -> bool {
+        self.engine.takes_calls()
+    }
+
+    /// Returns whether reads wait for another machine at present.
+    pub fn is_remote(&self) -> bool {
+        self.engine.distance() == Distance::Remote
+    }
+
+    /// Returns whether a call that only reads saves round trips: the running command has yet to get its read version.
+    pub fn gains_by_reads_of_call(&self) -> bool {
+        self.is_remote() && self.takes_calls() && self.newest.is_awaited()
+    }
+
+    /// Has the leader answer a request, and returns the result; see [`Engine::call_leader`]. The running command
+    /// continues at the reply's version, and finds the reply's reads in memory.
+    pub async fn call_leader(&self, request: Bytes, commits: bool) -> Result<Option<Bytes>> {
+        if commits {
+            // A node that is cut off then fails soon, and not with an unknown result.
+            let mut transaction = self.begin();
+            self.optimistic(transaction.read_version()).await?;
+        }
+        let requested = Instant::now();
+        let Some(reply) = self.engine.call_leader(Call { request, commits }).await? else { return Ok(None) };
+        match reply.recorded {
+            Some(recorded) => {
+                let at = recorded.at;
+                self.newest.known.keep(recorded);
+                self.newest.record(at, requested);
+            }
+            None => command_version::renew(),
+        }
+        Ok(Some(reply.result))
+    }
+
+    /// See [`Engine::serve_calls`].
+    pub fn serve_calls(&self, handler: Arc<dyn CallHandler>) {
+        self.engine.serve_calls(handler);
+    }
+
+    /// Runs `work` at the running command's read version, and returns its reads for the reply to a call. A read that
+    /// does not fit fails with `TooLarge`. The version may be older than what other tasks have seen.
+    pub async fn record_reads(&self, work: BoxFuture<'_, ()>) -> Result<RecordedReads> {
+        let at = self.begin().read_version().await?;
+        Ok(leader_call::record(self.newest.known.clone(), at, work).await)
+    }
+
+    /// Decides an operation that another node may have committed, or may still commit. That node must load and store
+    /// an `Option<T>` under the id. Returns its result, or else stores `None`, after which it cannot commit. Retries
+    /// like [`Self::run_idempotent`] after `CommitUnknown`.
+    pub fn settle<'a, T>(&'a self, operation: OperationId) -> BoxFuture<'a, Result<Option<T>>>
+    where
+        T: DeserializeOwned + Send + 'a,
+    {
+        Box::pin(async move {
+            let mut reruns = RetryPolicy::idempotent(self.commit_unknown_timeout);
+            let mut error = Error::CommitUnknown;
+            loop {
+                reruns.wait_or_fail(error).await?;
+                command_version::renew();
+                match settle_in(self.begin(), operation).await {
+                    Ok(result) => return Ok(result),
+                    Err(failure) => error = failure,
+                }
+            }
+        })
     }
 
     /// See [`Engine::is_external`].
@@ -372,6 +446,16 @@ impl Database {
     }
 }
 
+async fn settle_in<T: DeserializeOwned>(mut tx: Transaction, operation: OperationId) -> Result<Option<T>> {
+    let until = tx.now().await?.plus(idempotency::COMMIT_RETENTION);
+    if let Some(result) = idempotency::load_result::<Option<T>>(&mut tx, operation).await? {
+        return Ok(result);
+    }
+    idempotency::store_result(&mut tx, operation, until, &None::<()>)?;
+    tx.commit().await?;
+    Ok(None)
+}
+
 /// Clears the first keys of the range, and returns its rest.
 async fn clear_some(tx: &mut Transaction, range: &KeyRange) -> Result<KeyRange> {
     let Page { pairs, rest } = tx.page(range, PageOptions::pairs(RANGE_CHUNK_PAIRS)).await?;
@@ -383,8 +467,6 @@ async fn clear_some(tx: &mut Transaction, range: &KeyRange) -> Result<KeyRange> 
 
 #[cfg(test)]
 mod tests {
-    use sterna_storage_types::Error;
-
     use super::*;
     use crate::retry::TRANSACTION_ATTEMPTS;
     use crate::testing::counting::CountingEngine;

@@ -154,7 +154,7 @@ pub struct Chunk {
 }
 
 /// Limits and direction of one step of a range read.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub struct ChunkLimit {
     /// Maximum number of pairs.
     pub pairs: usize,
@@ -178,7 +178,7 @@ impl ChunkLimit {
 }
 
 /// One read of a batch.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub enum Read {
     /// Reads the value of a key.
     Key(Bytes),
@@ -230,6 +230,40 @@ pub struct Answers {
     pub at: Version,
     /// Answers in the order of the reads. They end early once they have [`READ_BATCH_OCTETS`].
     pub answers: Vec<Answer>,
+}
+
+/// A request to a [`CallHandler`] on another node.
+#[derive(Debug, Clone)]
+pub struct Call {
+    /// The encoded request.
+    pub request: Bytes,
+    /// Whether the handler may commit. Such a call goes only to the leader, and is not sent twice.
+    pub commits: bool,
+}
+
+/// The reply to a [`Call`].
+#[derive(Debug, Clone)]
+pub struct CallReply {
+    /// The encoded result.
+    pub result: Bytes,
+    /// `None` if no read version was available after the handler's commit.
+    pub recorded: Option<RecordedReads>,
+}
+
+/// Reads with their answers.
+#[derive(Debug, Clone, Default)]
+pub struct RecordedReads {
+    /// The version that was read. It includes the call's commit, and all that were acknowledged before the call.
+    pub at: Version,
+    /// At most [`READ_BATCH`] reads, with about [`crate::leader_call::REPLY_OCTETS`].
+    pub reads: Vec<(Read, Answer)>,
+}
+
+/// Answers calls on a voter.
+#[boxed]
+pub trait CallHandler: Send + Sync {
+    /// Fails with `Invalid` if it does not understand the request. Only `CommitUnknown` can follow a commit.
+    async fn answer(&self, request: Bytes) -> Result<CallReply>;
 }
 
 /// Which calls to an engine wait for another machine, besides commits.
@@ -344,6 +378,19 @@ pub trait Engine: Send + Sync + 'static {
     /// call fails with `Conflict`, `TooOld`, `Overloaded`, `DiskFull` or `Unavailable`, nothing was changed.
     /// If it fails with `CommitUnknown`, the commit may have been applied.
     async fn commit(&self, commit: CommitRequest) -> Result<Committed>;
+
+    /// Whether [`Self::call_leader`] is worth trying at present.
+    fn takes_calls(&self) -> bool {
+        false
+    }
+
+    /// Has the leader's [`CallHandler`] answer a call. Returns `None` if it has not run. Fails like [`Self::commit`].
+    async fn call_leader(&self, _call: Call) -> Result<Option<CallReply>> {
+        Ok(None)
+    }
+
+    /// Sets the handler for the calls that reach this node. Engines without a leader ignore it.
+    fn serve_calls(&self, _handler: Arc<dyn CallHandler>) {}
 
     /// Watches a key for changes after version `at`.
     fn watch(&self, key: Bytes, at: Version) -> Watch;

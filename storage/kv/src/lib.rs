@@ -5,8 +5,8 @@
 //!
 //! 1. [`key`], [`record`] and [`range`] encode keys, values and key ranges.
 //! 2. [`engine`] is the interface of an engine, and `validation` checks the limits of a transaction.
-//! 3. [`transaction`], `overlay` and [`range_reader`] are what callers use. `read_ahead` and
-//!    `command_version` save round trips.
+//! 3. [`transaction`], `overlay` and [`range_reader`] are what callers use. `read_ahead`,
+//!    `command_version` and [`leader_call`] save round trips.
 //! 4. [`clock`] decides when stored data expires, and `data_loss` skips ids after a data loss.
 //! 5. [`idempotency`] stores results under operation ids.
 //! 6. [`data_format`] says which formats of stored data all nodes can read. [`release`] names their releases.
@@ -66,6 +66,7 @@ pub mod foundationdb;
 pub mod fuzzing;
 pub mod idempotency;
 mod latest_state;
+pub mod leader_call;
 pub mod lease;
 pub mod local;
 pub mod memory;

@@ -21,7 +21,7 @@ use super::overlay::{Entry, Overlay};
 use super::range::KeyRange;
 use super::read_ahead::ReadAhead;
 use super::validation::{self, OVERHEAD_OCTETS};
-use crate::metrics;
+use crate::{leader_call, metrics};
 
 /// A transaction. Writes stay in memory until [`Transaction::commit`]; dropping it discards them.
 pub struct Transaction {
@@ -256,7 +256,9 @@ impl Transaction {
         validation::check_read(&range)?;
         let chunk = if self.ahead.is_none() {
             let at = self.read_version().await?;
-            self.engine.range(at, range, limit).await?
+            let chunk = self.engine.range(at, range.clone(), limit).await?;
+            self.note_read(|| (Read::Range(range, limit), Answer::Chunk(chunk.clone())))?;
+            chunk
         } else {
             match self.read_with_announced(Read::Range(range, limit)).await? {
                 Some(Answer::Chunk(chunk)) => chunk,
@@ -272,7 +274,9 @@ impl Transaction {
         self.keys_read.0 += 1;
         if self.ahead.is_none() {
             let at = self.read_version().await?;
-            return self.engine.get(at, key).await;
+            let value = self.engine.get(at, key).await?;
+            self.note_read(|| (Read::Key(Bytes::copy_from_slice(key)), Answer::Value(value.clone())))?;
+            return Ok(value);
         }
         match self.read_with_announced(Read::Key(Bytes::copy_from_slice(key))).await? {
             Some(Answer::Value(value)) => Ok(value),
@@ -280,10 +284,19 @@ impl Transaction {
         }
     }
 
+    fn note_read(&self, made: impl FnOnce() -> (Read, Answer)) -> Result<()> {
+        self.newest.as_ref().map_or(Ok(()), |newest| leader_call::note_read(&newest.known, made))
+    }
+
     // The future is boxed, so that it does not enlarge that of each read.
     fn read_with_announced(&mut self, read: Read) -> BoxFuture<'_, Result<Option<Answer>>> {
         Box::pin(async move {
             let at = self.known_version()?;
+            if let (Some(at), Some(newest)) = (at, &self.newest)
+                && let Some(answer) = newest.known.answer(at, &read)
+            {
+                return Ok(Some(answer));
+            }
             let batch = match self.ahead.get_or_insert_default().take(read) {
                 Ok(answer) => return Ok(Some(answer)),
                 Err(batch) => batch,
@@ -300,6 +313,10 @@ impl Transaction {
     /// Returns the read version if the engine need not be asked for it.
     fn known_version(&mut self) -> Result<Option<Version>> {
         self.check_age()?;
+        if self.commit.read_version.is_none() {
+            self.commit.read_version =
+                self.newest.as_ref().and_then(|newest| leader_call::recorded_version(&newest.known));
+        }
         if self.commit.read_version.is_none()
             && let Some(seen) = self.newest.as_ref().and_then(NewestVersion::reusable)
         {

@@ -10,8 +10,8 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use sterna_storage_kv::engine::{
-    Answer, Answers, Chunk, ChunkLimit, CommitRequest, Committed, Distance, Engine, LocalReplica, PairScan,
-    READ_BATCH, READ_BATCH_OCTETS, Read, Version, Watch,
+    Answer, Answers, Call, CallHandler, CallReply, Chunk, ChunkLimit, CommitRequest, Committed, Distance,
+    Engine, LocalReplica, PairScan, READ_BATCH, READ_BATCH_OCTETS, Read, Version, Watch,
 };
 use sterna_storage_kv::lsm::scrub::TreeFiles;
 use sterna_storage_kv::range::KeyRange;
@@ -282,6 +282,30 @@ impl Engine for Group {
             }
             _ => Err(unexpected_response()),
         }
+    }
+
+    fn takes_calls(&self) -> bool {
+        self.remote.takes_calls()
+    }
+
+    async fn call_leader(&self, call: Call) -> Result<Option<CallReply>> {
+        self.check_open()?;
+        if !self.takes_part() {
+            return self.remote.call_leader(call).await;
+        }
+        let reply = self.remote.call_through(&self.route, call).await?;
+        let at = reply.as_ref().and_then(|reply| reply.recorded.as_ref()).map(|recorded| recorded.at);
+        if let Some(at) = at
+            && !self.lags()
+            && !self.wait_for_version(at).await
+        {
+            tracing::debug!("the version of a call is not visible here yet");
+        }
+        Ok(reply)
+    }
+
+    fn serve_calls(&self, handler: Arc<dyn CallHandler>) {
+        *self.call_handler.lock() = Some(handler);
     }
 
     fn watch(&self, key: Bytes, at: Version) -> Watch {

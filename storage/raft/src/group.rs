@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 use openraft::Raft;
 use openraft::async_runtime::WatchReceiver;
 use parking_lot::Mutex;
+use sterna_storage_kv::engine::CallHandler;
 use sterna_storage_kv::lsm::workers::spawn;
 use sterna_storage_types::boxed;
 use tokio::runtime::Handle;
@@ -55,6 +56,8 @@ pub struct Group {
     /// Sends requests to the other voters while this member cannot serve.
     pub(super) remote: Arc<RemoteEngine>,
     pub(super) reads: Arc<Coalescer<u64>>,
+    /// Set once the node has opened its stores.
+    pub(super) call_handler: Mutex<Option<Arc<dyn CallHandler>>>,
     pub(super) scans: Arc<HeldScans>,
     /// The voter that this leader asks to confirm reads, and when it was chosen.
     pub(super) partner: Mutex<Option<(NodeId, Instant)>>,

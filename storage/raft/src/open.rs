@@ -120,6 +120,7 @@ impl Group {
         let group = Arc::new_cyclic(|this| Self {
             this: this.clone(),
             route: Arc::new(Router::new(exchange.clone(), Vec::new())),
+            call_handler: Default::default(),
             remote: Arc::new(RemoteEngine::over(exchange, config.transaction_life)),
             identity,
             reception: SnapshotReceiver::new(raft.clone(), log.clone(), state.trees.clone()),

@@ -2,12 +2,13 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use bytes::Bytes;
+use parking_lot::Mutex;
 use sterna_storage_kv::engine::{
-    Answers, Chunk, ChunkLimit, CommitRequest, Committed, Distance, Engine, PairScan, Read, Version,
-    WATCHED_KEYS, Watch,
+    Answers, Call, CallReply, Chunk, ChunkLimit, CommitRequest, Committed, Distance, Engine, PairScan, Read,
+    Version, WATCHED_KEYS, Watch,
 };
 use sterna_storage_kv::range::KeyRange;
 use sterna_storage_types::{Error, Result, boxed};
@@ -25,6 +26,8 @@ use crate::transport::{NodeId, Transport};
 ///
 /// Past the limit: `451 4.3.0`, `NO [UNAVAILABLE]`, `-ERR [SYS/TEMP]`.
 pub(super) const READ_TIMEOUT: Duration = Duration::from_secs(5);
+/// After a voter has not understood a call, commands use only general requests for this long.
+const CALL_PAUSE: Duration = Duration::from_secs(2);
 
 /// Engine of a node that is not a member of the group.
 pub struct RemoteEngine {
@@ -33,6 +36,8 @@ pub struct RemoteEngine {
     reads: Arc<Coalescer<Version>>,
     watched: Arc<AtomicUsize>,
     life: Duration,
+    /// When a voter last did not understand a call: it runs Sterna 1.1, or is starting.
+    call_refused: Mutex<Option<Instant>>,
     is_closed: AtomicBool,
 }
 
@@ -59,6 +64,7 @@ impl RemoteEngine {
             reads: Arc::default(),
             watched: Arc::default(),
             life,
+            call_refused: Mutex::default(),
             is_closed: AtomicBool::new(false),
         }
     }
@@ -71,6 +77,26 @@ impl RemoteEngine {
     /// Returns whether any voter is known.
     pub(super) fn knows_voters(&self) -> bool {
         self.route.knows_voters()
+    }
+
+    /// Implements [`Engine::call_leader`]. Any voter can answer a call that only reads.
+    pub(super) async fn call_through(&self, route: &Router, call: Call) -> Result<Option<CallReply>> {
+        let call = Request::Call(call);
+        let response = match call.commits() {
+            true => route.call_leader(&call, COMMIT_TIMEOUT).await,
+            false => route.call_leader_first(&call, READ_TIMEOUT).await,
+        };
+        match response {
+            Ok(Response::Called(reply)) => Ok(Some(reply)),
+            Ok(_) => Err(unexpected_response()),
+            Err(Error::Invalid(_)) => {
+                *self.call_refused.lock() = Some(Instant::now());
+                Ok(None)
+            }
+            // General requests need less of the voter's memory.
+            Err(Error::Overloaded(_)) => Ok(None),
+            Err(error) => Err(error),
+        }
     }
 
     fn check_open(&self) -> Result<()> {
@@ -149,6 +175,15 @@ impl Engine for RemoteEngine {
             Response::Committed(committed) => Ok(committed),
             _ => Err(unexpected_response()),
         }
+    }
+
+    fn takes_calls(&self) -> bool {
+        self.call_refused.lock().is_none_or(|at| at.elapsed() > CALL_PAUSE)
+    }
+
+    async fn call_leader(&self, call: Call) -> Result<Option<CallReply>> {
+        self.check_open()?;
+        self.call_through(&self.route, call).await
     }
 
     fn watch(&self, key: Bytes, at: Version) -> Watch {

@@ -11,8 +11,9 @@ use openraft::errors::{LinearizableReadError, RaftError};
 use openraft::raft::AppendError;
 use parking_lot::RwLock;
 use sterna_storage_kv::engine::{
-    CommitRequest, Engine, RANGE_CHUNK_OCTETS, READ_BATCH_OCTETS, Read, Version,
+    Call, CommitRequest, Engine, RANGE_CHUNK_OCTETS, READ_BATCH_OCTETS, Read, Version,
 };
+use sterna_storage_kv::leader_call::REPLY_OCTETS;
 use sterna_storage_kv::lsm::commit_queue::{CommitError, PendingCommit};
 use sterna_storage_kv::validation::check_key;
 use sterna_storage_types::{Error, Result, boxed};
@@ -104,11 +105,13 @@ impl GroupRegistry {
             | Request::Read(_)
             | Request::Scan(_)
             | Request::Digest(_)
+            | Request::Call(_)
             | Request::Commit(_) => &self.calls,
             _ => return group.answer_member(from, envelope).await,
         };
         let given = match &envelope.call {
             Request::Range(_) | Request::Scan(_) => RANGE_CHUNK_OCTETS,
+            Request::Call(_) => REPLY_OCTETS,
             Request::Read(batch) => {
                 batch.reads.iter().map(usual_answer_octets).sum::<usize>().min(READ_BATCH_OCTETS)
             }
@@ -189,15 +192,19 @@ impl Group {
     /// to that follower without delay.
     async fn answer_remote(&self, from: NodeId, call: Request) -> Response {
         let applied = || self.state.progress.borrow().next;
-        if matches!(call, Request::Commit(_)) {
+        let commits = call.commits();
+        if commits {
             // The notice then leaves while the leader applies the entry.
             self.awaited.raise(Some(from), applied() + 1);
         }
-        let takes_version =
-            matches!(&call, Request::ReadVersion(()) | Request::Read(ReadBatch { at: None, .. }));
+        let takes_version = matches!(
+            &call,
+            Request::Call(_) | Request::ReadVersion(()) | Request::Read(ReadBatch { at: None, .. })
+        );
         let response = self.answer_local(call).await;
         match &response {
             Response::ReadIndex(next) => self.awaited.raise(Some(from), *next),
+            Response::Called(_) if commits => self.awaited.raise(Some(from), applied()),
             Response::Committed(_) => self.awaited.raise(Some(from), applied()),
             _ if takes_version => self.awaited.raise(None, applied()),
             _ => {}
@@ -258,7 +265,7 @@ impl Group {
         {
             return Response::Failed(error);
         }
-        if self.is_absent() && (is_consensus(&call) || matches!(call, Request::Commit(_))) {
+        if self.is_absent() && (is_consensus(&call) || call.commits()) {
             return unavailable("this replica has withdrawn from the group");
         }
         match call {
@@ -295,6 +302,7 @@ impl Group {
             Request::Digest(request) => answer(self.answer_digest(request).await, Response::Digest),
             Request::Manage(manage) => self.run_as_leader(manage).await,
             Request::Commit(commit) => self.commit_local(commit).await,
+            Request::Call(call) => self.answer_call(call).await,
             Request::ReadVersion(())
             | Request::Get(_)
             | Request::Range(_)
@@ -333,6 +341,21 @@ impl Group {
 
     async fn answer_changes(&self, after: Version, watched: Option<&BTreeSet<u32>>) -> Response {
         here(self.changes_local(after, watched).await).unwrap_or_else(Response::Failed)
+    }
+
+    async fn answer_call(&self, call: Call) -> Response {
+        if call.commits && self.current_leader() != Some(self.config.node) {
+            return Response::NotLeader(self.current_leader().map(|leader| leader.0));
+        }
+        if !self.is_serving() || self.is_closed.load(Ordering::Acquire) {
+            return unavailable("this replica is not serving requests");
+        }
+        // A member that lags would send each read on to another one.
+        let handler = self.call_handler.lock().clone().filter(|_| !self.lags());
+        match handler {
+            Some(handler) => answer(handler.answer(call.request).await, Response::Called),
+            None => Response::Failed(Error::Invalid("this node takes no calls at present".into())),
+        }
     }
 
     async fn answer_scan(&self, ScanRequest { id, step }: ScanRequest) -> Result<Response> {

@@ -2,13 +2,16 @@
 
 use std::collections::HashMap;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use bytes::Bytes;
 use parking_lot::Mutex;
-use sterna_storage_types::{Result, boxed};
+use sterna_storage_types::{Error, Result, boxed};
 
+use super::voter::VoterEngine;
 use crate::engine::{
-    Answers, Chunk, ChunkLimit, CommitRequest, Committed, Distance, Engine, Read, Version, Watch,
+    Answers, Call, CallReply, Chunk, ChunkLimit, CommitRequest, Committed, Distance, Engine, Read, Version,
+    Watch,
 };
 use crate::memory::MemoryEngine;
 use crate::range::KeyRange;
@@ -19,13 +22,32 @@ const THROUGH_LEADER: u32 = 2;
 /// The engine. Its watches never complete, so that only the work of commands is counted.
 pub struct DistantEngine {
     engine: Arc<MemoryEngine>,
+    leader: Arc<VoterEngine>,
+    loses_replies: AtomicBool,
     round_trips: Mutex<HashMap<Option<tokio::task::Id>, u32>>,
 }
 
 impl DistantEngine {
     /// Creates an empty store.
     pub fn new() -> Arc<Self> {
-        Arc::new(Self { engine: MemoryEngine::new(), round_trips: Mutex::default() })
+        let engine = MemoryEngine::new();
+        let leader = VoterEngine::new(engine.clone());
+        Arc::new(Self {
+            engine,
+            leader,
+            loses_replies: AtomicBool::new(false),
+            round_trips: Mutex::default(),
+        })
+    }
+
+    /// Returns the engine of the leader. This engine takes calls once that one has a handler.
+    pub fn leader(&self) -> Arc<VoterEngine> {
+        self.leader.clone()
+    }
+
+    /// From now on, calls that may commit run, but end with `CommitUnknown`.
+    pub fn lose_replies(&self) {
+        self.loses_replies.store(true, Ordering::Relaxed);
     }
 
     /// Returns the most round trips that one task has made since the last call.
@@ -67,6 +89,19 @@ impl Engine for DistantEngine {
     async fn commit(&self, commit: CommitRequest) -> Result<Committed> {
         self.count(THROUGH_LEADER);
         self.engine.commit(commit).await
+    }
+
+    fn takes_calls(&self) -> bool {
+        self.leader.handler.lock().is_some()
+    }
+
+    async fn call_leader(&self, call: Call) -> Result<Option<CallReply>> {
+        let handler = self.leader.handler.lock().clone();
+        let Some(handler) = handler else { return Ok(None) };
+        self.count(THROUGH_LEADER);
+        let reply = handler.answer(call.request).await?;
+        let is_lost = call.commits && self.loses_replies.load(Ordering::Relaxed);
+        if is_lost { Err(Error::CommitUnknown) } else { Ok(Some(reply)) }
     }
 
     fn watch(&self, _: Bytes, _: Version) -> Watch {

@@ -7,7 +7,9 @@ use futures::FutureExt;
 use parking_lot::Mutex;
 use sterna_storage_types::{Result, boxed};
 
-use crate::engine::{Chunk, ChunkLimit, CommitRequest, Committed, Distance, Engine, Version, Watch};
+use crate::engine::{
+    CallHandler, Chunk, ChunkLimit, CommitRequest, Committed, Distance, Engine, Version, Watch,
+};
 use crate::memory::MemoryEngine;
 use crate::range::KeyRange;
 
@@ -33,12 +35,13 @@ impl LeaderCalls {
 pub struct VoterEngine {
     engine: Arc<MemoryEngine>,
     calls: Mutex<LeaderCalls>,
+    pub(super) handler: Mutex<Option<Arc<dyn CallHandler>>>,
 }
 
 impl VoterEngine {
     /// Creates a voter of this store. Other users of the store are other nodes, and are not counted.
     pub fn new(engine: Arc<MemoryEngine>) -> Arc<Self> {
-        Arc::new(Self { engine, calls: Mutex::default() })
+        Arc::new(Self { engine, calls: Mutex::default(), handler: Mutex::default() })
     }
 
     /// Returns the calls since the last call of this function.
@@ -73,6 +76,10 @@ impl Engine for VoterEngine {
     async fn commit(&self, commit: CommitRequest) -> Result<Committed> {
         self.calls.lock().commits += 1;
         self.engine.commit(commit).await
+    }
+
+    fn serve_calls(&self, handler: Arc<dyn CallHandler>) {
+        *self.handler.lock() = Some(handler);
     }
 
     fn watch(&self, key: Bytes, at: Version) -> Watch {

@@ -4,7 +4,8 @@
 use bytes::Bytes;
 use sterna_storage_kv::KEY_OCTETS;
 use sterna_storage_kv::engine::{
-    Answer, Answers, Chunk, ChunkLimit, CommitRequest, Committed, Mutation, Read, Version, Versionstamp,
+    Answer, Answers, Call, CallReply, Chunk, ChunkLimit, CommitRequest, Committed, Mutation, Read,
+    RecordedReads, Version, Versionstamp,
 };
 use sterna_storage_kv::range::KeyRange;
 use sterna_storage_types::{Error, Result};
@@ -92,6 +93,9 @@ impl Wire for Read {
 
 wire_variants!(Answer { 0 => Value, 1 => Chunk });
 wire_fields!(Answers { at, answers });
+wire_fields!(Call { request, commits });
+wire_fields!(CallReply { result, recorded });
+wire_fields!(RecordedReads { at, reads });
 
 impl Wire for Mutation {
     fn put(&self, out: &mut Writer) {

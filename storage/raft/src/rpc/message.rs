@@ -4,7 +4,9 @@ use std::collections::BTreeSet;
 
 use bytes::Bytes;
 use openraft::raft::{TransferLeaderError, TransferLeaderRequest};
-use sterna_storage_kv::engine::{Answers, Chunk, ChunkLimit, CommitRequest, Committed, Read, Version};
+use sterna_storage_kv::engine::{
+    Answers, Call, CallReply, Chunk, ChunkLimit, CommitRequest, Committed, Read, Version,
+};
 use sterna_storage_kv::range::KeyRange;
 use sterna_storage_types::{Error, Result};
 
@@ -77,15 +79,22 @@ pub(crate) enum Request {
     /// Asks for the digest of a range at a version.
     Digest(DigestRequest),
     Scan(ScanRequest),
+    /// Runs the work of a command on the receiver. Sterna 1.1 answers `Invalid`.
+    Call(Call),
 }
 
 wire_variants!(Request {
     0 => Append, 1 => Vote, 2 => PreVote, 3 => Lead, 4 => Part, 5 => Introduce, 6 => ReadIndex, 7 => ReadVersion,
     8 => Get, 9 => Range, 10 => Commit, 11 => Watch, 12 => Manage, 13 => Read, 14 => Changes,
-    15 => ReadIndexWith, 16 => StoredVote, 17 => Digest, 20 => Scan, 30 => ChangesOf,
+    15 => ReadIndexWith, 16 => StoredVote, 17 => Digest, 20 => Scan, 30 => Call, 30 => ChangesOf,
 });
 
 impl Request {
+    /// Returns whether the receiver may commit a transaction.
+    pub(crate) fn commits(&self) -> bool {
+        matches!(self, Self::Commit(_) | Self::Call(Call { commits: true, .. }))
+    }
+
     /// Returns the channel that carries this request.
     pub(crate) fn channel(&self) -> Channel {
         match self {
@@ -134,12 +143,13 @@ pub(crate) enum Response {
     /// `None` if the member is not serving.
     StoredVote(Option<StoredVote>),
     Digest(DigestReply),
+    Called(CallReply),
 }
 
 wire_variants!(Response {
     0 => Appended, 1 => Balloted, 2 => Led, 3 => Received, 4 => Introduced, 5 => ReadIndex, 6 => Version, 7 => Value,
     8 => Chunk, 9 => Committed, 10 => Watched, 11 => Managed, 12 => NotLeader, 13 => Stranger, 14 => Failed,
-    15 => Answers, 16 => Changes, 17 => StoredVote, 18 => Digest,
+    15 => Answers, 16 => Changes, 17 => StoredVote, 18 => Digest, 30 => Called,
 });
 
 impl Response {

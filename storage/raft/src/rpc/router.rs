@@ -162,10 +162,8 @@ impl Router {
         first: Option<NodeId>,
         aim: Aim,
     ) -> Result<Response> {
-        let repeat = match call {
-            Request::Commit(_) | Request::Manage(_) => Resend::IfNotSent,
-            _ => Resend::Always,
-        };
+        let has_effect = call.commits() || matches!(call, Request::Manage(_));
+        let repeat = if has_effect { Resend::IfNotSent } else { Resend::Always };
         let deadline = Instant::now() + timeouts;
         let mut next = first;
         let mut asked = Vec::new();

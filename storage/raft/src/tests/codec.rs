@@ -8,7 +8,7 @@ use openraft::{EntryPayload, Membership, StoredMembership};
 use proptest::prelude::*;
 use sterna_storage_kv::KeyRange;
 use sterna_storage_kv::engine::{
-    Chunk, ChunkLimit, CommitRequest, Committed, Mutation, Version, Versionstamp,
+    Call, Chunk, ChunkLimit, CommitRequest, Committed, Mutation, Version, Versionstamp,
 };
 use sterna_storage_types::Error;
 
@@ -171,6 +171,7 @@ fn call() -> impl Strategy<Value = Request> {
             limit
         })),
         commit().prop_map(Request::Commit),
+        (octets(), any::<bool>()).prop_map(|(request, commits)| Request::Call(Call { request, commits })),
         get().prop_map(Request::Watch),
         (any::<u64>(), proptest::collection::btree_set(any::<u32>(), 0..4))
             .prop_map(|(after, watched)| Request::ChangesOf(ChangesOf { after: Version(after), watched })),

@@ -6,6 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use bytes::Bytes;
 use futures::FutureExt;
 use parking_lot::Mutex;
+use sterna_storage_kv::engine::{CallHandler, CallReply, Engine};
 use sterna_storage_kv::{Database, KeyRange, Watch};
 use sterna_storage_types::{Error, boxed};
 
@@ -60,6 +61,45 @@ async fn frontend(cluster: &Cluster) -> (Database, Arc<Recorder>) {
     count_surely(&database, 0).await;
     recorder.calls.lock().clear();
     (database, recorder)
+}
+
+/// Answers with the request, and with the value of a key.
+struct Echo(Database);
+
+#[boxed]
+impl CallHandler for Echo {
+    async fn answer(&self, request: Bytes) -> Result<CallReply, Error> {
+        let read = async {
+            self.0.begin().get(&request).await.expect("reads");
+        };
+        let recorded = self.0.record_reads(Box::pin(read)).await?;
+        Ok(CallReply { result: request, recorded: Some(recorded) })
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn call_brings_current_reads_or_is_not_taken() {
+    let cluster = Cluster::of(3, 31).await;
+    let (early, _) = frontend(&cluster).await;
+    assert_eq!(early.call_leader(key(1), true).await.expect("answers"), None);
+    for group in cluster.groups.values() {
+        group.serve_calls(Arc::new(Echo(Database::new(group.clone()))));
+    }
+    let (database, _) = frontend(&cluster).await;
+    for value in ["first", "second"] {
+        early
+            .run_idempotent(async |tx| {
+                tx.set(key(1), value);
+                Ok(())
+            })
+            .await
+            .expect("commits");
+        let command = async {
+            assert_eq!(database.call_leader(key(1), false).await.expect("answers"), Some(key(1)));
+            assert_eq!(database.begin().get(&key(1)).await.expect("reads").expect("set"), value);
+        };
+        database.command(command).await;
+    }
 }
 
 fn key(number: u64) -> Bytes {
