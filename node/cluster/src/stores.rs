@@ -98,6 +98,7 @@ impl Stores {
         let directory = directory.context("opening the directory")?.with_cluster_key(cluster_key.clone());
         let directory = directory.with_lease_check(lease_check);
         mail.use_groups_of(directory.clone());
+        mail.serve_calls();
         Ok(Self {
             spam: SpamStore::new(database.clone(), config_database.clone(), cluster_key.clone()),
             mail_db: database,

@@ -119,5 +119,5 @@ pub use scrub::ScrubConfig;
 pub use store::BodyStore;
 pub use uncopied::UncopiedObjects;
 pub use verify::{Problem, VerifyOptions, VerifyReport};
-pub use write::staged::StagedBody;
+pub use write::staged::{PortableBody, StagedBody};
 pub use write::writer::BodyWriter;

@@ -76,7 +76,7 @@ impl SystemFlags {
 }
 
 /// Which flags a change may touch.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FlagMask {
     /// The system flags that may be changed.
     pub system: SystemFlags,

@@ -43,7 +43,7 @@ numbered!(
 );
 
 /// Identifies a mailbox among those of all accounts.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct MailboxKey {
     /// Account that owns it.
     pub account: AccountId,

@@ -4,6 +4,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use bytes::{Bytes, BytesMut};
+use sterna_storage_kv::leader_call::REPLY_OCTETS;
 use sterna_storage_kv::{KeyRange, RangeOptions, Transaction};
 use sterna_storage_types::{AccountId, BodyId, Error, Result};
 
@@ -35,6 +36,16 @@ impl BodyStore {
         let record =
             BODIES.at(id).get_snapshot(tx).await.inspect_err(|error| self.inner.suspects.note(id, error));
         record?.ok_or_else(|| Error::NotFound(format!("body {id}").into()))
+    }
+
+    /// Makes the reads of metadata that precede the reading of a whole body, for the reply to another node.
+    pub async fn read_place(tx: &mut Transaction, id: BodyId) -> Result<()> {
+        let Some(record) = BODIES.at(id).get_snapshot(tx).await? else { return Ok(()) };
+        let octets: u64 = record.header.frames.iter().map(|length| u64::from(*length)).sum();
+        if record.place == BodyLocation::Pieces && octets < REPLY_OCTETS as u64 {
+            pieces(tx, id, 0..octets).await?;
+        }
+        Ok(())
     }
 
     /// Unwraps the body's key and computes the offsets of its frames.

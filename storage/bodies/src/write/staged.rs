@@ -4,6 +4,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use serde::{Deserialize, Serialize};
 use sterna_storage_kv::Transaction;
 use sterna_storage_types::{BodyId, Error, Result, boxed};
 
@@ -38,6 +39,32 @@ pub struct StagedBody {
     pub(super) intent: Option<Arc<UploadIntent>>,
     // Set if the body is already in a segment.
     pub(super) shared: Option<Arc<SharedPlace>>,
+}
+
+/// A sealed body that consists only of metadata, so that another node can commit it.
+#[derive(Serialize, Deserialize)]
+pub struct PortableBody {
+    id: BodyId,
+    size: u64,
+    record: Vec<u8>,
+    pieces: Vec<Vec<u8>>,
+    unpacked_octets: u64,
+}
+
+impl PortableBody {
+    /// Returns the body, for a commit on this node.
+    pub fn staged_in(&self, bodies: &BodyStore) -> StagedBody {
+        StagedBody {
+            id: self.id,
+            size: self.size,
+            bodies: bodies.clone(),
+            record: Bytes::copy_from_slice(&self.record),
+            pieces: self.pieces.iter().map(|piece| Bytes::copy_from_slice(piece)).collect(),
+            unpacked_octets: Some(self.unpacked_octets),
+            intent: None,
+            shared: None,
+        }
+    }
 }
 
 impl std::fmt::Debug for StagedBody {
@@ -94,6 +121,20 @@ impl StagedBody {
         let until = tx.now().await?.plus(ABANDONED_OBJECT_CLEANUP);
         PENDING_OBJECTS.at(name).set(tx, &PendingObject::Abandoned(until));
         Ok(())
+    }
+
+    /// Returns the body for another node, unless it depends on an upload of this one.
+    pub fn portable(&self) -> Option<PortableBody> {
+        let unpacked_octets =
+            self.unpacked_octets.filter(|_| self.intent.is_none() && self.shared.is_none())?;
+        let pieces = self.pieces.iter().map(|piece| piece.to_vec()).collect();
+        Some(PortableBody {
+            id: self.id,
+            size: self.size,
+            record: self.record.to_vec(),
+            pieces,
+            unpacked_octets,
+        })
     }
 
     /// Returns roughly how many octets [`StagedBody::commit_into`] adds to a transaction.

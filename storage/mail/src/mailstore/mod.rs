@@ -11,7 +11,7 @@
 //! - views: current snapshots of the open mailboxes
 //! - [`MailStore`] with one operation per file: accounts, mailboxes, subscriptions, delivery, APPEND, import,
 //!   STORE, EXPUNGE, COPY and MOVE, listing and reading, annotations, restore of deleted messages, legal
-//!   hold, recent logins, push subscriptions, maildrop locks, snoozed mail
+//!   hold, recent logins, push subscriptions, maildrop locks, snoozed mail; `at_leader` runs the common ones in one call
 //! - the search index, and the stored searches across accounts
 //! - the repacking of older mail by account
 //! - withheld mail: recall and quarantine
@@ -63,6 +63,7 @@ pub(crate) use activity::Activity;
 pub(crate) use all_tables::TABLES;
 pub use commands::acl::MailboxAcl;
 pub use commands::append::AppendUid;
+pub use commands::at_leader::{CALL_MESSAGE_OCTETS, NamedAppend, Reading};
 pub use commands::changes::ChangedRange;
 pub use commands::collections::{AccountState, CollectionRights};
 pub use commands::copy_move::{CopyTarget, CopyUid};

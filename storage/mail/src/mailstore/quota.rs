@@ -1,5 +1,6 @@
 //! Storage usage and quota of accounts and domains. Every transaction keeps the usage exact.
 
+use serde::{Deserialize, Serialize};
 use sterna_storage_directory::{Account, Directory};
 use sterna_storage_kv::table::{Counter, presets};
 use sterna_storage_kv::{KeyRange, RangeOptions, Read, Transaction, tables};
@@ -69,7 +70,7 @@ impl Usage {
 
 /// The quota that a call must respect; `None` is unlimited. Concurrent calls can together exceed a limit. The
 /// excess is at most the size of the messages that they add.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct Quota {
     /// Maximum octets of the account.
     pub account_octets: Option<u64>,

@@ -21,7 +21,7 @@ use super::views::cache::ViewCache;
 use super::views::load;
 use super::views::view::View;
 use super::word_tables::word_table_cache::WordTableCache;
-use super::{Counters, Quota, Usage};
+use super::{Counters, MailboxName, Quota, Usage};
 use crate::submissions::SubmissionStore;
 
 /// The mail store's settings.
@@ -96,6 +96,8 @@ pub(super) struct Inner {
     pub(super) domains: Cache<AccountId, DomainId>,
     // An entry may be out of date, so check it in the transaction that uses it.
     pub(super) inboxes: Cache<AccountId, MailboxId>,
+    // An entry may be out of date. It only says for which view a SELECT asks the leader for changes.
+    pub(super) opened: Cache<(AccountId, MailboxName), MailboxId>,
     pub(super) word_tables: WordTableCache,
     pub(super) recent: RecentMarks,
     // Counts the messages with a calendar part that this process has delivered.
@@ -129,6 +131,7 @@ impl MailStore {
             messages_handled: AtomicU64::new(0),
             domains: Cache::new(ACCOUNTS_CACHED),
             inboxes: Cache::new(ACCOUNTS_CACHED),
+            opened: Cache::new(ACCOUNTS_CACHED),
             word_tables,
             recent: RecentMarks::default(),
             invitations: watch::Sender::new(0),

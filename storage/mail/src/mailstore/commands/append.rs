@@ -7,6 +7,7 @@ use sterna_storage_types::{AccountId, BodyId, MailboxId, MailboxKey, Result, Tim
 use super::copy_move::BATCH_OCTETS;
 use crate::mailstore::quota::QuotaHeadroom;
 use crate::mailstore::records::message::{StoredMessage, encode_summary};
+use crate::mailstore::snapshots::commit_delta::CommitDeltas;
 use crate::mailstore::write::bulk_insert::{BATCH_MESSAGES, BulkInsert};
 use crate::mailstore::write::mailbox_edit::MailboxEdit;
 use crate::mailstore::{MailStore, NewMessage, Quota};
@@ -43,7 +44,6 @@ impl MailStore {
         spared: &[BodyId],
         limits: Quota,
     ) -> Result<AppendUid> {
-        let account = mailbox.account;
         messages.iter().try_for_each(NewMessage::check)?;
         let octets: usize = messages.iter().map(NewMessage::written_octets).sum();
         let [most_octets, most_messages] = self.single_commit_limits();
@@ -52,23 +52,35 @@ impl MailStore {
             return self.append_in_bulk(mailbox, &messages, spared, limits).await;
         }
         let _turn = self.inner.locks.lock(mailbox).await;
-        self.commit_exactly_once(&[mailbox], async |tx| {
-            MailboxEdit::read_ahead(tx, mailbox);
-            BodyStore::read_records_ahead(tx, messages.iter().map(|message| message.body.id()));
-            let domain = self.domain(tx, account).await?;
-            let mut edit = MailboxEdit::begin(tx, mailbox).await?;
-            let sizes = messages.iter().map(NewMessage::size_octets).sum();
-            QuotaHeadroom::read(tx, account, domain, limits).await?.reserve(sizes)?;
-            let now = Timestamp::now();
-            let mut uids = Vec::with_capacity(messages.len());
-            for message in &messages {
-                edit.spares = spared.contains(&message.body.id());
-                uids.push(self.insert_message(tx, &mut edit, message, now).await?);
-            }
-            let uid_validity = edit.counters.uid_validity;
-            Ok((AppendUid { uid_validity, uids }, edit.finish(tx, domain).into_iter().collect()))
-        })
-        .await
+        let append =
+            async |tx: &mut Transaction| self.append_in(tx, mailbox, (&messages[..], spared), limits).await;
+        self.commit_exactly_once(&[mailbox], append).await
+    }
+
+    /// `new` has the messages, and the bodies of those that are spared.
+    pub(super) async fn append_in(
+        &self,
+        tx: &mut Transaction,
+        mailbox: MailboxKey,
+        new: (&[NewMessage], &[BodyId]),
+        limits: Quota,
+    ) -> Result<(AppendUid, CommitDeltas)> {
+        let (messages, spared) = new;
+        let account = mailbox.account;
+        MailboxEdit::read_ahead(tx, mailbox);
+        BodyStore::read_records_ahead(tx, messages.iter().map(|message| message.body.id()));
+        let domain = self.domain(tx, account).await?;
+        let mut edit = MailboxEdit::begin(tx, mailbox).await?;
+        let sizes = messages.iter().map(NewMessage::size_octets).sum();
+        QuotaHeadroom::read(tx, account, domain, limits).await?.reserve(sizes)?;
+        let now = Timestamp::now();
+        let mut uids = Vec::with_capacity(messages.len());
+        for message in messages {
+            edit.spares = spared.contains(&message.body.id());
+            uids.push(self.insert_message(tx, &mut edit, message, now).await?);
+        }
+        let uid_validity = edit.counters.uid_validity;
+        Ok((AppendUid { uid_validity, uids }, edit.finish(tx, domain).into_iter().collect()))
     }
 
     // Uses a bulk insert to store messages that do not fit into one transaction.

@@ -110,7 +110,7 @@ impl MailStore {
         Ok(one == other || self.domain(&mut tx, one).await? == self.domain(&mut tx, other).await?)
     }
 
-    async fn copy_in(
+    pub(super) async fn copy_in(
         &self,
         tx: &mut Transaction,
         to: CopyTarget,
@@ -297,7 +297,7 @@ impl MailStore {
         self.check_quota(to.mailbox.account, octets, to.limits).await
     }
 
-    async fn move_batch<'a>(
+    pub(super) async fn move_batch<'a>(
         &self,
         tx: &mut Transaction,
         to: CopyTarget,

@@ -48,7 +48,7 @@ impl ExpiryTime {
 
 /// Which messages to remove.
 #[derive(Debug, Clone, Copy)]
-enum ExpungeFilter {
+pub(super) enum ExpungeFilter {
     /// Messages with `\Deleted`.
     Marked,
     /// Messages that were added to the mailbox before this time.
@@ -98,6 +98,11 @@ impl MailStore {
         let mailbox = MailboxKey { account, mailbox };
         let all = UidSet::all();
         let wanted = uids.unwrap_or(&all);
+        if self.calls_leader()
+            && let Some(expunged) = self.expunge_at_leader(mailbox, wanted).await?
+        {
+            return Ok(expunged);
+        }
         let mut choices = 0;
         loop {
             choices += 1;
@@ -143,7 +148,7 @@ impl MailStore {
         Ok(Some(expunged))
     }
 
-    async fn expunge_batch<'a>(
+    pub(super) async fn expunge_batch<'a>(
         &self,
         tx: &mut Transaction,
         cursor: MessageCursor<'a>,
@@ -191,7 +196,7 @@ impl MailStore {
     }
 }
 
-fn marked(snapshot: &Snapshot, wanted: &UidSet) -> UidSet {
+pub(super) fn marked(snapshot: &Snapshot, wanted: &UidSet) -> UidSet {
     let marked = snapshot.messages().filter(|message| message.flags.contains(SystemFlag::Deleted));
     marked.map(|message| message.uid).filter(|uid| wanted.contains(*uid)).collect()
 }

@@ -4,6 +4,7 @@ pub(in crate::mailstore) mod accounts;
 pub(in crate::mailstore) mod acl;
 mod acts;
 pub(in crate::mailstore) mod append;
+pub(in crate::mailstore) mod at_leader;
 pub(in crate::mailstore) mod changes;
 pub(in crate::mailstore) mod collections;
 pub(in crate::mailstore) mod copies;

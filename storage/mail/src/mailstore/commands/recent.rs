@@ -132,7 +132,10 @@ impl Work for MarkWriter {
 }
 
 /// Raises stored marks. Returns their former values, with `None` for each mailbox that does not exist.
-async fn raise_marks(tx: &mut Transaction, marks: &[(MailboxKey, u32)]) -> Result<Vec<Option<u32>>> {
+pub(super) async fn raise_marks(
+    tx: &mut Transaction,
+    marks: &[(MailboxKey, u32)],
+) -> Result<Vec<Option<u32>>> {
     let mut keys = Vec::with_capacity(2 * marks.len());
     for (mailbox, _) in marks {
         // The conflict range of the record ensures that no mark is written into a deleted mailbox.

@@ -1,5 +1,6 @@
 //! STORE: changes the flags of messages in batches, one commit per batch.
 
+use serde::{Deserialize, Serialize};
 use sterna_storage_kv::Transaction;
 use sterna_storage_types::{
     AccountId, Error, FlagMask, Flags, MailboxId, MailboxKey, ModSeq, Result, SystemFlag, Uid, UidSet, boxed,
@@ -11,6 +12,7 @@ use crate::mailstore::message::KEYWORDS_PER_MESSAGE;
 use crate::mailstore::records::flag_ranges::{FLAG_RANGES, FlagRange, FlagRanges};
 use crate::mailstore::records::keywords::StoredFlags;
 use crate::mailstore::records::message::{MESSAGES, StoredMessage};
+use crate::mailstore::snapshots::commit_delta::CommitDeltas;
 use crate::mailstore::snapshots::own_seen::with_seen;
 use crate::mailstore::write::bulk_insert::BATCH_MESSAGES;
 use crate::mailstore::write::mailbox_edit::MailboxEdit;
@@ -21,7 +23,7 @@ use crate::mailstore::write::own_seen_edit::OwnSeenEdit;
 const RANGE_MESSAGES: usize = if cfg!(test) { 2 } else { 128 };
 
 /// A change of flags (RFC 9051 §6.4.6).
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum FlagChange {
     /// `+FLAGS`.
     Add(Flags),
@@ -160,22 +162,20 @@ impl MailStore {
         mailbox: MailboxKey,
         store: StoreFlags<'_>,
     ) -> Result<StoreFlagsResult> {
+        if self.calls_leader_for(store.uids)
+            && let Some(stored) = self.store_at_leader(mailbox, store).await?
+        {
+            if store.change.marks_as_deleted() {
+                note_marks(mailbox, &stored.changed);
+            }
+            return Ok(stored);
+        }
         let mut cursor = Some(MessageCursor::new(mailbox, store.uids, u32::MAX));
         let mut stored = StoreFlagsResult::default();
         while let Some(next) = cursor {
             let _turn = self.inner.locks.lock(mailbox).await;
-            let (batch, rest) = self
-                .commit_exactly_once(&[mailbox], async |tx: &mut Transaction| {
-                    MailboxEdit::read_ahead(tx, mailbox);
-                    next.read_ahead(tx);
-                    let domain = self.domain(tx, mailbox.account).await?;
-                    let mut edit = MailboxEdit::begin(tx, mailbox).await?;
-                    let next = next.below(edit.counters.uid_next);
-                    let (messages, rest) = next.read(tx, tx.batch_limit(BATCH_MESSAGES), true).await?;
-                    let batch = store_batch(tx, &mut edit, messages, store).await?;
-                    Ok(((batch, rest), edit.finish(tx, domain).into_iter().collect()))
-                })
-                .await?;
+            let step = async |tx: &mut Transaction| self.store_step(tx, next, store).await;
+            let (batch, rest) = self.commit_exactly_once(&[mailbox], step).await?;
             if store.change.marks_as_deleted() {
                 note_marks(mailbox, &batch.changed);
             }
@@ -184,6 +184,24 @@ impl MailStore {
             cursor = rest;
         }
         Ok(stored)
+    }
+
+    /// Changes one batch. Also returns the position of the next one.
+    pub(super) async fn store_step<'a>(
+        &self,
+        tx: &mut Transaction,
+        cursor: MessageCursor<'a>,
+        store: StoreFlags<'a>,
+    ) -> Result<((StoreFlagsResult, Option<MessageCursor<'a>>), CommitDeltas)> {
+        let mailbox = cursor.mailbox;
+        MailboxEdit::read_ahead(tx, mailbox);
+        cursor.read_ahead(tx);
+        let domain = self.domain(tx, mailbox.account).await?;
+        let mut edit = MailboxEdit::begin(tx, mailbox).await?;
+        let cursor = cursor.below(edit.counters.uid_next);
+        let (messages, rest) = cursor.read(tx, tx.batch_limit(BATCH_MESSAGES), true).await?;
+        let batch = store_batch(tx, &mut edit, messages, store).await?;
+        Ok(((batch, rest), edit.finish(tx, domain).into_iter().collect()))
     }
 }
 

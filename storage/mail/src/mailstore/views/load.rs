@@ -24,7 +24,7 @@ use crate::mailstore::snapshots::update::{Changes, replay};
 /// superset of the changes.
 pub(crate) const CHANGE_LOG_COMMITS: usize = 16 * 1024;
 /// A view that lags by more than this many commits reloads the whole mailbox.
-pub(super) const VIEW_CATCH_UP_COMMITS: usize = 4 * 1024;
+pub(in crate::mailstore) const VIEW_CATCH_UP_COMMITS: usize = 4 * 1024;
 /// Maximum octets of changes that a view replays. With more changes, the view reloads the whole mailbox.
 const VIEW_CATCH_UP_OCTETS: usize = 4 << 20;
 /// Maximum messages read in one transaction while loading a whole mailbox. A step takes a few milliseconds.

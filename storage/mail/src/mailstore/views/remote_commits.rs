@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use sterna_storage_types::{Error, Result, spawn_detached};
+use sterna_storage_types::{Error, ModSeq, Result, spawn_detached};
 use tokio::sync::watch;
 
 use super::view::View;
@@ -39,6 +39,7 @@ impl View {
 /// Runs until all receivers are dropped or the mailbox is deleted.
 async fn watch_remote_commits(view: Arc<View>) {
     let mut has_changed = false;
+    let mut updated = None;
     loop {
         tokio::select! {
             () = view.modseq_updates.closed() => {
@@ -46,7 +47,7 @@ async fn watch_remote_commits(view: Arc<View>) {
                     return;
                 }
             }
-            outcome = update_and_wait(&view, has_changed) => match outcome {
+            outcome = update_and_wait(&view, has_changed, &mut updated) => match outcome {
                 Ok(changed) => has_changed = changed,
                 Err(Error::NotFound(_)) => return,
                 Err(error) => {
@@ -60,16 +61,23 @@ async fn watch_remote_commits(view: Arc<View>) {
 }
 
 /// Updates the view, then waits until the mailbox may have changed again. Returns whether the watch has ended the
-/// wait; `has_changed` is that result of the previous call.
-async fn update_and_wait(view: &View, has_changed: bool) -> Result<bool> {
+/// wait; `has_changed` is that result of the previous call, and `updated` the HIGHESTMODSEQ at which it began to wait.
+async fn update_and_wait(view: &View, has_changed: bool, updated: &mut Option<ModSeq>) -> Result<bool> {
     let update = async {
         let watch = view.db.begin().watch(&MAILBOX_COUNTERS.key(view.mailbox)).await?;
         view.catch_up().await.map(|()| watch)
     };
     // The future is boxed, because the task spends nearly all its time waiting.
     let update = Box::pin(update);
-    let watch =
-        if has_changed { view.db.after_watch(update).await? } else { view.db.command(update).await? };
+    // If a command has just updated the view, its version suffices: the feed reports each change after it.
+    let is_fresh = view.db.has_change_feed() && *updated != Some(view.snapshot().highest_modseq);
+    *updated = Some(view.snapshot().highest_modseq);
+    let watch = match (is_fresh, has_changed) {
+        (true, _) => view.db.optimistic(update).await?,
+        (false, true) => view.db.after_watch(update).await?,
+        (false, false) => view.db.command(update).await?,
+    };
+    *updated = Some(view.snapshot().highest_modseq);
     if view.db.has_change_feed() {
         return watch.await.map(|()| true);
     }

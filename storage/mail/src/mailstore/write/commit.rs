@@ -41,7 +41,7 @@ impl MailStore {
         self.update_views_after(scope, self.run_exactly_once(body)).await
     }
 
-    async fn update_views_after<T>(
+    pub(in crate::mailstore) async fn update_views_after<T>(
         &self,
         scope: &[MailboxKey],
         commit: impl Future<Output = Result<(T, CommitDeltas)>>,
