@@ -7,9 +7,9 @@ use sterna_storage_kv::testing::distant::DistantEngine;
 use sterna_storage_kv::testing::voter::{LeaderCalls, VoterEngine};
 use sterna_storage_kv::{Database, MemoryEngine};
 use sterna_storage_mail::mailstore::{
-    Delivery, MailStore, MailStoreConfig, MailboxTarget, NewMessage, Quota,
+    Delivery, FlagChange, MailStore, MailStoreConfig, MailboxName, MailboxTarget, NewMessage, Quota,
 };
-use sterna_storage_types::{Flags, OperationId, Timestamp};
+use sterna_storage_types::{Flags, OperationId, Timestamp, UidSet};
 
 use crate::support::{Client, Node, Setting};
 
@@ -94,6 +94,88 @@ async fn commands_take_few_round_trips() {
             break;
         }
         assert!(attempt < ATTEMPTS, "{exceeding:#?}");
+    }
+}
+
+/// Starts a node without a replica, and a leader that answers its calls. INBOX is selected, and has five messages.
+async fn start_with_leader(engine: &Arc<DistantEngine>) -> (Node, MailStore, Client) {
+    let setting = Setting { engine: Some(engine.clone()), quota_octets: Some(1 << 30), ..Setting::default() };
+    let node = Node::start(&setting).await;
+    let leader = MailStore::new(
+        Database::new(engine.leader()),
+        node.context.bodies.clone(),
+        MailStoreConfig::default(),
+    );
+    leader.use_groups_of(node.context.directory.clone());
+    leader.serve_calls();
+    for _ in 0..5 {
+        deliver(&node, &leader).await;
+    }
+    let mut client = node.connect().await;
+    client.log_in(false).await;
+    run(&mut client, "CREATE Project").await;
+    run(&mut client, "SELECT INBOX").await;
+    (node, leader, client)
+}
+
+/// Returns the commands that take more than one call, which is two round trips with the leader's own.
+async fn exceeding_one_call() -> Vec<String> {
+    let engine = DistantEngine::new();
+    let (node, leader, mut client) = start_with_leader(&engine).await;
+    let mut exceeding = Vec::new();
+    let commands = [
+        ("SELECT INBOX", "5 EXISTS"),
+        ("FETCH 2 BODY.PEEK[]", "Subject: trips"),
+        ("STORE 2 +FLAGS (\\Seen $Work)", "* 2 FETCH"),
+        ("STORE 2 +FLAGS (\\Seen $Work)", "* 2 FETCH"),
+        ("COPY 2 Project", ""),
+        ("MOVE 1 Project", "* 1 EXPUNGE"),
+        ("APPEND INBOX {14+}\r\nSubject: a\r\n\r\n", "* 1 RECENT"),
+        ("STORE 3 +FLAGS (\\Deleted)", "* 3 FETCH"),
+        ("EXPUNGE", "* 3 EXPUNGE"),
+        ("LIST \"\" * RETURN (STATUS (MESSAGES UNSEEN))", "(MESSAGES 2 UNSEEN 1)"),
+        ("NOOP", "* 1 FETCH"),
+    ];
+    for (command, expected) in commands {
+        if command == "NOOP" {
+            let inbox = leader.mailbox_id(node.account.id, &MailboxName::inbox()).await.expect("found");
+            let (all, cleared) = (UidSet::all(), FlagChange::Replace(Flags::default()));
+            leader.store_flags(node.account.id, inbox, &all, &cleared, None).await.expect("stored");
+        }
+        let (trips, found) = count(&engine, &mut client, command, expected).await;
+        assert_eq!(found, usize::from(!expected.is_empty()), "{command}");
+        if trips > 2 {
+            exceeding.push(format!("{command}: {trips}"));
+        }
+    }
+    exceeding
+}
+
+#[tokio::test]
+async fn common_commands_take_one_call() {
+    for attempt in 1.. {
+        let exceeding = exceeding_one_call().await;
+        if exceeding.is_empty() {
+            break;
+        }
+        assert!(attempt < ATTEMPTS, "{exceeding:#?}");
+    }
+}
+
+#[tokio::test]
+async fn change_without_reply_is_applied_once() {
+    let engine = DistantEngine::new();
+    let (_node, _leader, mut client) = start_with_leader(&engine).await;
+    engine.lose_replies();
+    let commands = [
+        ("COPY 1 Project", ""),
+        ("APPEND Project {14+}\r\nSubject: a\r\n\r\n", ""),
+        ("MOVE 2 Project", "* 2 EXPUNGE"),
+        ("STATUS Project (MESSAGES)", "(MESSAGES 3)"),
+    ];
+    for (command, expected) in commands {
+        let (_, found) = count(&engine, &mut client, command, expected).await;
+        assert_eq!(found, usize::from(!expected.is_empty()), "{command}");
     }
 }
 

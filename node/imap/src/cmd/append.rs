@@ -6,7 +6,9 @@ use bytes::Bytes;
 use sterna_gateway_checks::spam::Act;
 use sterna_gateway_message::offload::{self, OFFLOAD_FROM_OCTETS};
 use sterna_node_mailbox::pacer::long_work_if;
-use sterna_storage_mail::mailstore::{BodySource, NewMessage, Replacement, Rights, SpecialUse};
+use sterna_storage_mail::mailstore::{
+    BodySource, CALL_MESSAGE_OCTETS, NamedAppend, NewMessage, Replacement, Rights, SpecialUse,
+};
 use sterna_storage_types::{FlagMask, MailboxKey, Timestamp, Uid};
 
 use super::access::try_create;
@@ -23,7 +25,13 @@ use crate::session::uid_required;
 
 /// The mailbox to which the messages are appended.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct AppendTarget {
+pub(crate) struct AppendTarget(
+    /// `None` for a mailbox of the user's own that has not been looked up.
+    Option<CheckedTarget>,
+);
+
+#[derive(Debug, Clone, Copy)]
+struct CheckedTarget {
     mailbox: MailboxKey,
     target: own_seen::Target,
     /// Whether the target is the Sent folder of a shared mailbox.
@@ -41,6 +49,28 @@ pub(crate) async fn admit(
     literal: Option<LiteralHead>,
     staged_octets: u64,
 ) -> CommandResult<AppendTarget> {
+    let announced = literal.map_or(0, |literal| literal.octets);
+    // The client sends this message anyway, and its commit makes the same checks.
+    if context.imap.store.calls_leader()
+        && literal.is_some_and(|literal| !literal.synchronizing)
+        && (head.replaces.is_none() && options.urls.is_none() && staged_octets == 0)
+        && (1..=CALL_MESSAGE_OCTETS.min(context.imap.config.load().append_limit_octets)).contains(&announced)
+        && !context.authorize(Requirements::of_append(head)).await?.target()?.path.is_shared()
+    {
+        return Ok(AppendTarget(None));
+    }
+    // The size of a message that consists of several parts (CATENATE) is known only later.
+    let announced = Some(announced).filter(|octets| *octets > 0 || options.urls.is_none());
+    Ok(AppendTarget(Some(check(context, head, announced, staged_octets).await?)))
+}
+
+/// Finds the mailbox, and checks rights and limits.
+async fn check(
+    context: &mut CommandContext<'_>,
+    head: &AppendArguments,
+    announced: Option<u64>,
+    staged_octets: u64,
+) -> CommandResult<CheckedTarget> {
     let permitted = context.authorize(Requirements::of_append(head)).await?.target()?;
     let replaces = match head.replaces {
         Some(replaced) => Some(replaced_uid(context, replaced)?),
@@ -52,15 +82,13 @@ pub(crate) async fn admit(
     if replaces.is_some() && account != context.account() {
         return Err(StatusResponse::no("CANNOT", "REPLACE works within one account").into());
     }
-    // The size of a message that consists of several parts (CATENATE) is known only later.
-    let announced = literal.map_or(0, |literal| literal.octets);
-    if announced > context.imap.config.load().append_limit_octets {
+    if announced.unwrap_or(0) > context.imap.config.load().append_limit_octets {
         return Err(StatusResponse::too_big().into());
     }
-    if announced == 0 && options.urls.is_none() {
+    if announced == Some(0) {
         return Err(StatusResponse::no("CANNOT", "A message cannot be empty").into());
     }
-    let mut octets = staged_octets.saturating_add(announced);
+    let mut octets = staged_octets.saturating_add(announced.unwrap_or(0));
     if let Some(uid) = replaces {
         let open = context.mailbox();
         octets = octets
@@ -77,7 +105,7 @@ pub(crate) async fn admit(
             let record = context.imap.store.mailbox(account, &found.path.name).await.map_err(try_create)?;
             record.id == found.mailbox && record.special_use == Some(SpecialUse::Sent)
         };
-    Ok(AppendTarget { mailbox, target, is_shared_sent, replaces })
+    Ok(CheckedTarget { mailbox, target, is_shared_sent, replaces })
 }
 
 fn replaced_uid(context: &mut CommandContext<'_>, replaced: Replaced) -> CommandResult<Uid> {
@@ -103,7 +131,8 @@ pub(crate) async fn stage(
     options: AppendOptions,
     message: Bytes,
 ) -> CommandResult<NewMessage> {
-    let domain = context.account_by_id(target.mailbox.account).await?.domain;
+    let account = target.0.map_or_else(|| context.user(), |checked| checked.mailbox.account);
+    let domain = context.account_by_id(account).await?.domain;
     let summary = offload::summarize(message.clone()).await.map_err(std::io::Error::other)?;
     let write = context.imap.bodies.write(domain, &message);
     Ok(NewMessage {
@@ -119,7 +148,54 @@ pub(crate) async fn stage(
 pub(crate) async fn run(
     context: &mut CommandContext<'_>,
     head: &AppendArguments,
-    AppendTarget { mailbox: key, target, is_shared_sent, replaces }: AppendTarget,
+    AppendTarget(checked): AppendTarget,
+    messages: Vec<NewMessage>,
+) -> CommandResult {
+    if context.imap.store.calls_leader()
+        && head.replaces.is_none()
+        && checked.is_none_or(|checked| checked.mailbox.account == context.user())
+        && let [message] = messages.as_slice()
+        && let Some(done) = Box::pin(at_leader(context, head, message)).await?
+    {
+        return Ok(done);
+    }
+    let checked = match checked {
+        Some(checked) => checked,
+        None => check(context, head, None, 0).await?,
+    };
+    store_all(context, head, checked, messages).await
+}
+
+/// Tries to store a message in a mailbox of the user's own in one call.
+async fn at_leader(
+    context: &mut CommandContext<'_>,
+    head: &AppendArguments,
+    message: &NewMessage,
+) -> CommandResult<Option<StatusResponse>> {
+    let path = context.authorize(Requirements::of_append(head)).await?.target()?.path;
+    if path.is_shared() {
+        return Ok(None);
+    }
+    let open = context.session.selected.as_ref().map(|selected| selected.key());
+    let claims_recent = open.is_some() && context.claims_recent();
+    let limits = context.quota_of(path.account).await?;
+    let to = NamedAppend { account: path.account, name: &path.name, limits, open, claims_recent };
+    let Some((key, appended, recent)) = context.imap.store.append_at_leader(to, message).await? else {
+        return Ok(None);
+    };
+    for range in recent.ranges() {
+        context.session.selected().recent.insert_range(range);
+    }
+    context.session.note_own_messages(key, &appended.uids);
+    teach(context, key, Act::Uploaded, &appended.uids);
+    let code = format!("APPENDUID {} {}", appended.uid_validity, sequences(&appended.uids));
+    complete(context, key, code).await.map(Some)
+}
+
+async fn store_all(
+    context: &mut CommandContext<'_>,
+    head: &AppendArguments,
+    CheckedTarget { mailbox: key, target, is_shared_sent, replaces }: CheckedTarget,
     mut messages: Vec<NewMessage>,
 ) -> CommandResult {
     let MailboxKey { account, mailbox } = key;
@@ -171,6 +247,10 @@ pub(crate) async fn run(
         context.try_refresh_and_send(Expunges::Send).await?;
         return Ok(context.after_expunge("REPLACE completed"));
     }
+    complete(context, key, code).await
+}
+
+async fn complete(context: &mut CommandContext<'_>, key: MailboxKey, code: String) -> CommandResult {
     if context.session.selected.as_ref().is_some_and(|selected| selected.key() == key) {
         context.try_refresh_and_send(Expunges::Send).await?;
     } else {

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use sterna_gateway_net::budget::Reservation;
 use sterna_node_mailbox::memory;
 use sterna_node_mailbox::message_loader::MessageLoader;
-use sterna_storage_mail::mailstore::{MessageEntry, Snapshot, UserView};
+use sterna_storage_mail::mailstore::{MessageEntry, Reading, Snapshot, UserView};
 use sterna_storage_types::{AccountId, Error, MailboxId, MailboxKey, Uid, UidSet};
 
 use crate::codec::writer;
@@ -119,7 +119,23 @@ impl<'c> CommandContext<'c> {
     /// Makes a command that answers from the view see what other nodes have acknowledged. If the store is
     /// unavailable, the command answers from the last known state.
     pub(crate) async fn refresh_before_reading(&mut self) -> CommandResult<()> {
-        if let Err(error) = self.session.selected().view.clone().refresh().await {
+        self.refresh_before(None).await
+    }
+
+    /// Like [`Self::refresh_before_reading`], for a command that will read this message, and perhaps its body.
+    pub(super) async fn refresh_before(&mut self, message: Option<(Uid, bool)>) -> CommandResult<()> {
+        let store = &self.imap.store;
+        let selected = self.session.selected();
+        let (key, view) = (selected.key(), selected.view.clone());
+        let mut refreshed = Ok(());
+        if store.gains_by_preparing() {
+            let reading = message.map(|(uid, with_body)| Reading::Message(key, uid, with_body));
+            refreshed = store.prepare(reading.unwrap_or(Reading::Changes(key))).await;
+        }
+        if refreshed.is_ok() {
+            refreshed = view.refresh().await.map(drop);
+        }
+        if let Err(error) = refreshed {
             tracing::debug!(%error, "mailbox refresh failed, answering from the view");
         }
         self.send_updates(Expunges::Defer).await
@@ -127,6 +143,9 @@ impl<'c> CommandContext<'c> {
 
     async fn refresh_and_send_with(&mut self, expunges: Expunges, with_flags: bool) -> CommandResult<()> {
         let Some(selected) = &self.session.selected else { return Ok(()) };
+        if self.imap.store.gains_by_preparing() {
+            self.imap.store.prepare(Reading::Changes(selected.key())).await?;
+        }
         let newer = match selected.view.clone().refresh().await {
             Ok(newer) => newer,
             // A deleted mailbox is reported only when EXPUNGE responses are allowed.
@@ -222,7 +241,7 @@ impl<'c> CommandContext<'c> {
     }
 
     /// Whether this session takes the `\Recent` flag away from other sessions.
-    fn claims_recent(&mut self) -> bool {
+    pub(super) fn claims_recent(&mut self) -> bool {
         !self.session.enabled.rev2 && !self.session.selected().read_only
     }
 

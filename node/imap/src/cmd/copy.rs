@@ -4,8 +4,8 @@ use std::fmt::Write as _;
 use std::sync::Arc;
 
 use sterna_gateway_checks::spam::{Act, UserAction};
-use sterna_storage_mail::mailstore::{CopyTarget, Quota, SpecialUse};
-use sterna_storage_types::{MailboxKey, SystemFlag, Uid};
+use sterna_storage_mail::mailstore::{CopyTarget, CopyUid, Quota, SpecialUse};
+use sterna_storage_types::{MailboxKey, SystemFlag, Uid, UidSet};
 
 use super::access::{FoundMailbox, Permitted, try_create};
 use super::context::CommandContext;
@@ -33,25 +33,9 @@ pub(super) async fn run(
     let uids = context.session.selected().resolve_set(&arguments.set, arguments.uid)?;
     let from = context.session.selected().key();
     let _held = context.hold_for(&uids).await?;
-    let found = context.find_target(target).await?;
-    let limits = limits(context, from, &found, arguments.remove).await?;
-    let selected = context.session.selected();
-    let has_own_seen = selected.view.own_seen().is_some() || found.has_own_seen();
-    let known = Arc::clone(&selected.client_view);
-    let target = own_seen::Target::from(&found);
-    own_seen::prepare(context, target).await?;
-    let mut flags = context.imap.store.flag_mask(context.user(), found.path.account, found.rights).await?;
-    if has_own_seen && from.account != found.path.account {
-        // If either mailbox has per-user `\Seen` flags, `\Seen` is not copied between accounts, because the
-        // flag may record what another user has read. The user's own flags are set below.
-        flags = own_seen::without_seen(flags);
-    }
-    let target_key = found.key();
-    let to = CopyTarget { mailbox: target_key, flags, limits };
-    let store = &context.imap.store;
-    let copied = match arguments.remove {
-        true => store.move_to(from, to, &uids).await?,
-        false => store.copy_to(from, to, &uids).await?,
+    let (target_key, copied) = match at_leader(context, &target, &uids, arguments.remove).await? {
+        Some(done) => done,
+        None => transfer(context, target, &uids, arguments.remove).await?,
     };
     if copied.target.is_empty() && !arguments.uid && !uids.is_empty() {
         // RFC 2180 §4.4.1, RFC 5530: the client has given sequence numbers of messages that are expunged but
@@ -62,12 +46,6 @@ pub(super) async fn run(
         return Ok(StatusResponse::ok("No matching messages, nothing done"));
     }
     context.session.note_own_messages(target_key, &copied.target);
-    if has_own_seen {
-        let is_seen = |uid| known.by_uid(uid).is_some_and(|message| message.flags.contains(SystemFlag::Seen));
-        let copies = copied.source.iter().zip(&copied.target);
-        let seen = copies.filter(|(source, _)| is_seen(**source)).map(|(_, target)| *target).collect();
-        own_seen::mark(context, target, &seen).await;
-    }
     let act = if from.account == target_key.account { Act::MovedFrom(from.mailbox) } else { Act::Uploaded };
     teach(context, target_key, act, &copied.target);
     let code = format!(
@@ -87,6 +65,58 @@ pub(super) async fn run(
         return Ok(StatusResponse::no("NONEXISTENT", "The mailbox went away before all messages were moved"));
     }
     Ok(context.after_expunge(done))
+}
+
+/// Tries the command in one call, if both mailboxes are the user's own.
+async fn at_leader(
+    context: &mut CommandContext<'_>,
+    target: &Permitted,
+    uids: &UidSet,
+    remove: bool,
+) -> CommandResult<Option<(MailboxKey, CopyUid)>> {
+    let from = context.session.selected().key();
+    if !context.imap.store.calls_leader() || from.account != context.user() || target.path.is_shared() {
+        return Ok(None);
+    }
+    let limits = if remove { None } else { Some(context.quota_of(from.account).await?) };
+    Ok(context.imap.store.transfer_at_leader(from, &target.path.name, uids, limits).await?)
+}
+
+/// Finds the target, and copies or moves the messages together with the user's own `\Seen` flags.
+async fn transfer(
+    context: &mut CommandContext<'_>,
+    target: Permitted,
+    uids: &UidSet,
+    remove: bool,
+) -> CommandResult<(MailboxKey, CopyUid)> {
+    let from = context.session.selected().key();
+    let found = context.find_target(target).await?;
+    let limits = limits(context, from, &found, remove).await?;
+    let selected = context.session.selected();
+    let has_own_seen = selected.view.own_seen().is_some() || found.has_own_seen();
+    let known = Arc::clone(&selected.client_view);
+    let target = own_seen::Target::from(&found);
+    own_seen::prepare(context, target).await?;
+    let mut flags = context.imap.store.flag_mask(context.user(), found.path.account, found.rights).await?;
+    if has_own_seen && from.account != found.path.account {
+        // If either mailbox has per-user `\Seen` flags, `\Seen` is not copied between accounts, because the
+        // flag may record what another user has read. The user's own flags are set below.
+        flags = own_seen::without_seen(flags);
+    }
+    let target_key = found.key();
+    let to = CopyTarget { mailbox: target_key, flags, limits };
+    let store = &context.imap.store;
+    let copied = match remove {
+        true => store.move_to(from, to, uids).await?,
+        false => store.copy_to(from, to, uids).await?,
+    };
+    if has_own_seen && !copied.target.is_empty() {
+        let is_seen = |uid| known.by_uid(uid).is_some_and(|message| message.flags.contains(SystemFlag::Seen));
+        let copies = copied.source.iter().zip(&copied.target);
+        let seen = copies.filter(|(source, _)| is_seen(**source)).map(|(_, target)| *target).collect();
+        own_seen::mark(context, target, &seen).await;
+    }
+    Ok((target_key, copied))
 }
 
 /// Reports to the spam filters how these messages have come into a mailbox.

@@ -113,7 +113,8 @@ pub(super) async fn run(context: &mut CommandContext<'_>, fetch: &Fetch) -> Comm
     if fetch.changed_since.is_some() || fetch.items.contains(&FetchItem::ModSeq) {
         context.enable_condstore();
     }
-    context.refresh_before_reading().await?;
+    let message = only_message(context, fetch);
+    context.refresh_before(message).await?;
     let mut uids = context.session.selected().resolve_set(&fetch.set, fetch.uid)?;
     let _held = context.hold_for(&uids).await?;
     if fetch.vanished {
@@ -155,6 +156,18 @@ pub(super) async fn run(context: &mut CommandContext<'_>, fetch: &Fetch) -> Comm
         Some(status) => Err(status.into()),
         None => Ok(StatusResponse::ok("FETCH completed")),
     }
+}
+
+/// Returns the only message that the command reads from the store, and whether it reads its body, if that saves
+/// round trips.
+fn only_message(context: &mut CommandContext<'_>, fetch: &Fetch) -> Option<(Uid, bool)> {
+    let is_in_view = |item: &FetchItem| matches!(item, FetchItem::Uid | FetchItem::Flags | FetchItem::ModSeq);
+    if !context.imap.store.gains_by_preparing() || fetch.items.iter().all(is_in_view) {
+        return None;
+    }
+    let uids = context.session.selected().resolve_set(&fetch.set, fetch.uid).ok()?;
+    let uid = uids.iter().next().filter(|_| uids.len() == 1)?;
+    Some((uid, fetch.items.iter().any(reads_octets)))
 }
 
 /// Reports which messages of the set were expunged since the given MODSEQ (RFC 7162 §3.2.6). Here `*` also

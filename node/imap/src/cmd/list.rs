@@ -5,7 +5,7 @@ use std::collections::HashMap;
 
 use sterna_node_mailbox::mailbox_name::{self, NameEncoding};
 use sterna_node_mailbox::pacer::Pacer;
-use sterna_storage_mail::mailstore::{MailboxName, Rights};
+use sterna_storage_mail::mailstore::{MailboxName, Reading, Rights};
 use sterna_storage_types::MailboxKey;
 
 use super::context::CommandContext;
@@ -28,6 +28,10 @@ pub(super) async fn run(context: &mut CommandContext<'_>, listed: Rights, list: 
         return Ok(StatusResponse::ok("LIST completed"));
     }
     let patterns = patterns(&list.reference, &list.patterns, encoding);
+    if context.imap.store.gains_by_preparing() {
+        let reading = Reading::Mailboxes(context.user(), !list.returns.status.is_empty());
+        context.imap.store.prepare(reading).await?;
+    }
     let names = MailboxTree::read(context, listed, &patterns).await?;
     let matched = names.matching(&patterns).await?;
     let mut pacer = Pacer::new();

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use sterna_gateway_net::budget::Payer;
 use sterna_node_mailbox::object_id;
-use sterna_storage_mail::mailstore::Rights;
+use sterna_storage_mail::mailstore::{Reading, Rights};
 use sterna_storage_types::{ModSeq, UidSet};
 
 use super::access::Permitted;
@@ -42,6 +42,9 @@ pub(super) async fn run(
     close_previous(context);
     if condstore {
         context.enable_condstore();
+    }
+    if context.imap.store.gains_by_preparing() {
+        context.imap.store.prepare(Reading::Mailbox(named.path.account, named.path.name.clone())).await?;
     }
     let acl_revision = named.acl_revision;
     let found = context.find(named).await?;
