@@ -86,7 +86,7 @@ pub(crate) enum Request {
 wire_variants!(Request {
     0 => Append, 1 => Vote, 2 => PreVote, 3 => Lead, 4 => Part, 5 => Introduce, 6 => ReadIndex, 7 => ReadVersion,
     8 => Get, 9 => Range, 10 => Commit, 11 => Watch, 12 => Manage, 13 => Read, 14 => Changes,
-    15 => ReadIndexWith, 16 => StoredVote, 17 => Digest, 20 => Scan, 30 => Call, 30 => ChangesOf,
+    15 => ReadIndexWith, 16 => StoredVote, 17 => Digest, 20 => Scan, 30 => ChangesOf, 31 => Call,
 });
 
 impl Request {
@@ -149,7 +149,7 @@ pub(crate) enum Response {
 wire_variants!(Response {
     0 => Appended, 1 => Balloted, 2 => Led, 3 => Received, 4 => Introduced, 5 => ReadIndex, 6 => Version, 7 => Value,
     8 => Chunk, 9 => Committed, 10 => Watched, 11 => Managed, 12 => NotLeader, 13 => Stranger, 14 => Failed,
-    15 => Answers, 16 => Changes, 17 => StoredVote, 18 => Digest, 30 => Called,
+    15 => Answers, 16 => Changes, 17 => StoredVote, 18 => Digest, 31 => Called,
 });
 
 impl Response {
