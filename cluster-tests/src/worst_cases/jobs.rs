@@ -140,6 +140,12 @@ pub const CASES: &[FeatureCase] = &[
         send: |stage| stage.ask("POST", "/bodies/verify?read=true", NONE),
     },
     FeatureCase {
+        name: "job: size of the metadata of 20,000 messages",
+        routes: &["GET /metadata/size"],
+        prepare: full_server,
+        send: |stage| stage.ask("GET", "/metadata/size", NONE),
+    },
+    FeatureCase {
         name: "job: checks of 200 domains",
         routes: &["POST /checks/runs"],
         prepare: many_domains,

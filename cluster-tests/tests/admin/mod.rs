@@ -27,6 +27,7 @@ mod legal_holds;
 mod mail_backup;
 mod mail_search;
 mod manual_setup;
+mod metadata_size;
 mod migrate;
 mod monitoring;
 mod openapi;

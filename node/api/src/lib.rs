@@ -40,6 +40,7 @@ mod mail_import;
 mod mail_search;
 mod mailbox;
 mod message;
+mod metadata;
 pub mod moment;
 mod moving;
 mod nullable;
@@ -166,6 +167,7 @@ pub use message::{
     ImportOutcomeView, ImportOutcomesView, ImportTargetView, ImportTextView, ImportedMessageView,
     ImportedView, flag_names, parse_flags,
 };
+pub use metadata::{MetadataSizeView, TableSizeView};
 pub use moving::{MoveRequest, MoveView};
 pub use page::{Page, PageQuery, SearchQuery};
 pub use pause::{PauseDecision, PausedKind, PausedView, SecureRequest, SecuredView};

@@ -20,6 +20,7 @@ use super::commands::doctor::DoctorArgs;
 use super::commands::domain::DomainCommand;
 use super::commands::group::GroupCommand;
 use super::commands::import_mail::ImportCommand;
+use super::commands::metadata::MetadataCommand;
 use super::commands::migrate::MigrateArgs;
 use super::commands::moving::MoveCommand;
 use super::commands::queue::QueueCommand;
@@ -128,6 +129,9 @@ pub enum Command {
     /// Check the storage of message bodies
     #[command(subcommand)]
     Bodies(BodiesCommand),
+    /// Show the size of the metadata
+    #[command(subcommand)]
+    Metadata(MetadataCommand),
     /// List and accept damaged files and objects, and start a scrub
     #[command(subcommand)]
     Damage(DamageCommand),

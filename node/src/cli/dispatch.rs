@@ -16,6 +16,7 @@ use super::commands::bodies::BodiesCommand;
 use super::commands::check::CheckArgs;
 use super::commands::cluster::ClusterCommand;
 use super::commands::domain::DomainCommand;
+use super::commands::metadata::MetadataCommand;
 use super::commands::region::RegionCommand;
 use super::commands::sieve::SieveCommand;
 use super::commands::{backup, check, cluster, migrate, recovery, salvage, sieve};
@@ -207,6 +208,7 @@ async fn send_to_server(commands: &ApiCommands, config: &Config, command: Comman
         Command::Sync(command) => commands.sync(command).await,
         Command::Backup(command) => commands.backup(command).await,
         Command::Bodies(command) => commands.bodies(command).await,
+        Command::Metadata(MetadataCommand::Size) => commands.metadata_size().await,
         Command::Damage(command) => commands.damage(command).await,
         Command::Move(command) => commands.moving(config, command).await,
         Command::Spam(command) => commands.spam(command).await,

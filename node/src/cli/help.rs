@@ -37,7 +37,7 @@ const HEADINGS: [(&str, &[&str]); 6] = [
         "Mail and reports",
         &["resolve", "sieve", "export", "search", "statistics", "report", "audit", "webhook"],
     ),
-    ("Backups and storage", &["backup", "restored", "salvage", "bodies", "damage", "migrate"]),
+    ("Backups and storage", &["backup", "restored", "salvage", "bodies", "metadata", "damage", "migrate"]),
     ("Clusters and regions", &["cluster", "region", "witness", "probe"]),
     ("This program", &["login", "logout", "version", "completion"]),
 ];

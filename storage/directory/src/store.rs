@@ -143,6 +143,11 @@ impl Directory {
         Ok(Self::start(database, config, cache, seen))
     }
 
+    /// Returns the database that has the directory.
+    pub fn database(&self) -> &Database {
+        &self.shared.database
+    }
+
     /// Starts the background task that reads the change log. `cache` must be empty. `seen` is the
     /// versionstamp of the latest change at the time the cache was created.
     fn start(database: Database, config: Live<DirectoryConfig>, cache: Cache, seen: [u8; 10]) -> Self {

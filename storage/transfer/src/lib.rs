@@ -10,7 +10,9 @@ mod owner_names;
 pub mod salvage;
 pub mod standby;
 mod store_tables;
+mod table_sizes;
 mod upload_records;
 
 pub use all_tables::ALL_TABLES;
 pub use owner_names::OwnerNames;
+pub use table_sizes::{TableSize, TableSizes};

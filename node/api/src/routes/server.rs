@@ -193,6 +193,13 @@ macro_rules! server_routes {
                     => installation::repack::stop, Server, Free;
             }
 
+            "Metadata" {
+                /// Shows the size of the metadata by table.
+                /// Reads all keys, until the client disconnects.
+                metadata_size() -> ProgressLine<MetadataSizeView> = GET "/metadata/size"
+                    => installation::metadata::size, Server, Free;
+            }
+
             "Damage" {
                 /// Lists damaged files and objects.
                 /// A page has at most 20. Without `mail_access`, messages have the ids of their folders.

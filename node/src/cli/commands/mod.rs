@@ -35,6 +35,7 @@ mod import_target;
 pub(super) mod list_input;
 mod mail_search;
 mod many_accounts;
+pub(super) mod metadata;
 pub(super) mod migrate;
 pub(super) mod moving;
 mod owner;

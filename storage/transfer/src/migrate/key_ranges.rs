@@ -35,6 +35,11 @@ fn skipped_ranges(is_dropping: fn(&Fates) -> bool) -> Vec<KeyRange> {
     ranges
 }
 
+/// Returns the ranges of all tables, in key order.
+pub(crate) fn all_ranges() -> Vec<(KeyRange, DatabaseRole)> {
+    all_but(Vec::new()).into_iter().flat_map(by_role).collect()
+}
+
 /// Returns all ranges that the migration of a stopped installation copies, in key order.
 pub(super) fn copied_ranges() -> Vec<(KeyRange, DatabaseRole)> {
     let skipped = skipped_ranges(|fates| fates.migration != Migration::Copied);

@@ -29,7 +29,7 @@ pub(crate) mod retry;
 mod tests;
 
 pub use checksum::{Checksums, SubspaceChecksum};
-pub(crate) use key_ranges::backed_up_ranges;
+pub(crate) use key_ranges::{all_ranges, backed_up_ranges};
 pub use markers::{MigrationState, exclude_older_releases, reactivate_source, standing};
 pub use metadata::{InstallationDatabases, MetadataMigration, PassProgress, PassResult, ResumePoint};
 pub use mirror::DirectoryMirror;

@@ -367,6 +367,7 @@ const SERVER: &[&str] = &[
     "GET /bodies/repack",
     "POST /bodies/repack",
     "DELETE /bodies/repack",
+    "GET /metadata/size",
     "GET /damage",
     "POST /damage/accepted",
     "GET /scrubs",

@@ -11,6 +11,7 @@ pub(crate) mod cluster_key;
 pub(crate) mod configuration;
 pub(crate) mod damage;
 pub(crate) mod lookup;
+pub(crate) mod metadata;
 pub(crate) mod moving;
 pub(crate) mod propagation;
 pub(crate) mod region;
