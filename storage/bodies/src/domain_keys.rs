@@ -9,13 +9,14 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 use sterna_storage_kv::key_arrival::wait_for_rotation;
 use sterna_storage_kv::key_ring::{KeyRing, KeyRings, PlainKey, RingFormat};
-use sterna_storage_kv::{Database, KeyRange, PageOptions, Pager, data_loss};
+use sterna_storage_kv::{Database, KeyRange, PageOptions, Pager};
 use sterna_storage_types::{BodyId, ClusterKey, DomainId, Error, Result, Timestamp};
 
 use super::encryption::keys::{BodyKey, DomainKey, WrappedKey, open_with_any};
 use super::records::object_name::ObjectName;
 use super::records::wrapped_keys::{WrappedKeys, no_key};
 use crate::config::BODIES_BATCH;
+use crate::gc::orphans::may_have_orphans;
 use crate::key_copies::sound_copy;
 use crate::objects::ObjectClient;
 use crate::records::body::Header;
@@ -82,9 +83,9 @@ impl DomainKeys {
     }
 
     /// Takes over the keys that only the copy has after a data loss. Otherwise a new key would replace them there,
-    /// and the lost mail could not be recovered.
+    /// and the lost mail could not be recovered. Without orphans there is no such mail.
     async fn regain_lost(&self, objects: &ObjectClient, domain: DomainId) -> Result<()> {
-        if data_loss::count(&mut self.db.begin()).await? == 0 {
+        if !may_have_orphans(&self.db).await? {
             return Ok(());
         }
         let Some(copy) = sound_copy(objects, domain).await? else { return Ok(()) };

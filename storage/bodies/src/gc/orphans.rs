@@ -12,7 +12,7 @@ use bytes::Bytes;
 use futures::TryStreamExt;
 use object_store::path::Path;
 use sterna_storage_kv::damage_record::Place;
-use sterna_storage_kv::{Pager, RangeOptions, Transaction, data_loss};
+use sterna_storage_kv::{Database, Pager, RangeOptions, Transaction, data_loss};
 use sterna_storage_types::{AccountId, BodyId, DomainId, Error, Result, Timestamp, boxed};
 
 use super::unreferenced::index;
@@ -84,7 +84,7 @@ pub enum Orphans {
 impl BodyStore {
     /// Returns the state of the orphans.
     pub async fn orphans(&self) -> Result<Orphans> {
-        let (losses, search) = self.last_search().await?;
+        let (losses, search) = last_search(&self.inner.db).await?;
         let now = self.inner.db.clock().await?.now();
         Ok(match search.due {
             _ if search.losses != losses => Orphans::Unknown,
@@ -97,7 +97,7 @@ impl BodyStore {
     /// Brings the list of orphans up to date, and returns whether [`Self::erase_orphans`] is due. `is_announced` says
     /// that no administrator is left to be warned of it. Only the primary region may call this.
     pub async fn search_orphans(&self, is_announced: bool) -> Result<bool> {
-        let (losses, last) = self.last_search().await?;
+        let (losses, last) = last_search(&self.inner.db).await?;
         let found = match self.inner.objects.get_named(&Path::from(NOTICE)).await {
             Err(Error::NotFound(_)) => None,
             found => Some(found?),
@@ -163,14 +163,20 @@ impl BodyStore {
     }
 }
 
-impl BodyStore {
-    /// Returns the number of data losses, and the result of the last search.
-    async fn last_search(&self) -> Result<(u64, OrphanSearch)> {
-        let mut tx = self.inner.db.begin();
-        let losses = data_loss::count(&mut tx).await?;
-        Ok((losses, ORPHAN_SEARCH.at().get_snapshot(&mut tx).await?.unwrap_or_default()))
-    }
+/// Returns the number of data losses, and the result of the last search.
+async fn last_search(db: &Database) -> Result<(u64, OrphanSearch)> {
+    let mut tx = db.begin();
+    let losses = data_loss::count(&mut tx).await?;
+    Ok((losses, ORPHAN_SEARCH.at().get_snapshot(&mut tx).await?.unwrap_or_default()))
+}
 
+/// Returns whether orphans are listed, or the search after the last loss has not ended.
+pub(crate) async fn may_have_orphans(db: &Database) -> Result<bool> {
+    let (losses, search) = last_search(db).await?;
+    Ok(search.losses != losses || search.due.is_some())
+}
+
+impl BodyStore {
     async fn put_notice(&self) -> Result<()> {
         let number: u64 = rand::random();
         self.inner.objects.put_named(&Path::from(NOTICE), notice_with(number)).await?;
@@ -359,7 +365,7 @@ fn notice_with(number: u64) -> Bytes {
 mod tests {
     use std::fs;
 
-    use sterna_storage_kv::{Database, MemoryEngine};
+    use sterna_storage_kv::MemoryEngine;
 
     use super::*;
     use crate::records::tables::BUCKET_OWNER;
@@ -395,6 +401,9 @@ mod tests {
         promoted.keep_lost_uploads().await.expect("commits");
         assert!(!is_due_after(&promoted, 1).await);
         assert!(is_due_after(&promoted, 51).await);
+        assert!(may_have_orphans(&promoted.inner.db).await.expect("reads"));
+        promoted.erase_orphans(&HeldMail::default()).await.expect("erases");
+        assert!(!may_have_orphans(&promoted.inner.db).await.expect("reads"));
     }
 
     #[tokio::test]
