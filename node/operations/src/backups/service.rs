@@ -13,9 +13,9 @@ use sterna_storage_kv::shards::ShardSet;
 use sterna_storage_kv::{Watch, data_loss, in_background};
 use sterna_storage_transfer::ALL_TABLES;
 use sterna_storage_transfer::backup::{
-    AccountRestore, BACKUP_DAYS_BESIDE_BODIES, BackupLease, BackupProgress, BackupRequest, BackupRun,
-    BackupScrub, BackupScrubConfig, BackupSource, BackupState, BackupSummary, BackupTarget, BackupTaskWorker,
-    BackupVerification, Erasures, ListedAccounts, RestoreSelection, RestoreTotals,
+    AccountRestore, BACKUP_DAYS_BESIDE_BODIES, BackupLease, BackupProblem, BackupProgress, BackupRequest,
+    BackupRun, BackupScrub, BackupScrubConfig, BackupSource, BackupState, BackupSummary, BackupTarget,
+    BackupTaskWorker, BackupVerification, Erasures, ListedAccounts, RestoreSelection, RestoreTotals,
 };
 use sterna_storage_transfer::migrate::InstallationDatabases;
 use sterna_storage_types::{
@@ -405,18 +405,30 @@ impl BackupService {
         Ok(points)
     }
 
-    /// Verifies all backups, also the other region's if its bucket answers. With `is_quick`, message bodies are not read.
+    /// Verifies all backups, also the other region's: it is a problem if they cannot be read. With `is_quick`, message
+    /// bodies are not read.
     pub async fn verify(
         &self,
         is_quick: bool,
         progress: &(dyn Fn(u64) + Send + Sync),
     ) -> Result<BackupVerification> {
         let (source, rate) = (self.source(), self.octets_per_second());
-        let mut report = self.target().await?.verify(&source, is_quick, rate, progress).await?;
-        if !self.list_other().await.is_empty()
-            && let Some(other) = self.other_target().await
-        {
-            other.verify_of_other_region(&source, rate, &mut report, progress).await?;
+        let target = self.target().await?;
+        let mut report = target.verify(&source, is_quick, rate, progress).await?;
+        let of_other = async {
+            let config = self.0.config.current();
+            if let Some(other) = open_other_target(&config, target, self.0.cluster_key.clone()).await?
+                && !other.list().await?.is_empty()
+            {
+                other.verify_of_other_region(&source, is_quick, rate, &mut report, progress).await?;
+            }
+            Ok::<(), Error>(())
+        };
+        let outcome = Box::pin(of_other).await;
+        if let Err(error) = outcome {
+            let what = format!("the backups in the other region's bucket are not verified: {error}");
+            report.problem_count += 1;
+            report.problems.push(BackupProblem { backup: Timestamp::now(), what });
         }
         Ok(report)
     }

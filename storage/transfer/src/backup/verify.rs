@@ -162,12 +162,13 @@ impl BackupTarget {
     pub async fn verify_of_other_region(
         &self,
         source: &BackupSource,
+        is_quick: bool,
         octets_per_second: Option<u64>,
         report: &mut BackupVerification,
         progress: &(dyn Fn(u64) + Send + Sync),
     ) -> Result<()> {
         let mut verifier =
-            Verifier { records_damage: false, ..Verifier::new(source, self, octets_per_second) };
+            Verifier { is_quick, records_damage: false, ..Verifier::new(source, self, octets_per_second) };
         let own_problems = report.problems.len();
         loop {
             let Step { checked, is_last, backups, .. } = verifier.step(STEP_OCTETS).await?;
