@@ -11,6 +11,7 @@ use sterna_node_mailbox::error::MailboxError;
 use sterna_node_mailbox::message_loader::MessageLoader;
 use sterna_node_mailbox::query::Examination;
 use sterna_storage_kv::record::Record as _;
+use sterna_storage_kv::shards::ShardSet;
 use sterna_storage_mail::mailstore::{MessageReader, StoredSearch};
 use sterna_storage_mail::queue::Entry;
 use sterna_storage_types::{AccountId, MailboxId, QueueId, Result, Timestamp};
@@ -19,6 +20,7 @@ use tokio::time::sleep;
 use super::queue_scope;
 use crate::http::api::mail_search::searches::new_search;
 use crate::http::api::mail_search::steps::Searcher;
+use crate::http::api::mail_search::worker::{TURN_ACCOUNTS, Turn};
 use crate::http::api::mail_search::{accounts, conditions};
 use crate::http::caller::Caller;
 use crate::http::error::{ApiError, ApiResult};
@@ -80,17 +82,33 @@ impl<'a> RecallSearch<'a> {
         Ok(found.map(|(id, old)| (id, old.started)))
     }
 
-    /// Waits until a stored search is done or deleted.
-    pub(super) async fn wait(&self, id: QueueId) -> Result<()> {
+    /// Waits until a stored search is done or deleted. A recall is urgent, so it takes a turn itself whenever the search
+    /// stalls: the owner of a shard may be busy, down, or of a release without such searches.
+    pub(super) async fn wait(&self, id: QueueId) -> ApiResult<()> {
         let mail = &self.state.mail;
         let mut pause = FIRST_PAUSE;
-        while let Some(search) = mail.stored_search(id).await?
-            && mail.search_counts(id).await?.accounts < search.accounts
-        {
+        let mut seen = (0, 0);
+        while let Some(search) = mail.stored_search(id).await? {
+            let counts = mail.search_counts(id).await?;
+            if counts.accounts >= search.accounts {
+                break;
+            }
+            let progress = (counts.accounts, counts.messages);
+            if pause == LONGEST_PAUSE && progress == seen {
+                Box::pin(self.take_turn(id, search.saved_since)).await?;
+            }
+            seen = progress;
             sleep(pause).await;
             pause = LONGEST_PAUSE.min(2 * pause);
         }
         Ok(())
+    }
+
+    async fn take_turn(&self, id: QueueId, saved_since: Option<Timestamp>) -> ApiResult<()> {
+        let tasks = self.state.mail.search_tasks(id, ShardSet::ALL, TURN_ACCOUNTS).await?;
+        let searcher = Searcher { saved_since, ..Searcher::new(conditions::compile(self.request)?, false) };
+        let turn = Turn { state: self.state, searcher: &searcher };
+        turn.run(self.caller.payer(), tasks).await.map_err(|error| ApiError::unavailable(error.to_string()))
     }
 
     /// Returns the ids of the messages that match in the queue. They arrive later, so `since` excludes none.

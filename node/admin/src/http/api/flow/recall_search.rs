@@ -24,7 +24,7 @@ use crate::http::state::ApiState;
 ///
 /// Past the limit: a recall that selects more messages in the caller's domains: `413`.
 const RECALLED_MESSAGES: usize = 10_000;
-/// Number of messages, and of searched accounts, in one page.
+/// Number of messages or accounts in one page.
 const RECALL_PAGE_MESSAGES: usize = 500;
 /// How much earlier than its message's arrival a copy may be dated, by the clock of another node.
 const SAVE_DATE_TOLERANCE: Duration = Duration::from_secs(60 * 60);

@@ -9,4 +9,4 @@ pub(crate) mod export;
 pub(crate) mod results;
 pub(crate) mod searches;
 pub(in crate::http::api) mod steps;
-mod worker;
+pub(in crate::http::api) mod worker;

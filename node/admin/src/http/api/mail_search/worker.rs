@@ -21,7 +21,7 @@ use crate::http::state::ApiState;
 /// Past the limit: they take turns.
 const RUNNING_SEARCHES: usize = 4;
 /// Accounts of one turn, and the time after which it begins no further step. Each turn waits for its slowest account.
-const TURN_ACCOUNTS: usize = 2000;
+pub(in crate::http::api) const TURN_ACCOUNTS: usize = 2000;
 const TURN_TIME: Duration = Duration::from_secs(5);
 /// Pause of a search after an error.
 const SEARCH_RETRY: Duration = Duration::from_secs(5);
@@ -71,12 +71,12 @@ impl Work for Searches {
                     saved_since: search.saved_since,
                     ..Searcher::new(selection, search.reads_mail)
                 };
-                let turn = Turn { state: self.state.clone(), searcher };
+                let state = self.state.clone();
                 let payer = search.owner.map_or(Payer::Node, |(account, _)| Payer::Account(account));
                 self.turns.start(
                     id,
                     search.owner.map(|(_, domain)| domain),
-                    turn.run(id, payer, tasks).boxed(),
+                    run_turn(state, searcher, id, payer, tasks).boxed(),
                 );
             }
         }
@@ -92,14 +92,30 @@ impl Work for Searches {
     }
 }
 
-/// One turn of a search.
-struct Turn {
+async fn run_turn(
     state: Arc<ApiState>,
     searcher: Searcher,
+    id: QueueId,
+    payer: Payer,
+    tasks: Vec<SearchTask>,
+) {
+    let turn = Turn { state: &state, searcher: &searcher };
+    if let Err(error) = turn.run(payer, tasks).await {
+        // Meaning: a store or memory was unavailable. The search goes on where it has stopped.
+        // Remedy: nothing, unless it repeats.
+        tracing::warn!(%id, %error, "cannot continue a search across accounts, will retry");
+        sleep(SEARCH_RETRY).await;
+    }
 }
 
-impl Turn {
-    async fn run(self, id: QueueId, payer: Payer, tasks: Vec<SearchTask>) {
+/// One turn of a search. Any node can take one for any task, because only the first result of a step is stored.
+pub(in crate::http::api) struct Turn<'a> {
+    pub(in crate::http::api) state: &'a ApiState,
+    pub(in crate::http::api) searcher: &'a Searcher,
+}
+
+impl Turn<'_> {
+    pub(in crate::http::api) async fn run(&self, payer: Payer, tasks: Vec<SearchTask>) -> MailboxResult<()> {
         let end = Instant::now() + TURN_TIME;
         let mut works = Vec::with_capacity(tasks.len());
         for task in tasks {
@@ -107,12 +123,7 @@ impl Turn {
         }
         let results: Vec<_> =
             stream::iter(works).buffer_unordered(SEARCHED_ACCOUNTS_CONCURRENCY).collect().await;
-        if let Some(error) = results.into_iter().find_map(MailboxResult::err) {
-            // Meaning: a store or memory was unavailable. The search goes on where it has stopped.
-            // Remedy: nothing, unless it repeats.
-            tracing::warn!(%id, %error, "cannot continue a search across accounts, will retry");
-            sleep(SEARCH_RETRY).await;
-        }
+        results.into_iter().collect()
     }
 
     /// Gives the search of each account reservations of its own, so that it can wait for those of the others.
@@ -122,7 +133,7 @@ impl Turn {
 
     async fn search_account(&self, mut task: SearchTask, end: Instant) -> MailboxResult<()> {
         while Instant::now() < end {
-            let step = self.searcher.step(&self.state, task).await?;
+            let step = self.searcher.step(self.state, task).await?;
             let is_stored = self.state.mail.finish_search_step(task, &step).await?;
             Duty::Searches.count_done(step.messages);
             let Some(next) = step.next.filter(|_| is_stored) else { break };
