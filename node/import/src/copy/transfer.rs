@@ -123,7 +123,8 @@ impl Import<'_> {
         if skipped > 0 {
             self.observer.warn(format!(
                 "{skipped} messages are skipped: an earlier import has covered their dates, and some of its mail was \
-                 deleted here long ago. To copy them, run `sterna import forget` and import again"
+                 deleted here long ago. To copy some, import them from another path. To copy all, run \
+                 `sterna import forget` and import again"
             ))?;
         }
         Ok(())
@@ -304,7 +305,10 @@ impl Import<'_> {
         match applied {
             Applied::Stored => self.totals.copied_octets += octets,
             Applied::Existed { .. } => self.totals.existed += 1,
-            Applied::Skipped => {}
+            Applied::Skipped => {
+                let folder = &self.folders[slot].paired.record.name;
+                self.observer.warn(format!("{folder}: {name} is skipped"))?;
+            }
             Applied::Refused(reason) => return self.fail(slot, Unreadable { name, reason }),
             Applied::TextNeeded => {
                 self.has_unread = true;
