@@ -139,7 +139,6 @@ const WALL_CLOCK: &[(&str, &str)] = &[
     ("node/src/demo/company/fill.rs", "dates of the demo's mail and events, for display"),
     ("storage/types/src/ids.rs", "queue ids, which contain the time"),
     ("storage/kv/src/clock_sync.rs", "starts the store's clock"),
-    ("storage/kv/src/shards/tick.rs", "the moment within an interval at which periodic work meets"),
     ("storage/directory/src/domains/domain.rs", "when a domain was created, for display"),
     ("storage/directory/src/accounts/account.rs", "when an account was created, for display"),
     ("storage/directory/src/addresses/personal_alias.rs", "converts an expiry to the store's clock"),

@@ -9,7 +9,6 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use sterna_storage_kv::shards::until_tick;
 use sterna_storage_kv::{CommitActivity, Database};
 use sterna_storage_types::boxed;
 use tokio::sync::watch;
@@ -197,7 +196,7 @@ impl Readiness {
             let silence = commits.since_success().max(self.inner.cluster.lock().disk_silence);
             self.set_mx_open(silence.max(*self.inner.isolation.lock()) < MX_SILENCE);
             was_ready = self.log_change(was_ready);
-            tokio::time::sleep(until_tick(STORES_CHECK_INTERVAL)).await;
+            tokio::time::sleep(STORES_CHECK_INTERVAL).await;
         }
     }
 

@@ -4,7 +4,7 @@
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use sterna_storage_kv::shards::{Duty, FailureLog, Outcome, Shards, Work, WorkSharing, Worker, until_tick};
+use sterna_storage_kv::shards::{Duty, FailureLog, Outcome, Shards, Work, WorkSharing, Worker};
 use sterna_storage_types::{Backoff, BodyId, Error, Result, boxed};
 use tokio::time::Instant;
 
@@ -165,7 +165,7 @@ impl BodyStore {
         }
         loop {
             // What this node has staged may belong to the shards of others, so it is only a reason to count.
-            let _ = tokio::time::timeout(until_tick(LOOKED_EVERY), wanted.notified()).await;
+            let _ = tokio::time::timeout(LOOKED_EVERY, wanted.notified()).await;
             match self.is_enough_staged().await {
                 Ok(true) => return,
                 Ok(false) => {}

@@ -173,8 +173,7 @@ impl Database {
         Worker::calling("store_clock", CLOCK_SYNC_INTERVAL, self.clone(), |database, _| {
             Box::pin(async move {
                 database.clock().await?.sync().await?;
-                // Nodes that sync at the same tick would all write the time, and conflict.
-                Ok(Outcome::CAUGHT_UP.next_in(CLOCK_SYNC_INTERVAL))
+                Ok(Outcome::CAUGHT_UP)
             })
         })
         .waiting_first()

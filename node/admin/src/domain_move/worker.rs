@@ -63,7 +63,7 @@ impl Work for Moves {
         }
         set_stuck_moves(self.runs.values().filter(|run| run.is_stuck).count());
         // A first copy takes hours, which says nothing about the node.
-        Ok(if self.runs.is_empty() { Outcome::CAUGHT_UP } else { Outcome::CAUGHT_UP.next_in(BUSY_INTERVAL) })
+        Ok(Outcome::CAUGHT_UP.next_in(if self.runs.is_empty() { IDLE_INTERVAL } else { BUSY_INTERVAL }))
     }
 
     async fn woken(&mut self) {

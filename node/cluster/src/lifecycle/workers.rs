@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use sterna_storage_kv::Lease;
-use sterna_storage_kv::shards::{FailureLog, Outcome, Worker, until_tick};
+use sterna_storage_kv::shards::{FailureLog, Outcome, Worker};
 use sterna_storage_raft::Role;
 use sterna_storage_raft::cluster::FRONTENDS_LEASE;
 use sterna_storage_transfer::standby;
@@ -131,7 +131,7 @@ impl ClusterNode {
             groups: groups.both(),
         };
         while !self.groups().is_empty() {
-            tokio::time::sleep(until_tick(VOTERS_CHECK_INTERVAL)).await;
+            tokio::time::sleep(VOTERS_CHECK_INTERVAL).await;
             if self.placement.config.has_raft_region() {
                 let Some(topology) = self.placement.topology() else { continue };
                 voters.listed = topology.wanted_voters(&self.voters).to_vec();
@@ -188,7 +188,7 @@ impl ClusterNode {
                 }
             }
             self.readiness.set_cluster_health(health);
-            tokio::time::sleep(until_tick(STORES_CHECK_INTERVAL)).await;
+            tokio::time::sleep(STORES_CHECK_INTERVAL).await;
         }
     }
 }

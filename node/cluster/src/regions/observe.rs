@@ -5,7 +5,6 @@ use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use sterna_storage_kv::read_replica;
-use sterna_storage_kv::shards::until_tick;
 use sterna_storage_raft::cluster::{Abilities, Regions, Topology};
 use sterna_storage_types::{Error, Result, Timestamp, boxed};
 use tokio::time::{sleep, timeout};
@@ -32,7 +31,7 @@ impl ClusterNode {
         self.placement.may_observe.notified().await;
         loop {
             let is_read = self.observe().await.is_ok();
-            sleep(if is_read { until_tick(OBSERVE_INTERVAL) } else { OBSERVE_RETRY_INTERVAL }).await;
+            sleep(if is_read { OBSERVE_INTERVAL } else { OBSERVE_RETRY_INTERVAL }).await;
         }
     }
 
@@ -51,7 +50,7 @@ impl ClusterNode {
     pub(super) async fn keep_announcing(&self) {
         loop {
             self.announce().await;
-            sleep(until_tick(OBSERVE_INTERVAL)).await;
+            sleep(OBSERVE_INTERVAL).await;
         }
     }
 

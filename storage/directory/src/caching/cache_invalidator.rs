@@ -4,7 +4,6 @@
 use std::time::Duration;
 
 use sterna_storage_kv::record::Record;
-use sterna_storage_kv::shards::until_tick;
 use sterna_storage_kv::{Database, RangeOptions, Transaction, Versionstamp, Watch};
 use sterna_storage_types::{Error, Result};
 use tokio::sync::watch;
@@ -64,7 +63,7 @@ impl CacheInvalidator {
             let pause = match self.poll().await {
                 Ok(watch) => tokio::select! {
                     result = watch => result.err().map(|_| DIRECTORY_FOLLOW_RETRY),
-                    () = tokio::time::sleep(until_tick(DIRECTORY_FOLLOW_INTERVAL)) => None,
+                    () = tokio::time::sleep(DIRECTORY_FOLLOW_INTERVAL) => None,
                     () = stop.cancelled() => return,
                 },
                 Err(error) => {

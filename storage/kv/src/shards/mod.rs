@@ -1,8 +1,8 @@
 //! Background work: its workers, and the shards in which the live nodes share it (`docs/develop/decisions/0026`).
 //!
 //! Reading order: `set` (shards and their owners), `duty` (kinds of work, and a worker's handle), `work` (a round),
-//! `worker` (when rounds run), `tick` (how they meet), `runner` (the loop), `sharing` (the leases of the nodes),
-//! `shard_key` and `reader` (a node's part of a list), `expiry` (its part of expired data), `conversion` (old data),
+//! `worker` (when rounds run), `runner` (the loop), `sharing` (the leases of the nodes), `shard_key` and `reader` (a
+//! node's part of a list), `expiry` (its part of expired data), `conversion` (old data),
 //! `fair_slots` and `fair_tasks` (work in which customers take turns).
 
 pub(crate) mod conversion;
@@ -15,7 +15,6 @@ mod runner;
 mod set;
 mod shard_key;
 pub(crate) mod sharing;
-mod tick;
 mod work;
 mod worker;
 
@@ -27,6 +26,5 @@ pub use reader::ShardPager;
 pub use set::{Shard, ShardSet};
 pub use shard_key::{Locate, ShardKey};
 pub use sharing::WorkSharing;
-pub use tick::{until_common_tick, until_tick};
 pub use work::{Outcome, RoundFn, Work, wait_for_watch};
 pub use worker::{FailureLog, Worker};

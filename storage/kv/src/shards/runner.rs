@@ -9,7 +9,6 @@ use tokio_util::sync::CancellationToken;
 
 use super::duty::Shards;
 use super::set::ShardSet;
-use super::tick::until_tick;
 use super::work::Progress;
 use super::worker::{FailureLog, Worker};
 use crate::priority::in_background;
@@ -73,7 +72,7 @@ impl Worker {
                         Progress::Behind => {}
                         Progress::Ended => break,
                     }
-                    outcome.pause.unwrap_or_else(|| until_tick(self.interval))
+                    outcome.pause.unwrap_or(self.interval)
                 }
                 Some(Err(error)) => {
                     self.failure_log.log(self.name, &error);

@@ -14,7 +14,6 @@ use tokio_util::task::TaskTracker;
 
 use super::duty::{Duty, Shards};
 use super::set::{Shard, ShardSet};
-use super::tick::until_common_tick;
 use super::worker::Worker;
 use crate::liveness::LastSeen;
 use crate::table::{Counter, Value, presets};
@@ -22,9 +21,8 @@ use crate::{Database, KeyRange, RangeOptions, Transaction, Watch, tables, test_l
 
 /// Interval at which a node renews its lease.
 const RENEW_INTERVAL: Duration = Duration::from_secs(3);
-/// A node removes a lease that has not changed for this long, by that node's monotonic clock. It notices that after
-/// four renewals of its own, which can be a tenth closer than their interval.
-const LEASE_TIMEOUT: Duration = Duration::from_millis(10_800);
+/// A node removes a lease that has not changed for this long, by that node's monotonic clock.
+const LEASE_TIMEOUT: Duration = Duration::from_secs(12);
 /// Shortest time between two renewals, since a watch may fail or complete without a change.
 const LEAST_INTERVAL: Duration = Duration::from_millis(200);
 /// Nodes from which the work is divided into blocks. Fewer nodes save too few keys to pay for the further reads.
@@ -166,7 +164,7 @@ impl WorkSharing {
                 }
                 std::future::pending().await
             };
-            let _ = timeout(until_common_tick(RENEW_INTERVAL), wait).await;
+            let _ = timeout(RENEW_INTERVAL, wait).await;
         }
     }
 

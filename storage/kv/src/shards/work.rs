@@ -85,7 +85,7 @@ impl Outcome {
         Self { progress: Progress::CaughtUpTo(time), pause: None }
     }
 
-    /// Begins the next round after exactly `pause` instead of the worker's interval.
+    /// Begins the next round after `pause` instead of the worker's interval.
     #[must_use]
     pub fn next_in(self, pause: Duration) -> Self {
         Self { pause: Some(pause), ..self }

@@ -40,7 +40,7 @@ pub struct Worker {
 impl Worker {
     /// Declares a worker that pauses for `interval` after each round. Unless other methods change this, it runs on
     /// every node, begins at once, retries after the same interval, and drops its round at shutdown. `name` is in
-    /// snake case, and appears in the log. The pause may be a little shorter: see [`super::until_tick`].
+    /// snake case, and appears in the log.
     pub fn new(name: &'static str, interval: Duration, work: Box<dyn Work>) -> Self {
         Self {
             name,

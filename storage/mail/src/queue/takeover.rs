@@ -7,7 +7,6 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use sterna_storage_kv::liveness::LastSeen;
-use sterna_storage_kv::shards::until_common_tick;
 use sterna_storage_kv::{KeyRange, RangeOptions, Transaction, release};
 use sterna_storage_types::{Error, QueueId, Result, boxed};
 use tokio::time::Instant;
@@ -37,14 +36,14 @@ impl Queue {
     pub fn spawn_heartbeat(&self, tasks: &TaskTracker, stop: CancellationToken) {
         let queue = self.clone();
         tasks.spawn(async move {
-            let mut pause = Duration::ZERO;
-            while stop.run_until_cancelled(tokio::time::sleep(pause)).await.is_some() {
+            let mut every = tokio::time::interval(queue.inner.config.heartbeat_interval);
+            every.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
+            while stop.run_until_cancelled(every.tick()).await.is_some() {
                 if let Err(error) = queue.beat_and_take_over(Instant::now).await {
                     // Meaning: the storage did not answer; queued mail is late.
                     // Remedy: see the lines on storage.
                     tracing::warn!(%error, "queue heartbeat or takeover of claims failed");
                 }
-                pause = until_common_tick(queue.inner.config.heartbeat_interval);
             }
             if let Err(error) = queue.release_claims().await {
                 // Meaning: the storage did not answer; queued mail is late.
