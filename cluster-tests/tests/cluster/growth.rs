@@ -93,23 +93,22 @@ fn five_nodes_share_work_and_cache_bodies() {
 
 #[test]
 fn idle_voter_asks_leader_for_few_keys() {
-    // A node renews its lease and its heartbeat eight times in 15 seconds. Reading the lists of the indexer and of
-    // the spam filter through the leader would alone take 37 keys in that time.
-    const RENEWALS: u64 = 8;
-    const KEYS: u64 = 34;
+    // Polling the lists of the indexer and of the spam filter would alone take 37 keys in this time, and separate
+    // commits for lease and heartbeat would be eight.
+    const OBSERVED: Duration = Duration::from_secs(15);
     let cluster = WideCluster::start(0, &Options::default());
     let fewest = |now: Vec<u64>, before: &[u64]| {
         now.iter().zip(before).map(|(now, before)| now - before).min().expect("voters")
     };
-    let keys_during_renewals = || {
+    let count = || {
         let (keys, commits) = (cluster.background_keys(), cluster.commits());
-        wait_for("the renewals", || (fewest(cluster.commits(), &commits) >= RENEWALS).then_some(()));
-        fewest(cluster.background_keys(), &keys)
+        std::thread::sleep(OBSERVED);
+        (fewest(cluster.background_keys(), &keys), fewest(cluster.commits(), &commits))
     };
-    // The first count can include the work of the start, which also commits.
-    keys_during_renewals();
-    let keys = keys_during_renewals();
-    assert!(keys < KEYS, "{keys} keys");
+    // The first count can include the work of the start.
+    count();
+    let (keys, commits) = count();
+    assert!(keys < 34 && (1..=6).contains(&commits), "{keys} keys, {commits} commits");
 }
 
 #[test]
