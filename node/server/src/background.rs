@@ -324,6 +324,7 @@ pub(crate) fn share(config: &Config, context: &NodeContext, is_backup: bool) -> 
     }
     let node_id = context.cluster.as_ref().map(|cluster| cluster.identity().node.0);
     WorkSharing::among_nodes(context.stores.mail_db.clone(), node_id, &duties)
+        .carrying(Arc::new(context.stores.queue.clone()))
 }
 
 /// Returns the service that sends the events of webhooks.

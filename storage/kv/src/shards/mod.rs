@@ -25,6 +25,6 @@ pub use fair_tasks::FairTasks;
 pub use reader::ShardPager;
 pub use set::{Shard, ShardSet};
 pub use shard_key::{Locate, ShardKey};
-pub use sharing::WorkSharing;
+pub use sharing::{Renewal, WorkSharing};
 pub use work::{Outcome, RoundFn, Work, wait_for_watch};
 pub use worker::{FailureLog, Worker};

@@ -52,6 +52,15 @@ tables! {
     }
 }
 
+/// Another sign of life of this node, which the commit of its lease carries.
+pub trait Renewal: Send + Sync {
+    /// Adds the writes.
+    fn write(&self, tx: &mut Transaction);
+
+    /// Notes that they have been committed.
+    fn committed(&self);
+}
+
 /// A node's share in the background work; cheap to clone.
 #[derive(Clone)]
 pub struct WorkSharing {
@@ -61,6 +70,7 @@ pub struct WorkSharing {
     shared: Option<(Database, u64)>,
     /// The number of leases at the last renewal.
     nodes: Arc<AtomicUsize>,
+    carried: Option<Arc<dyn Renewal>>,
 }
 
 /// The leases of all nodes, by node id.
@@ -71,7 +81,12 @@ impl WorkSharing {
     /// Gives all shards of these duties to this process, which is the only one that uses its database.
     pub fn alone(duties: &[Duty]) -> Self {
         let owned = |duty| if duties.contains(&duty) { ShardSet::ALL } else { ShardSet::default() };
-        Self { shards: Duty::ALL.map(|duty| Shards::new(owned(duty))), shared: None, nodes: Arc::default() }
+        Self {
+            shards: Duty::ALL.map(|duty| Shards::new(owned(duty))),
+            shared: None,
+            nodes: Arc::default(),
+            carried: None,
+        }
     }
 
     /// Shares these duties with other nodes. This node owns nothing until [`Self::run`] is called. With a
@@ -81,6 +96,12 @@ impl WorkSharing {
         let sharing = Self { shared, ..Self::alone(&[]) };
         duties.iter().for_each(|duty| sharing.shards(*duty).offer(true));
         sharing
+    }
+
+    /// Lets each renewal of the lease also write `carried`. A node that is alone or has no duties keeps no lease.
+    #[must_use]
+    pub fn carrying(self, carried: Arc<dyn Renewal>) -> Self {
+        Self { carried: Some(carried), ..self }
     }
 
     /// Returns the handle for the worker of a duty.
@@ -179,12 +200,18 @@ impl WorkSharing {
             let (mut leases, block_bits) = read_live(tx, seen, begun).await?;
             let value = Bytes::from([&duties.to_be_bytes()[..], &rand::random::<[u8; 8]>()].concat());
             WORKER_LEASES.at(*own).set(tx, &value);
+            if let Some(carried) = &self.carried {
+                carried.write(tx);
+            }
             if leases.insert(*own, value).is_none_or(|before| duties_of(&before) != duties) {
                 WORKERS_REVISION.at().add(tx, 1);
             }
             Ok((leases, block_bits, tx.watch(&WORKERS_REVISION.key()).await?))
         });
         let (leases, block_bits, changed) = renew.await?;
+        if let Some(carried) = &self.carried {
+            carried.committed();
+        }
         self.nodes.store(leases.len(), Ordering::Relaxed);
         for (duty, shards) in Duty::ALL.into_iter().zip(&self.shards) {
             let nodes = leases.iter().filter(|(_, value)| duties_of(value) & duty.bit() != 0);

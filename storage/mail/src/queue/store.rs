@@ -39,7 +39,8 @@ pub struct QueueConfig {
     /// This node takes over another node's claims after it has seen that node's heartbeat stay unchanged for
     /// this long.
     pub takeover_timeout: Duration,
-    /// Interval at which this node writes its heartbeat and checks the heartbeats of the other nodes.
+    /// Interval at which this node checks the heartbeats of the other nodes. It also writes its own then, unless the
+    /// lease for background work has carried it meanwhile.
     pub heartbeat_interval: Duration,
 }
 
@@ -69,6 +70,8 @@ pub(super) struct Inner {
     pub(super) config: QueueConfig,
     pub(super) incarnation: Incarnation,
     pub(super) sightings: Mutex<HeartbeatHistory>,
+    /// When the heartbeat was last committed, and whether the lease for background work carried it.
+    pub(super) last_beat: Mutex<Option<(tokio::time::Instant, bool)>>,
     pub(super) lag: Mutex<LagHistory>,
     /// What this process has last published about its settings.
     pub(super) settings: Mutex<Option<NodeSettingsRecord>>,
@@ -113,6 +116,7 @@ impl Queue {
             config,
             incarnation,
             sightings: Mutex::default(),
+            last_beat: Mutex::default(),
             lag: Mutex::default(),
             settings: Mutex::default(),
             next_shard: AtomicU8::new(rand::random()),

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use sterna_storage_kv::liveness::LastSeen;
+use sterna_storage_kv::shards::Renewal;
 use sterna_storage_kv::{KeyRange, RangeOptions, Transaction, release};
 use sterna_storage_types::{Error, QueueId, Result, boxed};
 use tokio::time::Instant;
@@ -18,6 +19,16 @@ use super::heartbeat::{self, HEARTBEATS};
 use super::late_entries::QUEUE_CLAIMED_BATCH;
 use super::node_settings::{self, NODE_SETTINGS, NodeSettings, NodeSettingsRecord, RunningNodes};
 use super::store::Queue;
+
+impl Renewal for Queue {
+    fn write(&self, tx: &mut Transaction) {
+        heartbeat::beat(tx, self.inner.incarnation, self.own_lag());
+    }
+
+    fn committed(&self) {
+        self.note_beat(true);
+    }
+}
 
 #[boxed]
 impl Queue {
@@ -57,25 +68,37 @@ impl Queue {
     /// the number of entries released that way. `clock` must be monotonic.
     pub async fn beat_and_take_over(&self, clock: impl Fn() -> Instant) -> Result<usize> {
         self.inner.lag.lock().measure(self.now());
-        let lag = self.own_lag();
-        let beat = self.inner.db.run(async |tx| {
-            heartbeat::beat(tx, self.inner.incarnation, lag);
-            Ok(())
-        });
-        let begun = clock();
-        let outcome = beat.await;
-        if outcome.is_err() || clock() - begun > 2 * self.inner.config.heartbeat_interval {
-            // The store was unavailable, perhaps for the other nodes too, so the duration of the outage must
-            // not count towards their takeover timeout.
-            self.inner.sightings.lock().clear();
+        let interval = self.inner.config.heartbeat_interval;
+        let last = *self.inner.last_beat.lock();
+        if last.is_none_or(|(at, is_carried)| !is_carried || at.elapsed() >= interval) {
+            let beat = self.inner.db.run(async |tx| {
+                Renewal::write(self, tx);
+                Ok(())
+            });
+            let begun = clock();
+            let outcome = beat.await;
+            if outcome.is_err() || clock() - begun > 2 * interval {
+                // The store was unavailable, perhaps for the other nodes too, so the duration of the outage must
+                // not count towards their takeover timeout.
+                self.inner.sightings.lock().clear();
+            }
+            outcome?;
+            self.note_beat(false);
         }
-        outcome?;
         let mut freed = 0;
         for (incarnation, seen) in self.expired(clock, self.inner.config.takeover_timeout).await? {
             freed += self.take_over(incarnation, seen).await?;
         }
         self.store_settings().await?;
         Ok(freed)
+    }
+
+    /// Notes a committed heartbeat. A long gap before it was an outage, which does not count against other nodes.
+    fn note_beat(&self, is_carried: bool) {
+        let last = self.inner.last_beat.lock().replace((Instant::now(), is_carried));
+        if last.is_some_and(|(at, _)| at.elapsed() > 2 * self.inner.config.heartbeat_interval) {
+            self.inner.sightings.lock().clear();
+        }
     }
 
     /// Releases the claims of all other incarnations at once. Only for a queue that a single node uses.
@@ -91,8 +114,15 @@ impl Queue {
     /// shutdown, after the workers have stopped.
     pub async fn release_claims(&self) -> Result<()> {
         let own = self.inner.incarnation;
-        let seen = self.inner.db.begin().get_snapshot(&HEARTBEATS.key(own)).await?;
-        self.take_over(own, seen).await.map(|_| ())
+        let key = HEARTBEATS.key(own);
+        let seen = self.inner.db.begin().get_snapshot(&key).await?;
+        self.take_over(own, seen).await?;
+        // A renewal of the lease that was on its way may have changed the heartbeat meanwhile.
+        let late = self.inner.db.begin().get_snapshot(&key).await?;
+        if late.is_some() {
+            self.take_over(own, late).await?;
+        }
+        Ok(())
     }
 
     /// Fails if all running processes write a data format that this release cannot read. Call this before the first
