@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use sterna_storage_kv::record::Record;
-use sterna_storage_kv::shards::{ShardKey, ShardPager, ShardSet};
+use sterna_storage_kv::shards::{ShardKey, ShardPager, ShardSet, TaskLists};
 use sterna_storage_kv::{PageOptions, Pager, Transaction};
 use sterna_storage_mail::mailstore::INVITATION_NOTES;
 use sterna_storage_types::{AccountId, Error, MailboxId, OperationId, Result, Timestamp, Uid, boxed};
@@ -317,12 +317,14 @@ async fn claim_or_discard(
 
 #[boxed]
 impl GroupwareStore {
-    /// Returns the lanes in these shards that have a task to claim.
-    pub async fn due_lanes(&self, shards: ShardSet) -> Result<Vec<(AccountId, Lane)>> {
+    /// Returns the lists that [`Self::due_lanes`] reads.
+    pub fn lane_lists(&self) -> TaskLists {
+        TaskLists::new(self.mail.database(), &[SCHEDULING_LANES.all(), INVITATION_NOTES.all()])
+    }
+
+    /// Returns the lanes in these shards that have a task to claim, and whether others are blocked for a while.
+    pub async fn due_lanes(&self, shards: ShardSet) -> Result<(Vec<(AccountId, Lane)>, bool)> {
         let database = self.mail.database();
-        if !database.may_have_tasks(&[SCHEDULING_LANES.all(), INVITATION_NOTES.all()]).await? {
-            return Ok(Vec::new());
-        }
         let now = database.now().await?;
         let mut due = BTreeSet::new();
         let mut blocked = HashSet::new();
@@ -346,7 +348,7 @@ impl GroupwareStore {
             notes.rest.begin = notes.rest.begin.max(INVITATION_NOTES.after(accounts.last().copied()).begin);
             due.extend(accounts.into_iter().map(|account| (account, Lane::Incoming)));
         }
-        Ok(due.into_iter().filter(|lane| !blocked.contains(lane)).collect())
+        Ok((due.into_iter().filter(|lane| !blocked.contains(lane)).collect(), !blocked.is_empty()))
     }
 
     /// Claims the first task of a lane. Returns `None` if there is none, or if it is claimed or waits for a retry.

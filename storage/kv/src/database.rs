@@ -17,8 +17,7 @@ use super::commit_activity::CommitActivity;
 use super::commit_journal::CommitJournal;
 use super::data_format::CommonFormat;
 use super::engine::{
-    Answer, Call, CallHandler, Committed, Distance, Engine, LocalReplica, PairScan, Read, RecordedReads,
-    batch_limit,
+    Call, CallHandler, Committed, Distance, Engine, LocalReplica, PairScan, RecordedReads, Watch, batch_limit,
 };
 use super::idempotency;
 use super::key::subspace;
@@ -163,19 +162,9 @@ impl Database {
         self.newest.command_at(self.engine.replica_version(), work)
     }
 
-    /// Returns false if these lists of tasks are empty, so that a worker can skip its round. A voter asks only its
-    /// replica, and may see another node's task only at a later call. Other nodes make one call for all lists. Where
-    /// the worker's own read costs no more, the answer is always true.
-    pub async fn may_have_tasks(&self, lists: &[KeyRange]) -> Result<bool> {
-        let at = self.engine.replica_version();
-        if at.is_none() && (lists.len() == 1 || self.engine.distance() != Distance::Remote) {
-            return Ok(true);
-        }
-        let reads: Vec<_> = lists.iter().map(|list| Read::first(list.clone(), 1)).collect();
-        let found = self.engine.read(at, &reads).await?;
-        let is_empty =
-            |answer: &Answer| matches!(answer, Answer::Chunk(chunk) if chunk.pairs.is_empty() && !chunk.more);
-        Ok(!found.answers.iter().all(is_empty))
+    /// See [`Engine::watch_table`].
+    pub(crate) fn watch_table(&self, prefix: Bytes) -> Option<Watch> {
+        self.engine.watch_table(prefix)
     }
 
     /// See [`Engine::takes_calls`].
@@ -470,31 +459,7 @@ mod tests {
     use super::*;
     use crate::retry::TRANSACTION_ATTEMPTS;
     use crate::testing::counting::CountingEngine;
-    use crate::testing::distant::DistantEngine;
-    use crate::testing::voter::{LeaderCalls, VoterEngine};
     use crate::{MemoryEngine, RangeOptions};
-
-    #[tokio::test]
-    async fn empty_lists_cost_voter_no_call_and_frontend_one() {
-        let lists = [KeyRange::prefix(b"a"), KeyRange::prefix(b"b")];
-        let voter = VoterEngine::new(MemoryEngine::new());
-        let frontend = DistantEngine::new();
-        let databases = [Database::new(voter.clone()), Database::new(frontend.clone())];
-        for (key, is_task) in [("c", false), ("b1", true)] {
-            for database in &databases {
-                let mut tx = database.begin();
-                tx.set(key, "");
-                tx.commit().await.expect("commits");
-            }
-            voter.take();
-            frontend.take_round_trips();
-            for database in &databases {
-                assert_eq!(database.may_have_tasks(&lists).await.expect("reads"), is_task);
-            }
-            assert_eq!(voter.take(), LeaderCalls::default());
-            assert_eq!(frontend.take_round_trips(), 2, "to the leader, and from there to a voter");
-        }
-    }
 
     #[tokio::test]
     async fn marked_run_without_writes_commits_only_as_rerun() {

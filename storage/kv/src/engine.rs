@@ -395,6 +395,12 @@ pub trait Engine: Send + Sync + 'static {
     /// Watches a key for changes after version `at`.
     fn watch(&self, key: Bytes, at: Version) -> Watch;
 
+    /// Watches for writes of keys with this [`table_prefix`](crate::watches::table_prefix), from the watch's first poll
+    /// on. It needs no call to another node. Returns `None` if the engine cannot do that at present.
+    fn watch_table(&self, _prefix: Bytes) -> Option<Watch> {
+        None
+    }
+
     /// How long a read version can be used for reads and commits.
     fn transaction_lifetime(&self) -> Duration {
         TRANSACTION_LIFETIME

@@ -199,6 +199,10 @@ impl Engine for MemoryEngine {
         Ok(Committed { version, versionstamp: Versionstamp::new(version, 0) })
     }
 
+    fn watch_table(&self, prefix: Bytes) -> Option<Watch> {
+        self.watches.watch_table(prefix)
+    }
+
     fn watch(&self, key: Bytes, at: Version) -> Watch {
         let store = self.store.clone();
         let registered = self.watches.register(key.clone());

@@ -14,6 +14,12 @@ use super::lsm::store::LsmStore;
 use super::lsm::write_batch::{WriteBatch, WriteOp};
 use super::range::KeyRange;
 
+/// Returns the first two octets of a key, which most tables have to themselves. A write of the key also completes
+/// the watches on them.
+pub fn table_prefix(key: &[u8]) -> &[u8] {
+    key.get(..2).unwrap_or(key)
+}
+
 /// The watches of an engine, by key.
 #[derive(Default)]
 pub struct WatchRegistry {
@@ -52,10 +58,19 @@ impl WatchRegistry {
         Ok(WatchGuard { watches: self.clone(), key, changed, wakes: self.wakes.load(Ordering::SeqCst) })
     }
 
-    /// Wakes the watchers of a key.
+    /// Completes at the first write of a key with this [`table_prefix`] after the watch's first poll.
+    pub fn watch_table(self: &Arc<Self>, prefix: Bytes) -> Option<Watch> {
+        let registered = self.register(prefix).ok()?;
+        Some(Box::pin(async move {
+            registered.changed().await;
+            Ok(())
+        }))
+    }
+
+    /// Wakes the watchers of a key and of its table.
     pub(crate) fn key_changed(&self, key: &[u8]) {
         let keys = self.keys.lock();
-        if let Some(watched) = keys.get(key) {
+        for watched in [key, table_prefix(key)].into_iter().filter_map(|key| keys.get(key)) {
             watched.changed.notify_waiters();
         }
     }

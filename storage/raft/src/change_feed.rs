@@ -81,6 +81,11 @@ impl ChangeFeed {
         }
     }
 
+    /// Returns the version up to which the feed has been read, if it is being read.
+    pub(crate) fn position(&self) -> Option<Version> {
+        self.state.lock().recent.as_ref().map(RecentChanges::newest)
+    }
+
     /// Completes all watches.
     pub(crate) fn end_watches(&self) {
         self.state.lock().watchers.clear();

@@ -323,6 +323,14 @@ impl Engine for Group {
         })
     }
 
+    fn watch_table(&self, prefix: Bytes) -> Option<Watch> {
+        if !self.is_serving() {
+            return self.remote.watch_table(prefix);
+        }
+        // A replica that lags or has stopped would not complete the watch in time.
+        self.replica_version().and_then(|_| self.state.watches.watch_table(prefix))
+    }
+
     fn transaction_lifetime(&self) -> Duration {
         self.config.transaction_life
     }

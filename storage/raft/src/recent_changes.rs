@@ -6,13 +6,14 @@ use std::ops::RangeInclusive;
 use std::time::{Duration, Instant};
 
 use sterna_storage_kv::lsm::write_batch::WriteBatch;
+use sterna_storage_kv::watches::table_prefix;
 use sterna_storage_kv::{KeyRange, Version};
 
 use crate::codec::wire::wire_fields;
 
 /// How long changes are kept: longer than a reader takes to move from a silent voter to another one.
 const KEPT_TIME: Duration = Duration::from_secs(30);
-/// Maximum size of the kept changes, in octets. A delivery takes about 60, besides its log entry.
+/// Maximum size of the kept changes, in octets.
 const KEPT_OCTETS: usize = 8 << 20;
 /// Memory for the changes of a log entry or for a range, without the keys, in octets.
 const OVERHEAD_OCTETS: usize = 80;
@@ -38,6 +39,7 @@ fn subspace_bits(key: &[u8]) -> u32 {
 pub(crate) struct ChangedKeys {
     /// Version of the entry's last transaction.
     pub(crate) version: Version,
+    /// Of the written keys, and of their tables. A voter of 1.1 leaves out the tables.
     pub(crate) fingerprints: Vec<u32>,
     pub(crate) cleared: Vec<KeyRange>,
 }
@@ -48,12 +50,17 @@ impl ChangedKeys {
     pub(crate) fn of(batch: &WriteBatch) -> Self {
         let mut fingerprints = Vec::with_capacity(batch.transactions.iter().map(Vec::len).sum());
         let mut cleared = Vec::new();
+        let mut tables = BTreeSet::new();
         for write in batch.transactions.iter().flatten() {
             match write.target() {
-                (key, None) => fingerprints.push(fingerprint(key)),
+                (key, None) => {
+                    fingerprints.push(fingerprint(key));
+                    tables.insert(table_prefix(key));
+                }
                 (begin, Some(end)) => cleared.push(KeyRange::new(begin.to_vec(), end.to_vec())),
             }
         }
+        fingerprints.extend(tables.into_iter().map(fingerprint));
         Self { version: batch.last(), fingerprints, cleared }
     }
 

@@ -202,6 +202,10 @@ impl Engine for RemoteEngine {
         })
     }
 
+    fn watch_table(&self, prefix: Bytes) -> Option<Watch> {
+        Some(self.watch(prefix, self.feed.position()?))
+    }
+
     fn transaction_lifetime(&self) -> Duration {
         self.life
     }

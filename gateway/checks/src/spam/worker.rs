@@ -13,7 +13,7 @@ use tokio::time::Instant;
 use super::imports::ImportPacing;
 use super::mailboxes::SpamTrainer;
 
-/// Interval at which a node looks for tasks.
+/// Shortest pause between two looks for tasks.
 const TASKS_INTERVAL: Duration = Duration::from_secs(2);
 /// Number of tasks that a node does at the same time.
 const TASKS_CONCURRENCY: usize = 8;
@@ -63,9 +63,11 @@ impl Work for Learning {
             }
         }
         let mut is_complete = true;
+        let mut is_idle = true;
         let mut from = None;
         while !shards.owned().is_empty() {
             let (tasks, next) = trainer.store.tasks(shards.owned(), from).await?;
+            is_idle &= tasks.is_empty();
             for tasks in tasks.chunk_by(|one, other| job(one) == job(other)) {
                 let key = job(&tasks[0]);
                 let Learner { account, domain } = tasks[0].learner;
@@ -88,6 +90,9 @@ impl Work for Learning {
                 break;
             }
         }
+        if is_idle && jobs.outcome() == Outcome::CAUGHT_UP {
+            return Ok(Outcome::IDLE);
+        }
         Ok(if is_complete { jobs.outcome() } else { Outcome::BEHIND })
     }
 
@@ -101,12 +106,16 @@ impl SpamTrainer {
     /// Returns the worker that does the tasks.
     pub fn worker(self) -> Worker {
         let jobs = FairTasks::new(FairSlots::new(TASKS_CONCURRENCY, DOMAIN_CONCURRENCY));
+        let (lists, outdated) = (self.store.task_lists(), self.store.watch_outdated());
         Worker::new(
             "spam_learning",
             TASKS_INTERVAL,
             Box::new(Learning { trainer: self, jobs, resting: HashMap::new(), imports: ImportPacing::new() }),
         )
         .on_duty(Duty::SpamLearning)
+        .sleeping_on(lists)
+        .woken_by(outdated)
+        .with_wake_delay(TASKS_INTERVAL)
         .in_background()
         .waiting_first()
         .retrying_after(6 * TASKS_INTERVAL)

@@ -31,8 +31,9 @@ type CurrentState = Box<dyn Fn() -> Arc<ImportState> + Send + Sync>;
 /// Returns the worker.
 pub(crate) fn move_worker(state: CurrentState) -> Worker {
     let passes = FairTasks::new(FairSlots::new(MOVE_NODE_PASSES, MOVE_CONNECTIONS as usize));
+    let lists = state().domain_moves.task_lists();
     let moves = Moves { state, runs: HashMap::new(), passes };
-    Worker::new("domain_moves", IDLE_INTERVAL, Box::new(moves)).on_duty(Duty::DomainMoves)
+    Worker::new("domain_moves", IDLE_INTERVAL, Box::new(moves)).on_duty(Duty::DomainMoves).sleeping_on(lists)
 }
 
 struct Moves {
@@ -54,6 +55,7 @@ impl Work for Moves {
         let mut domains = (self.state)().domain_moves.unfinished().await?;
         domains.retain(is_own);
         self.runs.retain(|domain, _| domains.contains(domain));
+        let outcome = if domains.is_empty() { Outcome::IDLE } else { Outcome::CAUGHT_UP };
         for domain in domains {
             if let Err(error) = self.advance(domain).await {
                 // Meaning: the storage did not answer.
@@ -63,7 +65,7 @@ impl Work for Moves {
         }
         set_stuck_moves(self.runs.values().filter(|run| run.is_stuck).count());
         // A first copy takes hours, which says nothing about the node.
-        Ok(Outcome::CAUGHT_UP.next_in(if self.runs.is_empty() { IDLE_INTERVAL } else { BUSY_INTERVAL }))
+        Ok(outcome.next_in(if self.runs.is_empty() { IDLE_INTERVAL } else { BUSY_INTERVAL }))
     }
 
     async fn woken(&mut self) {

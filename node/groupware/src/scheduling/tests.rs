@@ -225,7 +225,7 @@ async fn invitation_answer_and_cancellation_reach_colleagues() {
     office.groupware.delete(ann, office.calendar(ann).await, delete).await.unwrap();
     assert_eq!(office.mail(), "CANCEL bob cat eve zoe");
     assert!(office.text(bob, "m").await.contains("STATUS:CANCELLED"));
-    assert_eq!(office.store.due_lanes(Shards::all().owned()).await.unwrap(), []);
+    assert_eq!(office.store.due_lanes(Shards::all().owned()).await.unwrap().0, []);
 }
 
 #[tokio::test]
@@ -402,7 +402,7 @@ async fn booking_becomes_private_with_its_meeting() {
     assert!(office.text(room, "m").await.contains("CLASS:PRIVATE"));
     assert_eq!(office.parameter(room, "m", "room", "PARTSTAT").await, "ACCEPTED");
     assert_eq!(office.mail(), "");
-    assert_eq!(office.store.due_lanes(Shards::all().owned()).await.unwrap(), []);
+    assert_eq!(office.store.due_lanes(Shards::all().owned()).await.unwrap().0, []);
 }
 
 #[tokio::test]

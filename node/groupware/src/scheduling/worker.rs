@@ -27,6 +27,7 @@ impl Groupware {
     pub fn scheduling_worker(&self) -> Worker {
         Worker::new("scheduling", INTERVAL, Box::new(Scheduler::new(self.clone())))
             .on_duty(Duty::MailboxTasks)
+            .sleeping_on(self.store.lane_lists())
             .woken_by(self.store.mail().watch_invitations())
             .with_wake_delay(LEAST_PAUSE)
     }
@@ -66,8 +67,9 @@ impl Work for Scheduler {
         while let Some((_, turn)) = self.turns.try_join_next() {
             self.note(turn);
         }
-        let mut lanes = self.service.store.due_lanes(shards.owned()).await?;
+        let (mut lanes, has_blocked) = self.service.store.due_lanes(shards.owned()).await?;
         self.next_round = Instant::now() + INTERVAL.min(LANE_PAUSE * lanes.len() as u32);
+        let is_idle = lanes.is_empty() && !has_blocked;
         lanes.retain(|lane| !self.turns.contains(*lane));
         for (account, lane) in lanes {
             let domain = match self.service.directory.account(account).await {
@@ -82,7 +84,9 @@ impl Work for Scheduler {
             };
             self.is_behind |= !self.turns.start((account, lane), domain, Box::pin(turn));
         }
-        Ok(if std::mem::take(&mut self.is_behind) { Outcome::BEHIND } else { self.turns.outcome() })
+        let outcome =
+            if std::mem::take(&mut self.is_behind) { Outcome::BEHIND } else { self.turns.outcome() };
+        Ok(if is_idle && outcome == Outcome::CAUGHT_UP { Outcome::IDLE } else { outcome })
     }
 
     async fn woken(&mut self) {

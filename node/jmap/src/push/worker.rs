@@ -26,7 +26,7 @@ use crate::web_push::PushClient;
 const PUSH_CONCURRENT_READS: usize = 16;
 
 /// How often the list of accounts is checked, in case its watch does not fire.
-const PUSH_LIST_INTERVAL: Duration = Duration::from_secs(5);
+const PUSH_LIST_INTERVAL: Duration = Duration::from_secs(30);
 
 struct PushWorker {
     context: Arc<NotifierContext>,

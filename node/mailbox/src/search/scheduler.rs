@@ -29,7 +29,7 @@ const REMOTE_ACCOUNTS: usize = 3;
 /// Accounts that the slow lane indexes at the same time otherwise, so that one cannot stop it.
 const SLOW_ACCOUNTS: usize = 2;
 
-/// How often a node looks for mailboxes that are due.
+/// Shortest pause between two looks for mailboxes that are due.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// How often mailboxes with new documents are indexed, even if they have few new messages.
 const DOCUMENTS_INTERVAL: Duration = Duration::from_secs(60 * 60);
@@ -70,6 +70,7 @@ struct Scheduler {
 impl Indexer {
     /// Returns the workers of both lanes. The work on a mailbox is charged to its account in `budget`.
     pub fn workers(self, budget: Budget) -> Vec<Worker> {
+        let lists = self.store.indexing_lists();
         let (slow, documents) = Default::default();
         let scheduler = Scheduler { indexer: self, budget, slow, documents, documents_at: Instant::now() };
         let slots = if scheduler.indexer.store.has_remote_bodies() { REMOTE_ACCOUNTS } else { SLOW_ACCOUNTS };
@@ -88,21 +89,22 @@ impl Indexer {
                 .with_backoff(Backoff::new(POLL_INTERVAL, BACKOFF_MAX).with_jitter(0.5))
                 .on_failure(FailureLog::Debug("cannot write the search index, will retry"))
         };
-        [quick, slow].map(declare).into()
+        [quick.sleeping_on(lists), slow].map(declare).into()
     }
 }
 
 impl Scheduler {
     async fn quick_round(&mut self, shards: &Shards) -> Result<Outcome> {
         if shards.owned().is_empty() {
-            return Ok(Outcome::CAUGHT_UP);
+            return Ok(Outcome::IDLE);
         }
         let with_new_documents = Instant::now() >= self.documents_at;
-        Box::pin(self.index_due(shards, with_new_documents)).await?;
+        let is_idle = Box::pin(self.index_due(shards, with_new_documents)).await?;
         if with_new_documents {
             self.documents_at = Instant::now() + DOCUMENTS_INTERVAL;
         }
-        Ok(self.outcome())
+        let until_documents = self.documents_at.saturating_duration_since(Instant::now());
+        Ok(if is_idle { Outcome::idle_for(until_documents) } else { self.outcome() })
     }
 
     /// Starts a turn for each account of the slow lane that has none. It does not wait for them, because a turn waits
@@ -153,15 +155,12 @@ impl Scheduler {
         self.slow.lock().values().copied().min().map_or(Outcome::CAUGHT_UP, Outcome::caught_up_to)
     }
 
-    /// Walks the list of due mailboxes once, for the quick lane.
-    async fn index_due(&self, shards: &Shards, with_new_documents: bool) -> Result<()> {
+    /// Walks the list of due mailboxes once, for the quick lane. Returns whether it was empty.
+    async fn index_due(&self, shards: &Shards, with_new_documents: bool) -> Result<bool> {
         let store = &self.indexer.store;
         store.check_index_writable()?;
         if shards.owned().contains(Shard::of_job("index existing mail")) {
             store.schedule_existing_mail(TEXT_VERSION).await?;
-        }
-        if !store.may_be_due_for_indexing(with_new_documents).await? {
-            return Ok(());
         }
         let mut last: Option<DueMailbox> = None;
         // The slice of the account with which the previous page has ended.
@@ -189,7 +188,7 @@ impl Scheduler {
                 }
             }
             if page.len() < INDEXER_MAILBOXES {
-                return Ok(());
+                return Ok(page.is_empty() && last.is_none());
             }
             last = page.pop();
         }

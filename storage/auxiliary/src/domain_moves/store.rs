@@ -3,6 +3,7 @@
 use bytes::Bytes;
 use sterna_storage_directory::Account;
 use sterna_storage_kv::record::Record;
+use sterna_storage_kv::shards::TaskLists;
 use sterna_storage_kv::{Database, PageOptions, Pager, RangeOptions, Transaction, data_loss};
 use sterna_storage_types::{AccountId, Address, ClusterKey, DomainId, Error, Result, Secret, boxed};
 
@@ -89,6 +90,11 @@ impl DomainMoveStore {
         let mut tx = self.database.begin();
         let pairs = tx.range(DOMAIN_MOVE_CREDENTIALS.all(), RangeOptions::SNAPSHOT).collect().await?;
         DOMAIN_MOVE_CREDENTIALS.keys(&pairs)
+    }
+
+    /// Returns the list that [`Self::unfinished`] reads.
+    pub fn task_lists(&self) -> TaskLists {
+        TaskLists::new(&self.database, &[DOMAIN_MOVE_CREDENTIALS.all()])
     }
 
     /// Lists the moves of all domains, also those that have ended.

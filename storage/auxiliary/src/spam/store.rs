@@ -7,6 +7,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use parking_lot::Mutex;
 use sterna_storage_kv::Database;
 use sterna_storage_types::{AccountId, ClusterKey, Result, Timestamp, boxed};
+use tokio::sync::watch;
 
 use super::records::Owner;
 use super::sealing::Sealer;
@@ -24,6 +25,8 @@ pub struct SpamStore {
     pub(super) sealer: Arc<Sealer>,
     /// The owners with models of an earlier release that this process has lately used.
     outdated: Arc<Mutex<HashSet<Owner>>>,
+    /// Counts the additions to `outdated`.
+    noted: watch::Sender<u64>,
     list_versions: Arc<[AtomicU64; LIST_VERSIONS]>,
 }
 
@@ -37,6 +40,7 @@ impl SpamStore {
             sealer: Arc::new(Sealer::new(config.clone(), cluster_key)),
             config,
             outdated: Arc::default(),
+            noted: watch::Sender::new(0),
             list_versions: Arc::new([const { AtomicU64::new(0) }; LIST_VERSIONS]),
         }
     }
@@ -44,9 +48,14 @@ impl SpamStore {
     /// Notes in memory that an owner's models lack their languages.
     pub fn note_outdated(&self, owner: Owner) {
         let mut outdated = self.outdated.lock();
-        if outdated.len() < OUTDATED_OWNERS {
-            outdated.insert(owner);
+        if outdated.len() < OUTDATED_OWNERS && outdated.insert(owner) {
+            self.noted.send_modify(|count| *count += 1);
         }
+    }
+
+    /// Returns a value that changes when [`Self::take_outdated`] has a further owner.
+    pub fn watch_outdated(&self) -> watch::Receiver<u64> {
+        self.noted.subscribe()
     }
 
     /// Returns the noted owners, and forgets them.

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use sterna_storage_kv::mark::Mark;
-use sterna_storage_kv::shards::{Shard, ShardKey, ShardSet};
+use sterna_storage_kv::shards::{Shard, ShardKey, ShardSet, TaskLists};
 use sterna_storage_kv::{PageOptions, Transaction};
 use sterna_storage_types::{AccountId, Result, Timestamp, boxed};
 
@@ -70,14 +70,16 @@ fn limit(messages: &mut Vec<MovedMessage>) {
 
 #[boxed]
 impl SpamStore {
+    /// Returns the list that [`Self::tasks`] reads.
+    pub fn task_lists(&self) -> TaskLists {
+        TaskLists::new(&self.mail, &[SPAM_TASKS.all()])
+    }
+
     /// Returns the next tasks of these shards, by kind and then by domain. Also returns the value of `from` for the
     /// next page, unless this is the last.
     pub async fn tasks(&self, shards: ShardSet, from: Option<Bytes>) -> Result<(Vec<Task>, Option<Bytes>)> {
         // The range leaves out the kinds of later releases.
         let range = SPAM_TASKS.prefix().through(TaskKind::Imports).resumed_at(from);
-        if !self.mail.may_have_tasks(std::slice::from_ref(&range)).await? {
-            return Ok((Vec::new(), None));
-        }
         let page = self.mail.begin().own_page(&range, PageOptions::pairs(TASKS_PAGE), shards, locate).await?;
         let times: Vec<_> = page.pairs.iter().map(|(_, token)| import_time(token)).collect();
         let mut tasks = Vec::with_capacity(times.len());

@@ -20,7 +20,7 @@ impl Region {
     }
 
     async fn due(&self) -> Vec<Lane> {
-        self.store.due_lanes(ShardSet::ALL).await.unwrap().into_iter().map(|(_, lane)| lane).collect()
+        self.store.due_lanes(ShardSet::ALL).await.unwrap().0.into_iter().map(|(_, lane)| lane).collect()
     }
 }
 
@@ -30,7 +30,7 @@ async fn only_last_claim_finishes_first_task() {
     let store = &region.store;
     region.add_task("first").await;
     region.add_task("second").await;
-    assert_eq!(store.due_lanes(ShardSet::default()).await.unwrap(), []);
+    assert_eq!(store.due_lanes(ShardSet::default()).await.unwrap().0, []);
     let lost = region.claim().await.unwrap();
     store.save_progress(&lost, b"half").await.unwrap();
     assert_eq!((region.claim().await, region.due().await), (None, vec![]));

@@ -256,6 +256,10 @@ impl Engine for LocalEngine {
         watch_key(&self.parts.watches, move || workers.store.clone(), key, at)
     }
 
+    fn watch_table(&self, prefix: Bytes) -> Option<Watch> {
+        self.parts.watches.watch_table(prefix)
+    }
+
     fn transaction_lifetime(&self) -> Duration {
         self.life
     }

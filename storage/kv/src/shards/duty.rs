@@ -139,7 +139,7 @@ pub fn describe_metrics() {
 #[derive(Clone)]
 pub struct Shards {
     owned: watch::Sender<ShardSet>,
-    /// For each worker, the time up to which it has done all due tasks; `None` once it has ended.
+    /// For each worker, the time up to which it has done all due tasks; `None` while it sleeps, and once it has ended.
     caught_up: Arc<Mutex<Vec<Option<Instant>>>>,
     is_offered: Arc<AtomicBool>,
 }
@@ -182,9 +182,14 @@ impl Shards {
         caught_up.len() - 1
     }
 
-    /// Records that a worker has done all tasks that were due at `time`, or with `None` that it has ended.
+    /// Records that a worker has done all tasks that were due at `time`, or with `None` that none waits for it.
     pub(super) fn caught_up(&self, place: usize, time: Option<Instant>) {
         self.caught_up.lock()[place] = time;
+    }
+
+    /// Records that a worker is awake.
+    pub(super) fn resume(&self, place: usize) {
+        self.caught_up.lock()[place].get_or_insert_with(Instant::now);
     }
 
     /// Returns the time up to which all workers have caught up.

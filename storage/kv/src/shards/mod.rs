@@ -27,4 +27,4 @@ pub use set::{Shard, ShardSet};
 pub use shard_key::{Locate, ShardKey};
 pub use sharing::{Renewal, WorkSharing};
 pub use work::{Outcome, RoundFn, Work, wait_for_watch};
-pub use worker::{FailureLog, Worker};
+pub use worker::{FailureLog, TaskLists, Worker};

@@ -10,9 +10,34 @@ use tokio_util::sync::CancellationToken;
 use super::duty::Shards;
 use super::set::ShardSet;
 use super::work::Progress;
-use super::worker::{FailureLog, Worker};
+use super::worker::{FailureLog, TaskLists, Worker};
 use crate::priority::in_background;
-use crate::test_limits;
+use crate::{Watch, test_limits};
+
+/// Longest pause of an idle worker. A watch can miss a task, for example if a voter of 1.1 serves the change feed.
+const LONGEST_SLEEP: Duration = Duration::from_secs(30);
+
+/// Extends the pause of an idle worker.
+struct Sleep {
+    /// Began before the round, so it also reports the tasks that came too late for it.
+    watch: Watch,
+    longest: Duration,
+    place: usize,
+}
+
+impl Sleep {
+    async fn run(self, shards: &Shards, owned: ShardSet) {
+        // No task waits for this worker, so the age of the oldest one must not grow.
+        shards.caught_up(self.place, None);
+        let changed = async {
+            tokio::select! {
+                _ = self.watch => {}
+                () = shards.changed_from(owned) => {}
+            }
+        };
+        let _ = timeout(self.longest, changed).await;
+    }
+}
 
 #[boxed]
 impl Worker {
@@ -51,7 +76,7 @@ impl Worker {
         let place = shards.add_worker();
         if self.waits_first {
             let pause = self.interval.min(longest);
-            stop.run_until_cancelled(self.pause(pause, shards, shards.owned())).await;
+            stop.run_until_cancelled(self.pause(pause, None, shards, shards.owned())).await;
         }
         while !stop.is_cancelled() {
             let begun = Instant::now();
@@ -59,6 +84,9 @@ impl Worker {
             if let Some(changes) = &mut self.changes {
                 changes.mark_unchanged();
             }
+            shards.resume(place);
+            let watch = self.lists.as_ref().and_then(TaskLists::watch);
+            let mut idle = Duration::ZERO;
             let round = self.work.round(shards);
             let result =
                 if self.finishes_round { Some(round.await) } else { stop.run_until_cancelled(round).await };
@@ -72,6 +100,7 @@ impl Worker {
                         Progress::Behind => {}
                         Progress::Ended => break,
                     }
+                    idle = outcome.idle.min(LONGEST_SLEEP).min(longest);
                     outcome.pause.unwrap_or(self.interval)
                 }
                 Some(Err(error)) => {
@@ -79,13 +108,15 @@ impl Worker {
                     self.backoff.next_delay()
                 }
             };
-            stop.run_until_cancelled(self.pause(pause.min(longest), shards, owned)).await;
+            let asleep =
+                watch.filter(|_| idle > pause).map(|watch| Sleep { watch, longest: idle - pause, place });
+            stop.run_until_cancelled(self.pause(pause.min(longest), asleep, shards, owned)).await;
         }
         shards.caught_up(place, None);
     }
 
     /// Waits for the next round. `owned` are the shards with which the last one has begun.
-    async fn pause(&mut self, longest: Duration, shards: &Shards, owned: ShardSet) {
+    async fn pause(&mut self, pause: Duration, asleep: Option<Sleep>, shards: &Shards, owned: ShardSet) {
         let Self { work, changes, waits_first, wake_delay, .. } = self;
         let follows_shards = !*waits_first;
         let changed = async {
@@ -106,7 +137,17 @@ impl Worker {
                 sleep(*wake_delay).await;
             }
         };
-        let _ = timeout(longest, woken).await;
+        let due = async {
+            sleep(pause).await;
+            if let Some(asleep) = asleep {
+                asleep.run(shards, owned).await;
+            }
+        };
+        tokio::select! {
+            biased;
+            () = woken => {}
+            () = due => {}
+        }
     }
 }
 
@@ -135,6 +176,7 @@ mod tests {
     use super::*;
     use crate::priority::is_background;
     use crate::shards::{Outcome, Work};
+    use crate::{Database, KeyRange, MemoryEngine};
 
     const NEVER: Duration = Duration::MAX;
 
@@ -207,6 +249,31 @@ mod tests {
         assert_eq!(worker.poll().await, None);
         shards.assign(ShardSet::default());
         assert_eq!([worker.poll().await, waiting.poll().await], [Some("background"), None]);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn idle_worker_sleeps_until_its_list_changes() {
+        const PAUSE: Duration = Duration::from_secs(1);
+        let database = Database::new(MemoryEngine::new());
+        let lists = TaskLists::new(&database, &[KeyRange::prefix(b"ab")]);
+        let shards = Shards::all();
+        let mut worker = Running::new(&shards, |worker| worker.sleeping_on(lists));
+        worker.next_round().await;
+        for (key, outcome, expected) in [
+            ("ac1", Outcome::IDLE, LONGEST_SLEEP),
+            ("ab1", Outcome::IDLE, PAUSE),
+            ("ac2", Outcome::idle_for(5 * PAUSE), 5 * PAUSE),
+            ("ac3", Outcome::CAUGHT_UP, PAUSE),
+        ] {
+            let mut tx = database.begin();
+            tx.set(key, "written during the round");
+            tx.commit().await.expect("commits");
+            let begun = Instant::now();
+            worker.results.send(Ok(outcome.next_in(PAUSE))).expect("open");
+            worker.next_round().await;
+            assert_eq!(begun.elapsed().as_secs(), expected.as_secs(), "{key}");
+            assert!(shards.caught_up_to().is_some());
+        }
     }
 
     #[tokio::test]

@@ -55,6 +55,8 @@ pub struct Outcome {
     pub(super) progress: Progress,
     /// Replaces the worker's interval for the next pause.
     pub(super) pause: Option<Duration>,
+    /// The time for which nothing is due unless the worker's lists change.
+    pub(super) idle: Duration,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -67,13 +69,20 @@ pub(super) enum Progress {
 
 impl Outcome {
     /// All tasks are done that were due when the round began.
-    pub const CAUGHT_UP: Self = Self { progress: Progress::CaughtUp, pause: None };
+    pub const CAUGHT_UP: Self = Self { progress: Progress::CaughtUp, pause: None, idle: Duration::ZERO };
+    /// Nothing is to do until the worker's [lists](super::Worker::sleeping_on) or its shards change.
+    pub const IDLE: Self = Self::idle_for(Duration::MAX);
     /// Some due tasks are left, so the age of the oldest task keeps growing.
-    pub const BEHIND: Self = Self { progress: Progress::Behind, pause: None };
+    pub const BEHIND: Self = Self { progress: Progress::Behind, ..Self::CAUGHT_UP };
     /// Some due tasks are left, and the next round begins at once.
-    pub const MORE: Self = Self { progress: Progress::Behind, pause: Some(Duration::ZERO) };
+    pub const MORE: Self = Self { pause: Some(Duration::ZERO), ..Self::BEHIND };
     /// No work will ever be due again. The worker ends, without a last round.
-    pub const ENDED: Self = Self { progress: Progress::Ended, pause: None };
+    pub const ENDED: Self = Self { progress: Progress::Ended, ..Self::CAUGHT_UP };
+
+    /// Like [`Self::IDLE`], but something becomes due after `idle`.
+    pub const fn idle_for(idle: Duration) -> Self {
+        Self { idle, ..Self::CAUGHT_UP }
+    }
 
     /// Returns [`Self::CAUGHT_UP`] or [`Self::BEHIND`].
     pub fn caught_up_if(is_done: bool) -> Self {
@@ -82,7 +91,7 @@ impl Outcome {
 
     /// Reports that all tasks are done that were due at `time`.
     pub fn caught_up_to(time: Instant) -> Self {
-        Self { progress: Progress::CaughtUpTo(time), pause: None }
+        Self { progress: Progress::CaughtUpTo(time), ..Self::CAUGHT_UP }
     }
 
     /// Begins the next round after `pause` instead of the worker's interval.

@@ -2,11 +2,16 @@
 
 use std::time::Duration;
 
+use bytes::Bytes;
+use futures::FutureExt;
+use futures::future::select_all;
 use sterna_storage_types::Backoff;
 use tokio::sync::watch;
 
 use super::duty::Duty;
 use super::work::{RoundFn, Rounds, Work};
+use crate::watches::table_prefix;
+use crate::{Database, KeyRange, Watch};
 
 /// Level and message with which a failed round is logged.
 #[derive(Debug, Clone, Copy)]
@@ -19,6 +24,29 @@ pub enum FailureLog {
     Debug(&'static str),
 }
 
+/// The tables in which a worker finds its tasks.
+pub struct TaskLists {
+    database: Database,
+    prefixes: Vec<Bytes>,
+}
+
+impl TaskLists {
+    /// `lists` must not be empty, and the keys of each must begin with the same two octets.
+    pub fn new(database: &Database, lists: &[KeyRange]) -> Self {
+        let prefixes = lists.iter().map(|list| Bytes::copy_from_slice(table_prefix(&list.begin))).collect();
+        Self { database: database.clone(), prefixes }
+    }
+
+    /// Watches for writes after this call. Returns `None` if the worker has to poll.
+    pub(super) fn watch(&self) -> Option<Watch> {
+        let watches: Option<Vec<Watch>> =
+            self.prefixes.iter().map(|prefix| self.database.watch_table(prefix.clone())).collect();
+        let mut watch: Watch = Box::pin(select_all(watches?).map(|(result, ..)| result));
+        // The first poll begins the watches.
+        (&mut watch).now_or_never().is_none().then_some(watch)
+    }
+}
+
 /// A background worker that has not started yet.
 #[must_use]
 pub struct Worker {
@@ -29,6 +57,7 @@ pub struct Worker {
     pub(super) is_background: bool,
     pub(super) waits_first: bool,
     pub(super) changes: Option<watch::Receiver<u64>>,
+    pub(super) lists: Option<TaskLists>,
     pub(super) wake_delay: Duration,
     pub(super) backoff: Backoff,
     pub(super) failure_log: FailureLog,
@@ -50,6 +79,7 @@ impl Worker {
             is_background: false,
             waits_first: false,
             changes: None,
+            lists: None,
             wake_delay: Duration::ZERO,
             backoff: Backoff::new(interval, interval),
             // Meaning: background work is late.
@@ -90,6 +120,12 @@ impl Worker {
     /// Ends a pause if the value has changed since the last round began.
     pub fn woken_by(self, changes: watch::Receiver<u64>) -> Self {
         Self { changes: Some(changes), ..self }
+    }
+
+    /// Extends the pause after an [idle](super::Outcome::IDLE) round until one of these lists is written or the shards
+    /// change. The interval remains the shortest pause, so a busy list causes no further rounds.
+    pub fn sleeping_on(self, lists: TaskLists) -> Self {
+        Self { lists: Some(lists), ..self }
     }
 
     /// Waits after each wake-up, so that one round handles a series of changes.

@@ -11,11 +11,8 @@ use super::store::Queue;
 
 #[boxed]
 impl Queue {
-    /// Returns the first destination after `after` for which entries wait. It can miss a queue that is new.
+    /// Returns the first destination after `after` for which entries wait.
     pub async fn next_destination(&self, after: Option<DestinationId>) -> Result<Option<DestinationId>> {
-        if after.is_none() && !self.inner.db.may_have_tasks(&[DESTINATION_ENTRIES.all()]).await? {
-            return Ok(None);
-        }
         let options = RangeOptions { limit: Some(1), snapshot: true, ..RangeOptions::default() };
         let mut tx = self.inner.db.begin();
         let first = tx.range(DESTINATION_ENTRIES.after(after), options).collect().await?;

@@ -8,7 +8,9 @@ use sterna_storage_bodies::RepackHindrance;
 use sterna_storage_bodies::objects::TransferRate;
 use sterna_storage_kv::Transaction;
 use sterna_storage_kv::record::Record;
-use sterna_storage_kv::shards::{Duty, FailureLog, Outcome, Shard, ShardSet, Shards, Work, Worker};
+use sterna_storage_kv::shards::{
+    Duty, FailureLog, Outcome, Shard, ShardSet, Shards, TaskLists, Work, Worker,
+};
 use sterna_storage_types::{Backoff, Result, Timestamp, boxed};
 use tokio::time::Instant;
 
@@ -62,6 +64,7 @@ impl MailStore {
     pub fn repack_worker(&self, config: RepackConfig) -> Worker {
         Worker::new("repacking", POLL_INTERVAL, Box::new(Repacker::new(self.clone(), config)))
             .on_duty(Duty::Repacking)
+            .sleeping_on(TaskLists::new(&self.inner.db, &[REPACK_REQUEST.all()]))
             .in_background()
             .waiting_first()
             .with_backoff(BACKOFF)
@@ -80,7 +83,10 @@ impl Work for Repacker {
         }
         let wanted = (self.passes().await?, owned);
         if wanted == self.complete {
-            return Ok(Outcome::CAUGHT_UP);
+            let now = self.store.inner.db.now().await?;
+            let automatic = wanted.0.iter().find(|(kind, _)| *kind == PassKind::Automatic);
+            let next = automatic.zip(self.age).map(|((_, pass), age)| pass.begun.plus(age).since(now));
+            return Ok(next.map_or(Outcome::IDLE, Outcome::idle_for));
         }
         let open = self.open_sweeps(&wanted.0, owned).await?;
         if open.is_empty() {

@@ -12,7 +12,7 @@ use std::ops::RangeInclusive;
 use bytes::Bytes;
 use sterna_storage_kv::range::key_after;
 use sterna_storage_kv::record::Record;
-use sterna_storage_kv::shards::{Locate, ShardKey, ShardSet};
+use sterna_storage_kv::shards::{Locate, ShardKey, ShardSet, TaskLists};
 use sterna_storage_kv::{KeyRange, Page, PageOptions, RangeOptions, Transaction};
 use sterna_storage_types::{MailboxKey, Result, Uid, UidSet, boxed};
 
@@ -144,11 +144,9 @@ impl MailStore {
         Ok(due)
     }
 
-    /// Returns false if no mailbox is due. It is a hint for the indexer: see
-    /// [`Database::may_have_tasks`](sterna_storage_kv::Database::may_have_tasks).
-    pub async fn may_be_due_for_indexing(&self, with_new_documents: bool) -> Result<bool> {
-        let lists = due_lists(self.inner.db.now().await?.day(), with_new_documents);
-        self.inner.db.may_have_tasks(&lists.map(|(list, _)| list)).await
+    /// Returns the lists that the indexer follows.
+    pub fn indexing_lists(&self) -> TaskLists {
+        TaskLists::new(&self.inner.db, &[DUE_INDEXES.all(), DUE_DOCUMENTS.all(), INDEX_SCHEDULE.all()])
     }
 
     /// Like [`Self::due_for_indexing`], for the mailboxes of `shards` behind `after`. It returns fewer than `limit`
@@ -167,6 +165,11 @@ impl MailStore {
         };
         let mut tx = self.inner.db.begin();
         let today = tx.now().await?.day();
+        let last = if with_new_documents { Urgency::Later } else { Urgency::Now };
+        let lists: [(KeyRange, Locate); 2] = [
+            (DUE_INDEXES.prefix().through(today), |_, _| ShardKey::Account(6)),
+            (DUE_DOCUMENTS.prefix().through(last), |_, _| ShardKey::Account(3)),
+        ];
         let has_bucket = self.inner.bodies.bucket().is_service();
         let due = |key: Bytes| -> Result<DueMailbox> {
             if let Ok((day, mailbox)) = DUE_INDEXES.parse(&key) {
@@ -179,7 +182,7 @@ impl MailStore {
             Ok(DueMailbox { mailbox, reason: IndexReason::Documents, today, includes_tail, key })
         };
         let mut all = Vec::new();
-        for (list, locate) in due_lists(today, with_new_documents) {
+        for (list, locate) in lists {
             let mut left = rest(list);
             while all.len() < limit && !left.is_empty() {
                 let page = tx.own_page(&left, PageOptions::pairs(limit), shards, locate).await?;
@@ -311,15 +314,6 @@ impl MailStore {
         }
         Ok(())
     }
-}
-
-/// Returns the lists of the mailboxes that are due on a day.
-fn due_lists(today: u32, with_new_documents: bool) -> [(KeyRange, Locate); 2] {
-    let last = if with_new_documents { Urgency::Later } else { Urgency::Now };
-    [
-        (DUE_INDEXES.prefix().through(today), |_, _| ShardKey::Account(6)),
-        (DUE_DOCUMENTS.prefix().through(last), |_, _| ShardKey::Account(3)),
-    ]
 }
 
 async fn read_scheduled(tx: &mut Transaction) -> Result<ScheduledRecord> {
