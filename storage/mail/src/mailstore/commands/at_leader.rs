@@ -10,7 +10,7 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use sterna_storage_bodies::{BodyStore, PortableBody};
 use sterna_storage_kv::engine::{CallHandler, CallReply};
-use sterna_storage_kv::{Transaction, idempotency, leader_call};
+use sterna_storage_kv::{KeyRange, Transaction, idempotency, leader_call};
 use sterna_storage_types::{
     AccountId, Error, FlagMask, Flags, MailboxId, MailboxKey, ModSeq, OperationId, Result, Timestamp, Uid,
     UidSet, boxed,
@@ -22,7 +22,7 @@ use super::copy_move::{CopyTarget, CopyUid};
 use super::expunge::{ExpungeFilter, marked};
 use super::recent::{FIRST_RECENT_UIDS, raise_marks};
 use super::store_flags::{FlagChange, StoreFlags, StoreFlagsResult};
-use crate::mailstore::records::mailbox::find_id;
+use crate::mailstore::records::mailbox::{MAILBOX_COUNTERS, find_id};
 use crate::mailstore::snapshots::commit_delta::CommitDeltas;
 use crate::mailstore::store::Inner;
 use crate::mailstore::views::load::{VIEW_CATCH_UP_COMMITS, read_changes, read_counters, read_keywords};
@@ -408,6 +408,8 @@ impl MailStore {
                 (deltas, rest.is_none())
             }
             Action::Copy { from, uids, limits } => {
+                // The read version is not confirmed, so the commit must check that the source is current.
+                tx.add_read_conflict(KeyRange::key(&MAILBOX_COUNTERS.key(*from)));
                 let cursor = MessageCursor::new(*from, uids, read_counters(tx, *from).await?.uid_next - 1);
                 let to = CopyTarget { mailbox, flags: FlagMask::ALL, limits: *limits };
                 let (copied, deltas) = self.copy_in(tx, to, cursor).await?;
