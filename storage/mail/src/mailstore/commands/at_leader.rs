@@ -292,6 +292,10 @@ impl MailStore {
         let db = &self.inner.db;
         let operation = OperationId::random();
         let request = leader_call::encode(&self.request(Task::Change(operation, Box::new(change)), open))?;
+        let view = open.and_then(|key| self.inner.views.find(key));
+        if let Some(view) = &view {
+            view.note_call();
+        }
         let changed = match db.call_leader(request, true).await {
             Ok(None) => None,
             Ok(Some(result)) => match leader_call::decode::<Option<Changed>>(&result) {
@@ -302,7 +306,7 @@ impl MailStore {
             Err(error) => return Err(error),
         };
         if changed.is_some()
-            && let Some(view) = open.and_then(|key| self.inner.views.find(key))
+            && let Some(view) = view
             && let Err(error) = db.optimistic(view.catch_up()).await
         {
             tracing::debug!(%error, ?view, "view update failed");

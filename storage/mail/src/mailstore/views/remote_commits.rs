@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use sterna_storage_types::{Error, ModSeq, Result, spawn_detached};
 use tokio::sync::watch;
+use tokio::time::Instant;
 
 use super::view::View;
 use crate::mailstore::records::mailbox::MAILBOX_COUNTERS;
@@ -16,6 +17,8 @@ use crate::mailstore::records::mailbox::MAILBOX_COUNTERS;
 const VIEW_WATCH_LONGEST: Duration = Duration::from_secs(60);
 /// Delay before the next check after the store was unavailable.
 const VIEW_WATCH_BACKOFF: Duration = Duration::from_secs(1);
+/// After a node without a replica has sent a change to the leader, it sets no new watch for this long.
+const VIEW_WATCH_PAUSE: Duration = Duration::from_millis(250);
 
 impl View {
     /// Returns a receiver that is notified of each new HIGHESTMODSEQ and of the mailbox's deletion. Commits
@@ -26,6 +29,25 @@ impl View {
             spawn_detached(watch_remote_commits(Arc::clone(self)));
         }
         told
+    }
+
+    /// Notes that this node sends a change to the leader, and will update the view from the reply.
+    pub(in crate::mailstore) fn note_call(&self) {
+        *self.last_call.lock() = Some(Instant::now());
+    }
+
+    /// Waits while this node's calls keep updating the view. Their replies also bring the commits of other nodes,
+    /// so a watch would only report the same again.
+    async fn wait_during_calls(&self) {
+        loop {
+            let end = self.last_call.lock().map(|at| at + VIEW_WATCH_PAUSE);
+            let Some(end) = end.filter(|end| *end > Instant::now()) else { return };
+            let before = self.snapshot().highest_modseq;
+            tokio::time::sleep_until(end).await;
+            if self.snapshot().highest_modseq == before {
+                return;
+            }
+        }
     }
 
     /// Returns whether the task that watches other nodes may end, now that its last receiver was dropped. The
@@ -79,7 +101,9 @@ async fn update_and_wait(view: &View, has_changed: bool, updated: &mut Option<Mo
     };
     *updated = Some(view.snapshot().highest_modseq);
     if view.db.has_change_feed() {
-        return watch.await.map(|()| true);
+        watch.await?;
+        view.wait_during_calls().await;
+        return Ok(true);
     }
     // A watch may be lost, so check after a timeout anyway.
     match tokio::time::timeout(VIEW_WATCH_LONGEST, watch).await {

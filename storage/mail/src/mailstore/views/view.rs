@@ -10,6 +10,7 @@ use parking_lot::Mutex;
 use sterna_storage_kv::Database;
 use sterna_storage_types::{AccountId, Error, MailboxId, MailboxKey, ModSeq, Result, boxed};
 use tokio::sync::watch;
+use tokio::time::Instant;
 
 use super::load::{VIEW_CATCH_UP_COMMITS, load, read_changes, read_counters, read_keywords};
 use super::own_seen::OwnSeen;
@@ -42,6 +43,8 @@ pub struct View {
     pub(super) single_node: bool,
     // Whether a task watches for commits of other nodes.
     pub(super) follows_others: AtomicBool,
+    // When this node last sent the leader a change whose reply updates the view.
+    pub(super) last_call: Mutex<Option<Instant>>,
     pub(in crate::mailstore) last_used: AtomicU64,
     // State of each user that has the mailbox open with its own `\Seen` flags.
     own_seen: Mutex<HashMap<AccountId, Weak<OwnSeen>>>,
@@ -69,6 +72,7 @@ impl View {
             catching_up: tokio::sync::Mutex::default(),
             single_node,
             follows_others: AtomicBool::new(false),
+            last_call: Mutex::default(),
             last_used: AtomicU64::new(0),
             own_seen: Mutex::default(),
         }
