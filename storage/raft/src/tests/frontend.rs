@@ -10,7 +10,7 @@ use sterna_storage_kv::engine::{CallHandler, CallReply, Engine};
 use sterna_storage_kv::{Database, KeyRange, Watch};
 use sterna_storage_types::{Error, boxed};
 
-use super::{Cluster, PATIENCE, count_surely, wait_until};
+use super::{Cluster, PATIENCE, count_surely, wait_for, wait_until};
 use crate::rpc::message::{GroupRequest, Request, Response};
 use crate::{CallError, CallTimeouts, Channel, NodeId, RemoteEngine, Transport};
 
@@ -100,6 +100,32 @@ async fn call_brings_current_reads_or_is_not_taken() {
         };
         database.command(command).await;
     }
+}
+
+/// Returns whether key 1 has a value, or `None` after an error.
+async fn is_set_after_call(database: &Database) -> Option<bool> {
+    let command = async {
+        database.call_leader(key(1), false).await.ok()?;
+        database.begin().get(&key(1)).await.ok()
+    };
+    database.command(command).await.map(|value| value.is_some())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn call_to_deposed_leader_brings_no_stale_read() {
+    let cluster = Cluster::of(3, 32).await;
+    for group in cluster.groups.values() {
+        group.serve_calls(Arc::new(Echo(Database::new(group.clone()))));
+    }
+    let (database, _) = frontend(&cluster).await;
+    assert!(!wait_for(async || is_set_after_call(&database).await).await);
+
+    // The frontend still reaches the old leader, and asks it first.
+    let deposed = cluster.leader().await;
+    let others = cluster.others(deposed);
+    cluster.net.cut_off(deposed, &others);
+    count_surely(&cluster.database(others[0]), 1).await;
+    assert!(wait_for(async || is_set_after_call(&database).await).await);
 }
 
 fn key(number: u64) -> Bytes {
