@@ -57,6 +57,9 @@ impl Company {
         for index in 0..self.it.serving().count() {
             self.repeat(1.0, async move |this, random| this.probe(random, &this.it.nodes[index]).await);
         }
+        if self.it.serving().any(|node| node.is_frontend) {
+            self.repeat(4.0, async |this, random| this.read_after_other_node(random).await);
+        }
         self.repeat(10.0, async |this, random| this.use_pop3(random).await);
         self.repeat(1.2, async |this, random| this.administer(random).await);
         self.repeat(0.8, async |this, _| {

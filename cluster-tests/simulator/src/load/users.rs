@@ -61,6 +61,18 @@ impl Company {
         Ok(())
     }
 
+    /// Opens a mailbox through a frontend, changes it through another node, and reads it at once through the frontend.
+    pub(super) async fn read_after_other_node(&self, random: &mut StdRng) -> Result<()> {
+        let frontend = self.it.serving().filter(|node| node.is_frontend).choose(random).expect("a frontend");
+        let voter = self.it.serving().filter(|node| !node.is_frontend).choose(random).expect("a voter");
+        let (reader, writer) = (self.session(frontend, PROBE).await?, self.session(voter, PROBE).await?);
+        self.it.within(CLIENT_TIMEOUT, self.counted(&reader, "EXAMINE INBOX (CONDSTORE)")).await?;
+        self.it.within(CLIENT_TIMEOUT, reader.imap.command("UNSELECT")).await?;
+        self.append(random, &writer).await?;
+        let status = self.counted(&reader, "STATUS INBOX (UIDVALIDITY UIDNEXT HIGHESTMODSEQ)");
+        self.it.within(CLIENT_TIMEOUT, status).await.map(drop)
+    }
+
     /// Appends messages through one node without a pause, while the condition holds.
     pub(crate) async fn append_while(
         &self,

@@ -110,7 +110,7 @@ impl Shape {
         Self {
             topology,
             nodes,
-            frontends: usize::from(topology == Cluster && !moves && random.random_bool(0.2)),
+            frontends: usize::from(topology == Cluster && !moves && random.random_bool(0.5)),
             has_standby,
             has_standby_bucket: has_standby && random.random_bool(0.7),
             has_witness: has_standby && random.random_bool(0.7),
