@@ -1,13 +1,13 @@
 //! APPEND with one or several messages, and REPLACE (RFC 9051 §6.3.12, RFC 3502, RFC 7889, RFC 4469 §3,
-//! RFC 8508). The mailbox and the size are checked before the client sends each literal. All messages are
-//! stored together at the end.
+//! RFC 8508). The mailbox and the size are checked before the client sends each literal, unless that would cost a
+//! small message a further call to the leader. All messages are stored together at the end.
 
 use bytes::Bytes;
 use sterna_gateway_checks::spam::Act;
 use sterna_gateway_message::offload::{self, OFFLOAD_FROM_OCTETS};
 use sterna_node_mailbox::pacer::long_work_if;
 use sterna_storage_mail::mailstore::{
-    BodySource, CALL_MESSAGE_OCTETS, NamedAppend, NewMessage, Replacement, Rights, SpecialUse,
+    BodySource, CALL_MESSAGE_OCTETS, NamedAppend, NewMessage, Quota, Replacement, Rights, SpecialUse,
 };
 use sterna_storage_types::{FlagMask, MailboxKey, Timestamp, Uid};
 
@@ -50,12 +50,13 @@ pub(crate) async fn admit(
     staged_octets: u64,
 ) -> CommandResult<AppendTarget> {
     let announced = literal.map_or(0, |literal| literal.octets);
-    // The client sends this message anyway, and its commit makes the same checks.
+    // The commit makes the same checks. A client that waits for them still learns at once that it is over its quota.
     if context.imap.store.calls_leader()
-        && literal.is_some_and(|literal| !literal.synchronizing)
+        && let Some(literal) = literal
         && (head.replaces.is_none() && options.urls.is_none() && staged_octets == 0)
         && (1..=CALL_MESSAGE_OCTETS.min(context.imap.config.load().append_limit_octets)).contains(&announced)
         && !context.authorize(Requirements::of_append(head)).await?.target()?.path.is_shared()
+        && (!literal.synchronizing || context.quota_of(context.user()).await? == Quota::default())
     {
         return Ok(AppendTarget(None));
     }
