@@ -31,10 +31,10 @@ const SMALL_RESERVATION_OCTETS: usize = 1 << 20;
 const PAYER_JOBS: usize = 4;
 
 /// Commits of incoming mail that a node runs at once, for each processor and for at least two. A user's command
-/// waits for no more of them.
+/// waits for no more of them. Fewer would leave group commits small, and lower the rate where commits are slow.
 ///
 /// Past the limit: further messages wait, and their sources take turns.
-const DELIVERIES_PER_PROCESSOR: usize = 8;
+const DELIVERIES_PER_PROCESSOR: usize = 32;
 
 /// Octets per semaphore permit.
 pub(super) const UNIT_OCTETS: usize = 1024;

@@ -382,7 +382,7 @@ async fn writes_wait_only_for_own_payer() {
 
 #[tokio::test(start_paused = true)]
 async fn deliveries_are_bounded_and_take_turns_behind_users() {
-    const SLOTS: usize = 16;
+    const SLOTS: usize = 64;
     let budget = Budget::with_processors(16 * MIB, 2);
     let [flood, other] = [1, 2].map(|host| budget.client([192, 0, 2, host].into()));
     let started = parking_lot::Mutex::new(Vec::new());
