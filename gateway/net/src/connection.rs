@@ -31,8 +31,9 @@ pub const TLS_HANDSHAKE: Duration = Duration::from_secs(30);
 const READ_CHUNK_OCTETS: usize = 16 * 1024;
 /// Timeout for sending the last octets of a connection and closing it.
 pub const CLOSE_TIMEOUT: Duration = Duration::from_secs(5);
-/// How long work goes on for a client that has stopped sending. A script may still read the answer.
-const CLOSED_GRACE: Duration = Duration::from_secs(2);
+/// How long work goes on for a client that has stopped sending. A script that pipes its commands still reads the
+/// answer, and looks the same as a client that has gone.
+const CLOSED_GRACE: Duration = Duration::from_secs(30);
 /// Interval at which longer work looks for the end of its client's input.
 const CLOSED_CHECK_INTERVAL: Duration = Duration::from_millis(500);
 
@@ -228,8 +229,8 @@ impl Connection {
 }
 
 impl Connection {
-    /// Awaits `work`, which may be long. Drops it and returns `None` if the client closes the connection meanwhile.
-    /// Reads nothing.
+    /// Awaits `work`, which may be long. After `CLOSED_GRACE`, drops it and returns `None` if the client has stopped
+    /// sending. Reads nothing.
     pub async fn unless_closed<T>(&mut self, work: impl Future<Output = T>) -> Option<T> {
         let closed = async move {
             tokio::time::sleep(CLOSED_GRACE).await;
