@@ -40,7 +40,7 @@ use super::recent_logins::{RecentLogins, has_network, has_source};
 use super::sasl::{Accepted, Credentials, Mechanisms, Proof};
 use super::session_validity::SessionKind;
 use super::shared_cache::SharedLoginCache;
-use super::throttle::{ACCOUNT_LOCK, AttemptKeys, Decision, Key, Throttle, Verification};
+use super::throttle::{ACCOUNT_LOCK, AttemptKeys, Decision, Key, SOURCE_FAILURES, Throttle, Verification};
 use crate::metrics;
 
 /// Maximum login name length, in octets: the longest address.
@@ -530,7 +530,9 @@ impl Shared {
         };
         let abandoned = async {
             gone.cancelled().await;
-            if has_started.load(Ordering::Relaxed) {
+            // Only a hash can lock a source. By leaving early, it could test guesses against the cache without end.
+            let failures = self.throttle.lock().rank(attempt.keys, Instant::now()).failures;
+            if has_started.load(Ordering::Relaxed) || failures >= SOURCE_FAILURES {
                 std::future::pending::<()>().await;
             }
         };
@@ -704,7 +706,7 @@ mod tests {
     use super::*;
     use crate::password::{HashCost, PASSWORD_CHECKS_WAITING};
     use crate::session_validity::{SessionValidity, check};
-    use crate::throttle::{LOGIN_FAILURES, SOURCE_FAILURES};
+    use crate::throttle::LOGIN_FAILURES;
 
     const HOME: IpAddr = IpAddr::V4(Ipv4Addr::new(192, 0, 2, 1));
     const ELSEWHERE: IpAddr = IpAddr::V4(Ipv4Addr::new(192, 0, 2, 2));
@@ -996,6 +998,22 @@ mod tests {
         drop(held);
         assert_eq!(staying.await, Ok(()));
         assert_eq!(passwords.checks.load(Ordering::Relaxed), 1);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn source_that_keeps_leaving_is_locked() {
+        let fixture = Fixture::new().await;
+        let held = fixture.authenticator.passwords().hold_low_slots().await;
+        let wait = Duration::from_millis(100);
+        for number in 0..2 * SOURCE_FAILURES {
+            let login = format!("nobody{number}");
+            assert!(timeout(wait, Box::pin(fixture.login(&login, "wrong", HOME))).await.is_err());
+        }
+        drop(held);
+        // This attempt has the last place in the queue.
+        assert!(fixture.login("last", "wrong", HOME).await.is_err());
+        let refused = fixture.login("ann", "right", HOME).await;
+        assert!(matches!(refused, Err(LoginError::Locked { .. })), "{refused:?}");
     }
 
     #[tokio::test(start_paused = true)]
