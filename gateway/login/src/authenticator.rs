@@ -510,6 +510,7 @@ impl Shared {
                 password: &attempt.prepared,
                 pool: &self.passwords,
                 priority,
+                timeout: attempt.settings.queue_timeout,
                 throttle: &self.throttle,
                 keys: &attempt.keys,
                 has_started: &has_started,

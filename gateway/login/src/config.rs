@@ -22,6 +22,8 @@ pub struct LoginConfig {
     pub hash_passes: u32,
     /// Threads for hashing; limited to the number of cores.
     pub hash_threads: usize,
+    /// How long a password waits for its turn to be hashed.
+    pub queue_timeout: Duration,
     /// How long after its last use a correct password is accepted without being hashed again.
     pub cache_idle: Duration,
     /// LDAP directories that check passwords. They are used for accounts with no password stored in Sterna.
@@ -62,6 +64,7 @@ impl Default for LoginConfig {
             hash_memory_kib: cost.memory_kib,
             hash_passes: cost.passes,
             hash_threads: 64,
+            queue_timeout: Duration::from_secs(60),
             cache_idle: Duration::from_secs(60 * 60),
             ldap: Vec::new(),
             sql: Vec::new(),

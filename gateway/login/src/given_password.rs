@@ -1,7 +1,7 @@
 //! The password of a login attempt on its way to a hash: when it is its turn, and when it needs none.
 
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use sterna_storage_types::Secret;
@@ -15,6 +15,8 @@ pub(super) struct GivenPassword<'a> {
     pub(super) password: &'a Secret<String>,
     pub(super) pool: &'a PasswordPool,
     pub(super) priority: CheckPriority,
+    /// How long the check may wait for its turn.
+    pub(super) timeout: Duration,
     pub(super) throttle: &'a Mutex<Throttle>,
     pub(super) keys: &'a AttemptKeys,
     /// Set once the check goes on even without its client, so that its result counts.
@@ -28,9 +30,10 @@ impl GivenPassword<'_> {
         self.pool.check_admitted(Some(hash), self.password.clone(), admission).await
     }
 
-    /// Waits for the attempt's turn. Fails if earlier attempts have locked its source meanwhile.
+    /// Waits for the attempt's turn. Fails after the timeout, or if earlier attempts have locked its source meanwhile.
     pub(super) async fn admit(&self) -> Result<Admission, PasswordError> {
-        let admission = self.pool.admit(self.priority, self.keys.network()).await?;
+        let turn = self.pool.admit(self.priority, self.keys.network());
+        let admission = tokio::time::timeout(self.timeout, turn).await.map_err(|_| PasswordError::Busy)??;
         let lock = self.throttle.lock().source_lock(*self.keys, Instant::now());
         if lock.is_some() && self.priority != CheckPriority::High {
             return Err(PasswordError::Busy);

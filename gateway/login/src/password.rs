@@ -273,7 +273,7 @@ impl PasswordPool {
         checked.await.inspect(|is_right| slots.record(*is_right))
     }
 
-    /// Waits until it is the turn of a check with this priority. Fails if its queue evicts it, or after the timeout.
+    /// Waits until it is the turn of a check with this priority. Fails if its queue evicts it.
     pub(super) async fn admit(
         &self,
         priority: CheckPriority,

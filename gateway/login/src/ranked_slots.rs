@@ -2,7 +2,6 @@
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
-use std::time::Duration;
 
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
@@ -15,10 +14,6 @@ type Key = [u8; 16];
 ///
 /// Past the limit: as with `PASSWORD_CHECKS_WAITING`.
 const GUESSES_WAITING: usize = 256;
-/// How long a password check waits for its turn.
-///
-/// Past the limit: `454 4.7.0`, `NO [UNAVAILABLE]`, `-ERR [SYS/TEMP]`.
-const PASSWORD_CHECK_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Position of a password check in the queue. The check with the lowest rank is served first and evicted
 /// last.
@@ -149,7 +144,7 @@ impl RankedSlots {
         }
     }
 
-    /// Waits for a slot. Returns `None` after the timeout, or if the caller is evicted, which happens when it is the
+    /// Waits for a slot. Returns `None` if the caller is evicted, which happens when it is the
     /// last entry of an overfull queue. All callers without a source count as one source.
     pub(super) async fn acquire(self: &Arc<Self>, rank: Rank, source: Option<Key>) -> Option<Slot> {
         let (sender, receiver) = oneshot::channel();
@@ -164,7 +159,7 @@ impl RankedSlots {
             position
         };
         let _waiting = Waiting(self, position);
-        tokio::time::timeout(PASSWORD_CHECK_TIMEOUT, receiver).await.ok()?.ok()
+        receiver.await.ok()
     }
 }
 

@@ -385,6 +385,7 @@ impl LoginSection {
             stored_hints: self.stored_hints,
             confirmation_lifetime: Duration::from_secs(self.unconfirmed_days.saturating_mul(24 * 60 * 60)),
             identity_providers: self.oidc.iter().map(OidcSection::provider_config).collect(),
+            ..LoginConfig::default()
         }
     }
 }
@@ -541,7 +542,8 @@ pub struct LimitsSection {
     pub command_timeout_seconds: u64,
     /// Time limit for logging in.
     ///
-    /// Past the limit: `* BYE`; POP3 closes without a reply.
+    /// Past the limit: `* BYE`; POP3 closes without a reply. A password that has waited so long for its hash gets a
+    /// temporary error.
     pub login_timeout_seconds: u64,
     /// How long a client may stop reading.
     ///

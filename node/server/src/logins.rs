@@ -5,13 +5,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use sterna_gateway_login::{Authenticator, LoginPeers, SharedLoginCache};
+use sterna_gateway_login::{Authenticator, LoginConfig, LoginPeers, SharedLoginCache};
 use sterna_gateway_net::Drain;
 use sterna_node_cluster::ClusterNode;
 use sterna_node_cluster::join::admission::TokenOwner;
 use sterna_node_cluster::login_calls::LoginCalls;
 use sterna_node_cluster::stores::Stores;
-use sterna_node_config::LiveConfig;
+use sterna_node_config::{Config, LiveConfig};
 use sterna_node_operations::webhooks::Owners;
 use sterna_storage_types::boxed;
 
@@ -23,7 +23,7 @@ pub(crate) fn authenticator(
     drain: &Drain,
     is_backup: bool,
 ) -> anyhow::Result<Authenticator> {
-    let settings = config.current().login.login_config();
+    let settings = login_config(&config.current());
     let authenticator = Authenticator::new(stores.directory.clone(), &settings)?;
     if let Some(cluster) = cluster.filter(|_| !is_backup) {
         let peers = Box::new(Peers(cluster.login_calls()));
@@ -41,19 +41,21 @@ pub(crate) fn authenticator(
         }));
     }
     let running = authenticator.clone();
-    config.follow(
-        |config| config.login.login_config(),
-        move |config| {
-            let change = running.prepare(&config.login.login_config())?;
-            Ok(Box::new(move || change.apply()))
-        },
-    );
+    config.follow(login_config, move |config| {
+        let change = running.prepare(&login_config(config))?;
+        Ok(Box::new(move || change.apply()))
+    });
     drain.spawn(authenticator.clone().follow_scram_keys(drain.clone()));
     if !is_backup {
         drain.spawn_until_shutdown(authenticator.clone().follow_external_users());
         drain.spawn_until_shutdown(authenticator.clone().record_external_domains());
     }
     Ok(authenticator)
+}
+
+fn login_config(config: &Config) -> LoginConfig {
+    let queue_timeout = Duration::from_secs(config.limits.login_timeout_seconds);
+    LoginConfig { queue_timeout, ..config.login.login_config() }
 }
 
 struct Peers(LoginCalls);

@@ -27,6 +27,7 @@ pub(super) struct Settings {
     pub(super) stores_scram_keys: bool,
     pub(super) shared_sources: Vec<Network>,
     pub(super) confirmation_lifetime: Duration,
+    pub(super) queue_timeout: Duration,
     pub(super) successes: Successes,
 }
 
@@ -76,6 +77,7 @@ impl Settings {
             stores_scram_keys: config.scram,
             shared_sources: config.shared_sources.clone(),
             confirmation_lifetime: config.confirmation_lifetime,
+            queue_timeout: config.queue_timeout,
             successes: successes.cloned().unwrap_or_else(|| Successes::new(config.cache_idle)),
         })
     }
