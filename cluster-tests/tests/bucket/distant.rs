@@ -59,6 +59,45 @@ fn search_across_accounts_reads_indexes_at_once() {
 }
 
 #[test]
+fn search_in_webmail_reads_folders_at_once() {
+    let mut site = Site::start();
+    let mut client = ImapClient::log_in(&site.server);
+    // Each index is too long to be preloaded. A phrase needs its word table, and then its texts.
+    let padding = "the same words fill each of these lines\r\n".repeat(750);
+    let padded = |number: usize| {
+        let end = if number.is_multiple_of(10) { "needle in haystack" } else { "nothing" };
+        format!("{}{padding}{end}\r\n", message(number))
+    };
+    for folder in 0..20 {
+        let name = format!("Folder{folder}");
+        client.run(&format!("CREATE {name}"));
+        client.append(&name, (20 * folder..20 * (folder + 1)).map(padded));
+    }
+    drop(client);
+    site.index();
+    // A busy machine only lengthens the chain, so the best of several searches counts.
+    let is_parallel = (0..3).any(|_| {
+        site.restart_cold();
+        let jmap = JmapClient::log_in(&site.server, "ann").expect("a session");
+        let link = site.s3.plan().link();
+        link.set_distance(Distance::InRounds);
+        link.take_counts();
+        let filter = json!({"text": "\"needle in haystack\""});
+        let query = json!({"filter": filter, "collapseThreads": true, "limit": 40});
+        let ids = jmap.call("Email/query", query).expect("a list")["ids"].take();
+        let get = json!({"filter": filter, "emailIds": ids});
+        let snippets = jmap.call("SearchSnippet/get", get).expect("snippets")["list"].take();
+        let counts = link.take_counts();
+        link.set_distance(Distance::Near);
+        print_uncaptured(&format!("{counts:?}"));
+        let previews = snippets.as_array().expect("a list").iter().filter_map(|one| one["preview"].as_str());
+        assert_eq!(previews.filter(|preview| preview.contains("<mark>needle")).count(), 40);
+        counts.in_a_row <= 16
+    });
+    assert!(is_parallel);
+}
+
+#[test]
 fn reading_ahead_changes_no_flag_and_no_answer() {
     let mut site = Site::start();
     // Too few messages to be indexed, so only the client reads. Each is in another segment, so none share a request.
