@@ -105,7 +105,8 @@ impl Filter {
         let has_dates = (start..end) != (EmailKey::MIN..EmailKey::MAX);
         let dates = || Criterion::Between(start.received().as_millis(), end.received().as_millis());
         let narrowed = |query| if has_dates { Query::All(vec![Query::Test(dates()), query]) } else { query };
-        compiled.searches = compiler.searches.into_iter().map(narrowed).map(CompiledQuery::new).collect();
+        let searches = compiler.searches.into_iter().map(narrowed).map(CompiledQuery::new);
+        compiled.searches = searches.map(CompiledQuery::for_one_task).collect();
         Ok(compiled)
     }
 

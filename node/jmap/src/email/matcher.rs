@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
+use futures::future::try_join_all;
 use sterna_node_mailbox::message_loader::MessageLoader;
 use sterna_node_mailbox::query::{self, CompiledQuery, MailboxSearch, PartialResult};
 use sterna_storage_mail::mailstore::{EmailIndex, EmailKey, IndexedEmail, PRELOADED_MAILBOXES, Snapshot};
@@ -25,6 +26,8 @@ const THREAD_OCTETS: usize = 128;
 /// Maximum messages that the searches of a call leave open until their Emails are needed. If all are needed, each
 /// costs two more reads of the index.
 const OPEN_MESSAGES: u64 = 4_096;
+/// Most mailboxes that a call searches at once, if their indexes and messages are in a bucket.
+const CONCURRENT_MAILBOXES: usize = 16;
 
 /// What a search knows of the messages of one mailbox.
 struct Searched {
@@ -96,6 +99,34 @@ fn mailbox_search<'s>(
 ) -> MailboxSearch<'s> {
     let loader = MessageLoader { context: request.context.mailboxes(), account: request.id(), mailbox };
     MailboxSearch { loader, known, query }
+}
+
+/// Searches a mailbox. Up to `most_open` messages that would have to be read may stay open.
+async fn begin_search(
+    request: &Request<'_>,
+    mailbox: MailboxId,
+    query: &CompiledQuery,
+    most_open: u64,
+) -> MethodResult<PartialResult> {
+    let Some(known) = snapshot(request, mailbox).await? else { return Ok(PartialResult::default()) };
+    let _lists = request.budget.hold(known.len() as usize * SEARCHED_OCTETS).await?;
+    let search = mailbox_search(request, mailbox, &known, query);
+    let result = search.begin(most_open).await?;
+    Ok(result)
+}
+
+/// Returns the mailbox, and those of its `wanted` messages that match.
+async fn search_among(
+    request: &Request<'_>,
+    mailbox: MailboxId,
+    query: &CompiledQuery,
+    wanted: UidSet,
+) -> MethodResult<(MailboxId, UidSet)> {
+    let Some(known) = snapshot(request, mailbox).await? else { return Ok((mailbox, UidSet::new())) };
+    let _lists = request.budget.hold(wanted.len() as usize * SEARCHED_OCTETS).await?;
+    let search = mailbox_search(request, mailbox, &known, query);
+    let found = search.among(&wanted).await?;
+    Ok((mailbox, found))
 }
 
 impl<'m, 'c> Matcher<'m, 'c> {
@@ -177,74 +208,104 @@ impl<'m, 'c> Matcher<'m, 'c> {
     /// Runs a search as far as these Emails need it.
     async fn search_for(&mut self, search: usize, emails: &[IndexedEmail]) -> MethodResult<()> {
         let only = self.filter.mailbox();
-        if only.is_none() && self.filter.searches[search].size().texts > 0 {
-            self.preload(search, emails).await;
+        let mut new = BTreeSet::new();
+        for email in emails {
+            if email.copies.iter().all(|copy| !self.searched.contains_key(&(search, copy.mailbox)))
+                && self.matches(email).is_none()
+            {
+                new.insert(only.unwrap_or(email.copies[0].mailbox));
+            }
+            self.request.budget.pause().await;
         }
+        Box::pin(self.begin_searches(search, new.into_iter().collect())).await?;
         let mut wanted: BTreeMap<MailboxId, UidSet> = BTreeMap::new();
         for email in emails {
-            if self.matches(email).is_some() || self.is_found(search, email).is_some() {
-                continue;
-            }
-            if self.open_copy(search, email).is_none() {
-                self.begin_search(search, only.unwrap_or(email.copies[0].mailbox)).await?;
-            }
-            if let Some((mailbox, uid)) = self.open_copy(search, email) {
+            if let Some((mailbox, uid)) = self.open_copy(search, email)
+                && self.matches(email).is_none()
+            {
                 wanted.entry(mailbox).or_default().insert(uid);
             }
             self.request.budget.pause().await;
         }
-        for (mailbox, uids) in wanted {
-            self.continue_search(search, mailbox, uids).await?;
-        }
-        Ok(())
+        self.continue_searches(search, wanted).await
     }
 
-    /// Prepares the searches in the mailboxes that these Emails need next.
-    async fn preload(&self, search: usize, emails: &[IndexedEmail]) {
-        let account = self.request.id();
-        let is_new = |email: &&IndexedEmail| {
-            email.copies.iter().all(|copy| !self.searched.contains_key(&(search, copy.mailbox)))
-                && self.matches(email).is_none()
-        };
-        let mailboxes: BTreeSet<_> =
-            emails.iter().filter(is_new).map(|email| email.copies[0].mailbox).collect();
-        let mailboxes: Vec<_> =
-            mailboxes.into_iter().map(|mailbox| MailboxKey { account, mailbox }).collect();
-        query::preload(self.request.context.mailboxes(), account, &mailboxes).await;
+    /// Splits mailboxes into groups that are searched at once, so that they wait for the bucket together. A group
+    /// needs at most a quarter of the account's share of memory, unless it has only one mailbox.
+    fn groups(&self, mailboxes: &[MailboxId]) -> Vec<Vec<MailboxId>> {
+        let most = if self.request.store().has_remote_bodies() { CONCURRENT_MAILBOXES } else { 1 };
+        let room = self.request.context.mailboxes().budget.share_octets() / 4;
+        let mut groups: Vec<Vec<MailboxId>> = Vec::new();
+        let mut used = 0;
+        for mailbox in mailboxes.iter().copied() {
+            let messages = self.index.counts(mailbox).emails as usize;
+            let octets = 2 * messages * SEARCHED_OCTETS + query::index_text_octets(messages);
+            used += octets;
+            if let Some(group) = groups.last_mut().filter(|group| group.len() < most && used <= room) {
+                group.push(mailbox);
+            } else {
+                groups.push(vec![mailbox]);
+                used = octets;
+            }
+        }
+        groups
     }
 
-    /// Searches a mailbox, unless that was done. Messages that would have to be read may stay open.
-    async fn begin_search(&mut self, search: usize, mailbox: MailboxId) -> MethodResult<()> {
-        if self.searched.contains_key(&(search, mailbox)) {
-            return Ok(());
+    /// Searches those of the mailboxes that were not searched yet. Messages that would have to be read may stay open.
+    async fn begin_searches(&mut self, search: usize, mut mailboxes: Vec<MailboxId>) -> MethodResult<()> {
+        let (request, filter) = (self.request, self.filter);
+        let query = &filter.searches[search];
+        let account = request.id();
+        mailboxes.retain(|mailbox| !self.searched.contains_key(&(search, *mailbox)));
+        let mut excess = BTreeMap::new();
+        for step in mailboxes.chunks(PRELOADED_MAILBOXES) {
+            if query.size().texts > 0 {
+                let keys: Vec<_> =
+                    step.iter().map(|mailbox| MailboxKey { account, mailbox: *mailbox }).collect();
+                query::preload(request.context.mailboxes(), account, &keys).await;
+            }
+            for group in self.groups(step) {
+                let mut searches = Vec::new();
+                for mailbox in &group {
+                    searches.push(begin_search(request, *mailbox, query, self.most_open));
+                }
+                let results = try_join_all(searches).await?;
+                for (mailbox, PartialResult { found, open }) in group.into_iter().zip(results) {
+                    // Each open message can become a range of its own, in either set.
+                    let ranges = found.ranges().count() + 2 * open.len() as usize + 8;
+                    self.held.add(ranges * 2 * size_of::<[Uid; 2]>()).await?;
+                    if open.len() <= self.most_open {
+                        self.most_open -= open.len();
+                    } else {
+                        excess.insert(mailbox, open.clone());
+                    }
+                    self.searched.insert((search, mailbox), Searched { found, open, is_continued: false });
+                }
+            }
         }
-        let request = self.request;
-        let mut result = PartialResult::default();
-        if let Some(known) = snapshot(request, mailbox).await? {
-            let _lists = request.budget.hold(known.len() as usize * SEARCHED_OCTETS).await?;
-            let search = mailbox_search(request, mailbox, &known, &self.filter.searches[search]);
-            result = search.begin(self.most_open).await?;
-        }
-        let PartialResult { found, open } = result;
-        self.most_open -= open.len();
-        // Each open message can become a range of its own, in either set.
-        let ranges = found.ranges().count() + 2 * open.len() as usize + 8;
-        self.held.add(ranges * 2 * size_of::<[Uid; 2]>()).await?;
-        self.searched.insert((search, mailbox), Searched { found, open, is_continued: false });
-        Ok(())
+        self.continue_searches(search, excess).await
     }
 
-    /// Decides open messages of a mailbox.
-    async fn continue_search(&mut self, search: usize, mailbox: MailboxId, uids: UidSet) -> MethodResult<()> {
-        let request = self.request;
-        let query = &self.filter.searches[search];
-        let Some(searched) = self.searched.get_mut(&(search, mailbox)) else { return Ok(()) };
-        let wanted = searched.take_open(uids);
-        if let Some(known) = snapshot(request, mailbox).await? {
-            let _lists = request.budget.hold(wanted.len() as usize * SEARCHED_OCTETS).await?;
-            let search = mailbox_search(request, mailbox, &known, query);
-            let found = search.among(&wanted).await?;
-            searched.found.extend(found.iter());
+    /// Decides open messages.
+    async fn continue_searches(
+        &mut self,
+        search: usize,
+        mut wanted: BTreeMap<MailboxId, UidSet>,
+    ) -> MethodResult<()> {
+        let (request, filter) = (self.request, self.filter);
+        let mailboxes: Vec<_> = wanted.keys().copied().collect();
+        for group in self.groups(&mailboxes) {
+            let mut searches = Vec::new();
+            for mailbox in group {
+                let Some(searched) = self.searched.get_mut(&(search, mailbox)) else { continue };
+                let uids = searched.take_open(wanted.remove(&mailbox).unwrap_or_default());
+                searches.push(search_among(request, mailbox, &filter.searches[search], uids));
+            }
+            for (mailbox, found) in try_join_all(searches).await? {
+                if let Some(searched) = self.searched.get_mut(&(search, mailbox)) {
+                    searched.found.extend(found.iter());
+                }
+            }
         }
         Ok(())
     }
@@ -263,15 +324,8 @@ impl<'m, 'c> Matcher<'m, 'c> {
         let mailboxes = self.index.mailboxes().map(|(mailbox, _)| mailbox).filter(is_allowed);
         let mailboxes: Vec<_> = mailboxes.filter(|mailbox| self.index.counts(*mailbox).emails > 0).collect();
         let mut keys = Vec::new();
-        let account = self.request.id();
-        let has_text = self.filter.searches[search].size().texts > 0;
-        for (position, mailbox) in mailboxes.iter().copied().enumerate() {
-            if has_text && position.is_multiple_of(PRELOADED_MAILBOXES) {
-                let next = mailboxes[position..].iter().take(PRELOADED_MAILBOXES);
-                let next: Vec<_> = next.map(|mailbox| MailboxKey { account, mailbox: *mailbox }).collect();
-                query::preload(self.request.context.mailboxes(), account, &next).await;
-            }
-            self.begin_search(search, mailbox).await?;
+        Box::pin(self.begin_searches(search, mailboxes.clone())).await?;
+        for mailbox in mailboxes {
             let Searched { found, open, .. } = &self.searched[&(search, mailbox)];
             self.held.add((found.len() + open.len()) as usize * MEMBER_OCTETS).await?;
             let uids: Vec<Uid> = found.iter().chain(open.iter()).collect();

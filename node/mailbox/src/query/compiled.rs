@@ -83,6 +83,8 @@ pub struct CompiledQuery {
     pub(super) has_file_names: bool,
     /// Number of keys, including nested keys.
     pub(super) keys: usize,
+    /// Is locked while a message is examined; see [`Self::for_one_task`].
+    pub(super) examining: Option<tokio::sync::Mutex<()>>,
 }
 
 /// The numbers by which the caller limits a query and estimates its cost.
@@ -113,6 +115,7 @@ impl CompiledQuery {
             texts: Vec::new(),
             summaries: false,
             headers: false,
+            examining: None,
         };
         compiled.expression = query.map(&mut |criterion| {
             let key = compiled.compile(criterion);
@@ -122,6 +125,13 @@ impl CompiledQuery {
             key
         });
         compiled
+    }
+
+    /// Lets one task search several mailboxes at once. The searches then examine one message at a time, because a
+    /// single message may need all memory that a task can reserve.
+    #[must_use]
+    pub fn for_one_task(self) -> Self {
+        Self { examining: Some(tokio::sync::Mutex::new(())), ..self }
     }
 
     /// Counts the parts of the query.

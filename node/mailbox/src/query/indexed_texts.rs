@@ -22,6 +22,11 @@ const TEXT_OCTETS: usize = 4 * 1024;
 /// finds only what its release has found, but reading all mail until it is rebuilt would overload the nodes.
 const RECHECKED_MESSAGES: usize = 1_000;
 
+/// Returns the memory for the texts that a search among this many messages reads from the index, in octets.
+pub fn index_text_octets(messages: usize) -> usize {
+    (messages * TEXT_OCTETS).min(INDEX_READS_CONCURRENCY * BODY_READ_AHEAD_OCTETS as usize)
+}
+
 /// Records which of the search strings each message contains, for the messages that the index covers.
 #[derive(Default)]
 pub(super) struct IndexedTexts {
@@ -69,8 +74,7 @@ impl IndexedTexts {
         let mailbox = MailboxKey { account, mailbox };
         // Each answer is a set of UIDs. The texts that the index reads are needed only during the search.
         let answers = wanted.len() as usize * (queries.len() + 2) * size_of::<Uid>();
-        let texts = (wanted.len() as usize * TEXT_OCTETS)
-            .min(INDEX_READS_CONCURRENCY * BODY_READ_AHEAD_OCTETS as usize);
+        let texts = index_text_octets(wanted.len() as usize);
         let mut held = memory::hold(context.budget, answers + texts).await?;
         let answer = Box::pin(context.store.search_index(mailbox, TEXT_VERSION, &queries, wanted)).await?;
         held.shrink_to(answers);

@@ -17,5 +17,6 @@ pub use compiled::{CompiledQuery, QuerySize};
 pub use criterion::{Criterion, Days, Query};
 pub use examination::Examination;
 pub use expression::Expression;
+pub use indexed_texts::index_text_octets;
 pub use search::{MailboxSearch, PartialResult, preload};
 pub use selection::{Party, Selection};

@@ -1,12 +1,14 @@
 //! Finds the messages that match a search. Uses the search index and the columns first, and reads only the
 //! messages that neither of them covers.
 
+use futures::future::OptionFuture;
 use sterna_gateway_message::search::{RawCharset, RegionKind, SEARCHED_FILE_OCTETS, TextMatch, regions};
 use sterna_gateway_message::{Section, Summary, unwrap};
 use sterna_gateway_net::budget;
 use sterna_storage_bodies::{BODY_READ_AHEAD_OCTETS, Extent, FixedMemory};
 use sterna_storage_mail::mailstore::{MessageEntry, MessageMetadata, MessageReader, Snapshot};
 use sterna_storage_types::{AccountId, Error, MailboxKey, UidSet, boxed};
+use tokio::sync::Mutex;
 
 use super::compiled::{CompiledQuery, KnownData, is_in_envelope};
 use super::indexed_texts::IndexedTexts;
@@ -145,6 +147,7 @@ impl MailboxSearch<'_> {
                 pacer.step().await;
                 let Some(reader) = readers.open_next().await else { break };
                 let uid = candidate.records.uid;
+                let _turn = OptionFuture::from(query.examining.as_ref().map(Mutex::lock)).await;
                 match Box::pin(matches(loader, query, indexed, &candidate, reader)).await {
                     Ok(true) => found.insert(uid),
                     Ok(false) => {}
