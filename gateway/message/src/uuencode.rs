@@ -14,7 +14,10 @@ pub(crate) struct EncodedFile<'t> {
 
 /// Yields the files of a text.
 pub(crate) fn files(text: &[u8]) -> impl Iterator<Item = EncodedFile<'_>> {
-    let lines = text.split(|octet| *octet == b'\n');
+    // Few texts have a file, and this search is many times faster than the loop over their lines.
+    let first = memchr::memmem::find(text, b"begin").unwrap_or(text.len());
+    let start = memchr::memrchr(b'\n', &text[..first]).map_or(0, |at| at + 1);
+    let lines = text[start..].split(|octet| *octet == b'\n');
     let mut lines = lines.map(|line| line.strip_suffix(b"\r").unwrap_or(line)).peekable();
     std::iter::from_fn(move || {
         loop {
