@@ -99,7 +99,7 @@ impl Download {
             return (None, sending);
         }
         let mut window = window.unwrap_or_else(|| Window {
-            queue: store.message_queue(wanted.mailbox.account, ReadAhead::new(budget)),
+            queue: store.message_queue(wanted.mailbox.account, ReadAhead::new(budget)).in_parallel(),
             end: None,
         });
         let message = self.advance(store, &mut window, wanted).await;

@@ -67,7 +67,7 @@ impl<'c> FetchSource<'c> {
         }
         let bodies = match extent {
             Some(_) if opened.is_some() => Bodies::Opened(opened),
-            Some(extent) => Bodies::Queue(Box::new(loader.queue()), extent),
+            Some(extent) => Bodies::Queue(Box::new(loader.queue().in_parallel()), extent),
             None => Bodies::Unwanted,
         };
         Self {
@@ -89,9 +89,10 @@ impl<'c> FetchSource<'c> {
 
     /// Returns the next batch. The caller must [open](Self::open) each of its messages that has a record.
     pub(super) async fn next_batch(&mut self) -> Result<Option<LoadedBatch>> {
-        // The requests for the following batch overlap with the last ones of this batch.
-        let overlaps =
-            matches!(self.bodies, Bodies::Queue(..)) && self.loader.context.store.has_remote_bodies();
+        // The first bodies of the following batch are loaded while the last ones of this batch are sent. On a local
+        // disk, that is not worth the memory for further summaries.
+        let overlaps = matches!(self.bodies, Bodies::Queue(..))
+            && (self.loader.context.store.has_remote_bodies() || !self.wanted.summaries);
         while self.loaded.len() <= usize::from(overlaps)
             && let Some(batch) = self.batches.next()
         {

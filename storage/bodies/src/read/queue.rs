@@ -6,13 +6,14 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use sterna_storage_kv::Transaction;
-use sterna_storage_types::{BodyId, Result, boxed};
+use sterna_storage_types::{BodyId, Error, Result, boxed};
 use tokio::sync::oneshot;
 use tokio_util::task::AbortOnDropHandle;
+use tracing::Instrument as _;
 
 use super::decoder::{BodyDecoder, place_in_object};
 use super::load::Piece;
-use super::memory::ReadMemory;
+use super::memory::{FixedMemory, ReadMemory};
 use super::range::{STEP_FRAMES, STEP_OCTETS};
 use super::reader::{BODY_WINDOW_OCTETS, BodyReader};
 use crate::encryption::frame::{FRAME_OCTETS, frame_count};
@@ -32,6 +33,8 @@ const BATCH_BODIES: usize = 64;
 /// body to the cache only if that body was also read a short time ago. The cache on the disk evicts
 /// the bodies of a scan first.
 const SCAN_BODIES: usize = 32;
+/// A shorter batch is opened faster than another thread wakes up, in octets.
+const PARALLEL_BATCH_OCTETS: u64 = 64 * 1024;
 
 /// Size of the window.
 #[derive(Clone, Copy)]
@@ -82,6 +85,8 @@ enum Opened {
         decoder: Arc<BodyDecoder>,
         pieces: Vec<oneshot::Receiver<Result<Vec<Frame>>>>,
     },
+    /// Another task opens the body's batch.
+    InTask(oneshot::Receiver<Result<BodyReader>>),
 }
 
 /// Opens bodies in the order in which they were added. Dropping the queue cancels its requests.
@@ -89,6 +94,7 @@ pub struct BodyQueue {
     bodies: BodyStore,
     memory: Box<dyn ReadMemory>,
     reads_originals: bool,
+    is_parallel: bool,
     /// Number of bodies that were ever added.
     added: usize,
     started: VecDeque<Started>,
@@ -104,6 +110,7 @@ impl BodyStore {
             bodies: self.clone(),
             memory,
             reads_originals: false,
+            is_parallel: false,
             added: 0,
             started: VecDeque::new(),
             started_octets: 0,
@@ -118,6 +125,13 @@ impl BodyQueue {
     #[must_use]
     pub fn of_originals(self) -> Self {
         Self { reads_originals: true, ..self }
+    }
+
+    /// Makes the queue open bodies from the local disk on other threads, while the caller sends earlier ones. It is
+    /// for a client that waits: work that paces itself would not see that time.
+    #[must_use]
+    pub fn in_parallel(self) -> Self {
+        Self { is_parallel: true, ..self }
     }
 
     /// Adds a body at the end.
@@ -142,11 +156,23 @@ impl BodyQueue {
     /// If the call is cancelled, the queue must be dropped.
     pub async fn open_next(&mut self) -> Option<Result<BodyReader>> {
         while let Some(batch) = self.next_batch() {
-            self.start(batch).await;
+            if self.is_worth_task(&batch) {
+                self.start_in_task(batch).await;
+            } else {
+                self.start(batch).await;
+            }
         }
+        self.open_started().await
+    }
+
+    /// Removes the first body of the window, and waits until it is open.
+    async fn open_started(&mut self) -> Option<Result<BodyReader>> {
         let Started { opened, task: _task, .. } = self.pop_started()?;
         Some(match opened {
             Ok(Opened::Ready(reader)) => Ok(reader),
+            Ok(Opened::InTask(reader)) => {
+                reader.await.unwrap_or_else(|_| Err(Error::Unavailable("reading ahead has failed".into())))
+            }
             Ok(Opened::Loading { id, decoder, pieces }) => {
                 let mut frames = Vec::new();
                 for piece in pieces {
@@ -222,6 +248,50 @@ impl BodyQueue {
             octets += more;
         }
         (bodies, octets)
+    }
+
+    /// Returns whether a batch has enough to decode, and there is other work meanwhile. Its last body stands for all
+    /// in the test of the cache.
+    fn is_worth_task(&self, batch: &[(WantedBody, u64)]) -> bool {
+        self.is_parallel
+            && !self.is_remote()
+            && !(self.started.is_empty() && self.waiting.is_empty())
+            && batch.iter().map(|(_, octets)| *octets).sum::<u64>() >= PARALLEL_BATCH_OCTETS
+            && batch.last().is_some_and(|(body, _)| self.bodies.inner.cache.lacks_whole(body.id))
+    }
+
+    /// Leaves all work on a batch to a task: records, keys, decoding and the cache.
+    async fn start_in_task(&mut self, batch: Vec<(WantedBody, u64)>) {
+        let first = self.started.len();
+        let mut senders = Vec::with_capacity(batch.len());
+        for &(_, octets) in &batch {
+            let (sender, reader) = oneshot::channel();
+            senders.push(sender);
+            self.started.push_back(Started { octets, opened: Ok(Opened::InTask(reader)), task: None });
+            self.started_octets += octets;
+        }
+        // The memory for the batch is reserved by this queue.
+        let mut queue = self.bodies.queue(Box::new(FixedMemory(0)));
+        queue.reads_originals = self.reads_originals;
+        queue.added = self.added;
+        let open = async move {
+            // Tokio begins a task on the thread that has spawned it. Once both tasks have yielded, an idle thread
+            // takes one of them.
+            tokio::task::yield_now().await;
+            queue.start(batch).await;
+            // If each were sent at once, the caller would wake up for each.
+            let mut readers = Vec::with_capacity(senders.len());
+            while let Some(reader) = queue.open_started().await {
+                readers.push(reader);
+            }
+            for (sender, reader) in senders.into_iter().zip(readers) {
+                // The body may have been skipped.
+                let _ = sender.send(reader);
+            }
+        };
+        let task = Arc::new(AbortOnDropHandle::new(tokio::spawn(open.in_current_span())));
+        self.started.range_mut(first..).for_each(|started| started.task = Some(Arc::clone(&task)));
+        tokio::task::yield_now().await;
     }
 
     /// Reads the records of a batch, and starts to load its bodies.

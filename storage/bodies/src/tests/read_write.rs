@@ -5,8 +5,40 @@ use proptest::prelude::*;
 use sterna_storage_types::{BodyId, DomainId, Error, Secret, Timestamp};
 
 use crate::records::segment_format::MAGIC;
-use crate::testing::{DOMAIN, Fixture, config, noise, owner, read_many, read_whole};
-use crate::{BodyStore, BodyStoreConfig};
+use crate::testing::{DOMAIN, Fixture, config, noise, owner, read_many, read_whole, wanted};
+use crate::{BodyStore, BodyStoreConfig, Extent, FixedMemory, WantedBody};
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn parallel_queue_keeps_order_and_errors() {
+    let fixture = Fixture::new().await;
+    let mut stored = Vec::new();
+    for uid in 1..=200_u32 {
+        let octets = noise(uid.into(), if uid.is_multiple_of(50) { 150_000 } else { 3_000 });
+        stored.push((fixture.put(&octets, owner(uid)).await, octets));
+        if uid == 100 {
+            fixture.bodies.pack_once().await.expect("packs");
+        }
+    }
+    let bodies = fixture.reopened().await;
+    let mut queue = bodies.queue(Box::new(FixedMemory(1 << 20))).in_parallel();
+    let missing = WantedBody { id: BodyId::random(), size_octets: 3_000, extent: Extent::Whole };
+    for (position, (id, _)) in stored.iter().enumerate() {
+        queue.push(if position == 120 { missing } else { wanted(&bodies, *id, Extent::Whole).await });
+    }
+    for (position, (_, octets)) in stored.iter().enumerate() {
+        if position % 7 == 3 {
+            queue.skip();
+            continue;
+        }
+        let opened = queue.open_next().await.expect("a body");
+        if position == 120 {
+            assert!(matches!(opened, Err(Error::NotFound(_))));
+        } else {
+            assert!(read_whole(&opened.expect("opens")).await.expect("reads") == *octets, "body {position}");
+        }
+    }
+    assert!(queue.open_next().await.is_none());
+}
 
 #[tokio::test]
 async fn bodies_of_all_lengths_round_trip() {

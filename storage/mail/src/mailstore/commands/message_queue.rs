@@ -74,6 +74,12 @@ impl MailStore {
 
 #[boxed]
 impl MessageQueue {
+    /// Makes the queue open bodies as [`BodyQueue::in_parallel`] describes.
+    #[must_use]
+    pub fn in_parallel(self) -> Self {
+        Self { bodies: self.bodies.in_parallel(), ..self }
+    }
+
     /// Adds a message at the end.
     pub fn push(&mut self, record: &MessageMetadata, extent: Extent) {
         self.bodies.push(record.wanted_body(extent));
