@@ -407,6 +407,26 @@ async fn slow_destinations_do_not_delay_other_mail() {
 }
 
 #[tokio::test]
+async fn mail_without_a_turn_is_reported_late_and_expires() {
+    /// Deliveries that begin without an answer.
+    const BEGUN: usize = 64;
+    let port = free_port().await;
+    let config = WorkerConfig { report_delay_after_s: 2, give_up_after_s: 8, ..WorkerConfig::default() };
+    let database = Database::new(MemoryEngine::new());
+    let queue = TestQueue::with_worker(database, port, &["silent A 127.0.2.5"], &config).await;
+    let _silent = TcpListener::bind(("127.0.2.5", port)).await.expect("a free port");
+    for _ in 0..=BEGUN {
+        queue.send("bob@silent.test", "waits").await;
+    }
+    until(async || queue.in_inbox().await == 2).await;
+    let warning = queue.first_in_inbox().await;
+    assert!(warning.contains("Action: delayed"), "{warning}");
+    until(async || queue.queue.list(None, 100).await.expect("read").len() == BEGUN).await;
+    let left = queue.queue.list(None, 100).await.expect("read");
+    assert!(left.iter().all(|one| one.claimed), "the message has waited for the end of a slow attempt");
+}
+
+#[tokio::test]
 async fn temporary_failure_keeps_mail_queued() {
     let queue = TestQueue::new(1, &["down A 127.0.2.9"]).await;
     queue.send("bob@down.test", "later").await;
