@@ -43,7 +43,7 @@ const QUEUE_NEWER_BACKOFF: Duration = Duration::from_secs(60);
 /// Age up to which an attempt begins without a check for a hold. The check before the final dot remains.
 const QUEUE_NEW_ENTRY_AGE: Duration = Duration::from_millis(100);
 /// Number of destinations in whose queues one entry waits. Its mail for further ones is retried by time.
-const QUEUE_ENTRY_PLACES: usize = 1000;
+const QUEUE_ENTRY_PLACES: usize = 100;
 
 /// Returns whether each unreported failure is junk that is not forwarded, or junk that the server of a relay
 /// domain has not taken.

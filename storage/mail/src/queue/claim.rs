@@ -196,7 +196,7 @@ impl Queue {
                 head => head?,
             };
             let wake = before.wait.as_ref().and_then(|wait| wake_of(wait, before.due, turn));
-            let is_due = before.due <= now || matches!(wake, Some(Wake::Turn(_)));
+            let is_due = before.due <= now || (turn.is_some() && wake.is_some());
             let head = match before.claim {
                 // An earlier attempt by this node claimed the entry. The outcome of that attempt was unknown,
                 // so the entry has not been passed to a worker yet.
@@ -349,10 +349,10 @@ impl Queue {
 }
 
 fn wake_of(wait: &DestinationWait, due: Timestamp, turn: Option<DestinationId>) -> Option<Wake> {
-    match turn.filter(|turn| wait.places.iter().any(|place| place.destination == *turn)) {
-        Some(destination) => Some(Wake::Turn(destination)),
-        None => (due < wait.until).then_some(Wake::Requested),
+    if due < wait.until {
+        return Some(Wake::Requested);
     }
+    turn.filter(|turn| wait.places.iter().any(|place| place.destination == *turn)).map(Wake::Turn)
 }
 
 /// Returns the entry's header. Fails with `NotFound` if the claim is no longer valid.

@@ -126,6 +126,10 @@ mod tests {
         assert_eq!(wakes(&claims), [(retried, Some(Wake::Requested))]);
         let claims = queue.claim_due(queue.now().plus(HOUR), 10).await.expect("claims");
         assert_eq!(wakes(&claims), [(expiring, None)]);
+        let overtaken = put_waiting(&fixture, &queue, false).await;
+        queue.retry_now(overtaken, queue.now()).await.expect("is there");
+        let (claims, _) = queue.claim_waiting(FAR, 10).await.expect("claims");
+        assert_eq!(wakes(&claims), [(overtaken, Some(Wake::Requested))]);
     }
 
     #[tokio::test]
