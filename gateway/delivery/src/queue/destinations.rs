@@ -33,6 +33,8 @@ pub(super) type Waits = BTreeMap<usize, Place>;
 pub(super) struct Waiting {
     pub(super) place: Place,
     pub(super) reason: RecipientFailure,
+    /// Whether `reason` is the result of an attempt.
+    pub(super) was_tried: bool,
 }
 
 /// What this node knows about the destinations.
@@ -190,6 +192,7 @@ impl Destinations {
         let waiting = |status: &str, text: String| Waiting {
             place: Place { destination: id, yields: outbound.is_bulk(request) },
             reason: RecipientFailure::temporary(status, text, None),
+            was_tried: false,
         };
         let begins = self.update(id, |state| {
             let now = Instant::now();
@@ -219,7 +222,9 @@ impl Destinations {
         // Without a connection the message is not at fault, so it needs no backoff of its own. It goes to the end of
         // the queue, so that another message is the next probe.
         match failure_of_all(&result, &["4.4.1"]).filter(|_| is_stalled && !is_requested).cloned() {
-            Some(reason) => Err(Waiting { place: Place { destination: id, yields: true }, reason }),
+            Some(reason) => {
+                Err(Waiting { place: Place { destination: id, yields: true }, reason, was_tried: true })
+            }
             None => Ok(result),
         }
     }

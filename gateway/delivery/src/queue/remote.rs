@@ -13,7 +13,7 @@ use sterna_gateway_smtp::codec::MailDomain;
 use sterna_storage_auxiliary::statistics::Measure;
 use sterna_storage_mail::queue::{Claim, Entry, Wake};
 use sterna_storage_types::spans::span;
-use sterna_storage_types::{Address, Error, QueueId, Result};
+use sterna_storage_types::{Address, Error, QueueId, Result, Timestamp};
 use tokio::time::Instant;
 use tracing::Instrument;
 
@@ -21,7 +21,7 @@ use super::destinations::{Waiting, Waits};
 use super::mailbox_servers::MailboxServers;
 use super::slots::Slot;
 use super::worker::Worker;
-use crate::deliver::envelope::{DeliveryTarget, Envelope, RecipientState};
+use crate::deliver::envelope::{DeliveryTarget, Envelope, LastFailure, RecipientState};
 use crate::deliver::group_delivery::ListCopy;
 use crate::deliver::{RecipientFailure, metrics, signatures};
 use crate::outbound::{Content, DeliveryRequest, DeliveryResult, Destination, Outbound, RecipientResult};
@@ -363,6 +363,28 @@ impl Worker {
         }
     }
 
+    /// Records the failure of a probe. Only a recipient's first failure is logged and counts as an attempt, since
+    /// probes are frequent.
+    fn record_probe(
+        &self,
+        id: QueueId,
+        envelope: &mut Envelope,
+        servers: &MailboxServers,
+        positions: &[usize],
+        failure: &RecipientFailure,
+    ) {
+        let mut first = Vec::new();
+        for at in positions {
+            let recipient = &mut envelope.recipients[*at];
+            if recipient.attempts == 0 {
+                first.push((*at, failure.clone()));
+            }
+            let RecipientFailure { status, text, host, .. } = failure.clone();
+            recipient.last_failure = Some(LastFailure { at: Timestamp::now(), status, text, host });
+        }
+        self.record_failures(id, envelope, servers, first);
+    }
+
     /// Records the results of a group. Returns its recipients if they wait for their destination.
     fn record_results(
         &self,
@@ -373,7 +395,10 @@ impl Worker {
     ) -> Waits {
         match tried.delivery {
             // These recipients stay due, so that each later claim of the entry tries them.
-            Err(Waiting { place, reason }) => {
+            Err(Waiting { place, reason, was_tried }) => {
+                if was_tried {
+                    self.record_probe(id, envelope, servers, &tried.positions, &reason);
+                }
                 let now = self.inner.parts.queue.now();
                 for at in &tried.positions {
                     let recipient = &mut envelope.recipients[*at];
