@@ -66,6 +66,8 @@ struct State {
     probe_due: Option<Instant>,
     /// End of the last [`DESTINATION_BUSY_PAUSE`].
     busy_until: Option<Instant>,
+    /// Whether only bulk mail has found no place when that pause began.
+    is_only_bulk_busy: bool,
 }
 
 /// The limits of one destination.
@@ -89,6 +91,11 @@ impl Limits {
 impl State {
     fn may_probe(&self, limits: Limits, now: Instant) -> bool {
         self.running < limits.connections && self.probe_due.is_none_or(|due| due <= now)
+    }
+
+    /// Returns whether new mail must leave the places that become free to the mail in the queue.
+    fn is_full(&self, is_bulk: bool, now: Instant) -> bool {
+        (is_bulk || !self.is_only_bulk_busy) && self.busy_until.is_some_and(|until| now < until)
     }
 
     /// Returns how many entries to claim from the destination's queue now.
@@ -189,26 +196,34 @@ impl Destinations {
         let limits = Limits::of(outbound);
         let has_turn = wake == Some(Wake::Turn(id));
         let is_requested = request.retry_requested.is_some();
-        let waiting = |status: &str, text: String| Waiting {
-            place: Place { destination: id, yields: outbound.is_bulk(request) },
+        let is_bulk = outbound.is_bulk(request);
+        let waiting = |destination: DestinationId, status: &str, text: String| Waiting {
+            place: Place { destination, yields: is_bulk },
             reason: RecipientFailure::temporary(status, text, None),
             was_tried: false,
         };
-        let begins = self.update(id, |state| {
+        let busy = || waiting(id, "4.4.5", format!("earlier messages wait for {name}"));
+        let refusal = self.update(id, |state| {
             let now = Instant::now();
-            let begins = has_turn
-                || is_requested
-                || state.unanswered < limits.unanswered
-                || state.may_probe(limits, now);
-            if begins {
-                state.running += 1;
-                state.unanswered += 1;
-                state.probe_due = Some(now + DESTINATION_PROBE_INTERVAL);
+            if !has_turn && !is_requested {
+                if state.is_full(is_bulk, now) {
+                    return Some(busy());
+                }
+                if state.unanswered >= limits.unanswered && !state.may_probe(limits, now) {
+                    return Some(waiting(
+                        id,
+                        "4.4.1",
+                        format!("{name} has not answered for earlier messages"),
+                    ));
+                }
             }
-            begins
+            state.running += 1;
+            state.unanswered += 1;
+            state.probe_due = Some(now + DESTINATION_PROBE_INTERVAL);
+            None
         });
-        if !begins {
-            return Err(waiting("4.4.1", format!("{name} has not answered for earlier messages")));
+        if let Some(refusal) = refusal {
+            return Err(refusal);
         }
         let _running = Running { destinations: self, id };
         let result = outbound.deliver(request).await;
@@ -217,7 +232,8 @@ impl Destinations {
             has_turn || state.unanswered >= limits.unanswered
         });
         if matches!(result, DeliveryResult::Busy) {
-            return Err(waiting("4.4.5", format!("earlier messages wait for {name}")));
+            self.update(id, |state| state.is_only_bulk_busy = is_bulk);
+            return Err(busy());
         }
         // Without a connection the message is not at fault, so it needs no backoff of its own. It goes to the end of
         // the queue, so that another message is the next probe.
@@ -339,5 +355,6 @@ mod tests {
         assert_eq!(state.room(LIMITS, now), DESTINATION_CLAIMS);
         state.record(&DeliveryResult::Busy, now);
         assert_eq!(state.room(LIMITS, now), 0);
+        assert!(state.is_full(false, now) && !state.is_full(false, now + DESTINATION_BUSY_PAUSE));
     }
 }
