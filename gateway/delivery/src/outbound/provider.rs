@@ -11,6 +11,7 @@ use parking_lot::Mutex;
 use sterna_gateway_smtp::HOSTS_TRACKED;
 use sterna_gateway_smtp::codec::PeerReply;
 use sterna_storage_types::Backoff;
+use tokio::sync::{Notify, Semaphore};
 use tokio::time::Instant;
 
 use super::reply_rules::{PROVIDER_FIRST_PAUSE, ReplyRule, Request, request_in};
@@ -20,15 +21,10 @@ const PROVIDER_MAX_PAUSE: Duration = Duration::from_secs(60 * 60);
 /// Controls how fast the connection limit recovers after a provider has asked this server to slow down. The
 /// limit grows by one each time the provider has accepted this many messages per allowed connection.
 const PROVIDER_ACCEPTED: usize = 10;
-/// Minimum backoff of a queue entry while its provider is being limited.
-const PROVIDER_BUSY_BACKOFF: Duration = Duration::from_secs(5);
-/// Maximum backoff of a queue entry while its provider is being limited.
-const PROVIDER_BUSY_MAX_BACKOFF: Duration = Duration::from_secs(10 * 60);
-/// Time that is assumed between two deliveries to a provider until a measurement is available.
-const BUSY_FIRST_INTERVAL: Duration = Duration::from_millis(10);
-/// Upper limit for the measured time between two deliveries to a provider. The backoff of deliveries to a
-/// limited provider is computed from that time.
-const BUSY_MAX_INTERVAL: Duration = Duration::from_secs(2);
+/// Number of deliveries that wait in memory for a connection to a limited provider. Further ones wait in its queue.
+const PROVIDER_WAITING: usize = 64;
+/// Time after which such a delivery goes to the provider's queue too.
+const PROVIDER_WAIT_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Providers that have asked for less mail; clones share them. This state is kept only in memory. After a restart,
 /// the next refusal from a provider rebuilds it.
@@ -41,6 +37,8 @@ pub(super) struct Providers {
     /// Number of parallel deliveries to a provider that has not asked for less mail.
     connections: usize,
     rules: Vec<ReplyRule>,
+    /// Signals the end of a delivery to a limited provider.
+    ended: Notify,
 }
 
 struct Provider {
@@ -53,40 +51,10 @@ struct Provider {
     accepted: usize,
     paused_until: Instant,
     next_pause: Backoff,
-    /// Spreads the retries of messages that have to wait.
-    pace: Pace,
-    /// Spreads the retries of bulk mail separately, so that other mail is not scheduled behind it.
-    bulk_pace: Pace,
+    /// The places of the deliveries that wait for a connection.
+    waiting: Arc<Semaphore>,
     /// The reply in which the provider asked for less mail.
     reply: String,
-}
-
-/// Spreads out the retries of deliveries that a limited provider could not take.
-/// Retries are scheduled at twice the rate at which deliveries finish.
-struct Pace {
-    /// Average time between the ends of two deliveries.
-    interval: Duration,
-    last_end: Instant,
-    next_retry: Instant,
-}
-
-impl Pace {
-    fn new(now: Instant) -> Self {
-        Self { interval: BUSY_FIRST_INTERVAL, last_end: now, next_retry: now }
-    }
-
-    fn record_end(&mut self, now: Instant) {
-        let since_last = now.duration_since(self.last_end).min(BUSY_MAX_INTERVAL);
-        self.interval = (self.interval * 7 + since_last) / 8;
-        self.last_end = now;
-    }
-
-    fn retry_after(&mut self, now: Instant) -> Duration {
-        let retry = self.next_retry.max(now + PROVIDER_BUSY_BACKOFF);
-        let retry = retry.min(now + PROVIDER_BUSY_MAX_BACKOFF);
-        self.next_retry = retry + self.interval / 2;
-        retry.duration_since(now)
-    }
 }
 
 /// The urgency of a delivery, which determines how it waits for a provider that is being limited.
@@ -103,7 +71,9 @@ pub(super) enum Urgency {
 /// The provider is being limited, and no further delivery to it may start now.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Limited {
-    /// Time until the next attempt.
+    /// The provider's name.
+    pub(super) name: String,
+    /// The rest of the pause. Zero if only a connection is missing.
     pub(super) retry_after: Duration,
     /// The reason, for reports to the sender.
     pub(super) reason: String,
@@ -125,8 +95,9 @@ impl Drop for ProviderPermit<'_> {
             provider.running = provider.running.saturating_sub(1);
             provider.running_bulk =
                 provider.running_bulk.saturating_sub(usize::from(urgency == Urgency::Bulk));
-            provider.pace.record_end(Instant::now());
-            provider.bulk_pace.record_end(Instant::now());
+        }
+        if self.counted_as.is_some() {
+            self.providers.ended.notify_waiters();
         }
     }
 }
@@ -145,7 +116,7 @@ fn provider_of(host: &str) -> &str {
 
 impl Providers {
     pub(super) fn new(connections: usize, rules: Vec<ReplyRule>) -> Self {
-        Self { limited: Arc::default(), connections, rules }
+        Self { limited: Arc::default(), connections, rules, ended: Notify::new() }
     }
 
     /// Uses `limited` in place of its own state.
@@ -166,14 +137,36 @@ impl Providers {
         let is_free =
             provider.running < provider.allowed || (!is_bulk && provider.running == provider.running_bulk);
         if urgency != Urgency::Requested && !(pause.is_zero() && is_free) {
-            let pace = if is_bulk { &mut provider.bulk_pace } else { &mut provider.pace };
-            let retry_after = pause + pace.retry_after(now);
             let reason = format!("{name} has asked for less mail: {}", provider.reply);
-            return Err(Limited { retry_after, reason });
+            return Err(Limited { name, retry_after: pause, reason });
         }
         provider.running += 1;
         provider.running_bulk += usize::from(is_bulk);
         Ok(ProviderPermit { providers: self, name, counted_as: Some(urgency) })
+    }
+
+    /// Like [`Self::permit`], but waits for a connection, unless many deliveries do so already.
+    pub(super) async fn wait_for_permit(
+        &self,
+        host: &str,
+        urgency: Urgency,
+    ) -> Result<ProviderPermit<'_>, Limited> {
+        let deadline = Instant::now() + PROVIDER_WAIT_TIMEOUT;
+        let mut place = None;
+        loop {
+            let ended = self.ended.notified();
+            let limited = match self.permit(host, urgency) {
+                Err(limited) if limited.retry_after.is_zero() => limited,
+                result => return result,
+            };
+            if place.is_none() {
+                let places = self.limited.lock().get(&limited.name).map(|provider| provider.waiting.clone());
+                place = places.and_then(|places| places.try_acquire_owned().ok());
+            }
+            if place.is_none() || tokio::time::timeout_at(deadline, ended).await.is_err() {
+                return Err(limited);
+            }
+        }
     }
 }
 
@@ -199,8 +192,7 @@ impl ProviderPermit<'_> {
             accepted: 0,
             paused_until: now,
             next_pause: Backoff::new(PROVIDER_FIRST_PAUSE, PROVIDER_MAX_PAUSE),
-            pace: Pace::new(now),
-            bulk_pace: Pace::new(now),
+            waiting: Arc::new(Semaphore::new(PROVIDER_WAITING)),
             reply: String::new(),
         });
         // Parallel deliveries are refused together, so their refusals count as one.
@@ -242,6 +234,7 @@ impl ProviderPermit<'_> {
 
 #[cfg(test)]
 mod tests {
+    use futures::FutureExt;
     use sterna_gateway_smtp::codec::ReplyParser;
 
     use super::*;
@@ -273,9 +266,6 @@ mod tests {
         let providers = Providers::new(2, Vec::new());
         let permit = |urgency| providers.permit("mx1.big.example", urgency);
         permit(Urgency::Bulk).expect("free").refused(&reply("421 4.7.0 Too many connections\r\n"));
-        let waits = |urgency| permit(urgency).err().expect("a pause").retry_after;
-        let last_bulk = (0..1000).map(|_| waits(Urgency::Bulk)).max();
-        assert!(Some(waits(Urgency::Personal)) < last_bulk);
         tokio::time::advance(PROVIDER_FIRST_PAUSE).await;
         let _bulk = permit(Urgency::Bulk).expect("the only connection");
         assert!(permit(Urgency::Bulk).is_err());
@@ -321,18 +311,18 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn refused_deliveries_return_as_fast_as_others_end() {
-        let mut pace = Pace::new(Instant::now());
-        for _ in 0..100 {
-            tokio::time::advance(Duration::from_millis(100)).await;
-            pace.record_end(Instant::now());
-        }
-        let now = Instant::now();
-        let retries: Vec<Duration> = (0..1001).map(|_| pace.retry_after(now)).collect();
-        assert_eq!(retries[0], PROVIDER_BUSY_BACKOFF);
-        let all = (retries[1000] - retries[0]).as_secs_f64();
-        assert!((45.0..55.0).contains(&all), "1000 retries span {all} s, expected about 50 s");
-        let last = (0..100_000).map(|_| pace.retry_after(now)).max();
-        assert_eq!(last, Some(PROVIDER_BUSY_MAX_BACKOFF));
+    async fn few_deliveries_wait_for_a_connection() {
+        let providers = Providers::new(2, Vec::new());
+        let wait = || Box::pin(providers.wait_for_permit("mx1.big.example", Urgency::Bulk));
+        wait().await.expect("free").refused(&reply("421 4.7.0 Too many connections\r\n"));
+        assert!(wait().now_or_never().is_some_and(|paused| paused.is_err()));
+        tokio::time::advance(2 * PROVIDER_FIRST_PAUSE).await;
+        let running = wait().await.expect("the only connection");
+        let mut waiting: Vec<_> = (0..PROVIDER_WAITING).map(|_| wait()).collect();
+        assert!(waiting.iter_mut().all(|one| one.as_mut().now_or_never().is_none()));
+        assert!(wait().now_or_never().is_some_and(|refused| refused.is_err()));
+        drop(running);
+        let _next = waiting.swap_remove(0).await.expect("the connection is free");
+        assert!(waiting.swap_remove(0).await.is_err(), "the wait has a limit");
     }
 }

@@ -49,7 +49,9 @@ pub enum DeliveryResult {
     Busy,
     /// Nothing was tried, because the provider has asked for less mail, or this node sends none.
     Paused {
-        /// Time until the next attempt.
+        /// The provider's name. Empty if this node sends no mail.
+        provider: String,
+        /// The rest of the pause. Zero if only a connection to the provider is missing.
         retry_after: Duration,
         /// The reason for the delay.
         reason: String,

@@ -41,7 +41,7 @@ pub(super) const OUTBOUND_GREETING_TIMEOUT: Duration = Duration::from_secs(60);
 /// Past the limit: such deliveries may use at most half of `outbound.connections`; further ones are retried
 /// later.
 const OUTBOUND_SLOW_AFTER: Duration = Duration::from_secs(60);
-/// When a message is looked at again while no mail is sent.
+/// Time between two probes while no mail is sent.
 const STOPPED_RETRY_INTERVAL: Duration = Duration::from_secs(60 * 60);
 
 /// Delivers to other servers. Cheap to clone; clones share connections and host status.
@@ -186,21 +186,34 @@ impl Outbound {
     pub async fn deliver(&self, request: &DeliveryRequest) -> DeliveryResult {
         let inner = &*self.inner;
         if let Some(reason) = inner.config.stopped_because {
-            return DeliveryResult::Paused { retry_after: STOPPED_RETRY_INTERVAL, reason: reason.to_owned() };
+            return DeliveryResult::Paused {
+                provider: String::new(),
+                retry_after: STOPPED_RETRY_INTERVAL,
+                reason: reason.to_owned(),
+            };
         }
         let rule = inner.router.rule(&request.destination);
-        let Ok((sender, _permit)) = self.permits(request).await else { return DeliveryResult::Busy };
+        let Ok(permits) = self.permits(request).await else { return DeliveryResult::Busy };
         let route = inner.router.route(&request.destination, rule).await;
         let host = route.as_ref().ok().and_then(|route| route.hosts.first()).map_or("", |host| &host.name);
         let urgency = match request.retry_requested {
             Some(_) => Urgency::Requested,
-            None if sender.is_bulk() => Urgency::Bulk,
+            None if permits.0.is_bulk() => Urgency::Bulk,
             None => Urgency::Personal,
         };
-        let provider = match inner.providers.permit(host, urgency) {
-            Ok(permit) => permit,
-            Err(Limited { retry_after, reason }) => {
-                return DeliveryResult::Paused { retry_after, reason };
+        let (provider, _permits) = match inner.providers.permit(host, urgency) {
+            Ok(provider) => (provider, permits),
+            Err(_) => {
+                // A delivery that waits for its provider must not keep a connection from others.
+                drop(permits);
+                let provider = match Box::pin(inner.providers.wait_for_permit(host, urgency)).await {
+                    Ok(provider) => provider,
+                    Err(Limited { name, retry_after, reason }) => {
+                        return DeliveryResult::Paused { provider: name, retry_after, reason };
+                    }
+                };
+                let Ok(permits) = Box::pin(self.permits(request)).await else { return DeliveryResult::Busy };
+                (provider, permits)
             }
         };
         // The domain's TLS policies do not apply to DMARC and TLS reports, which must arrive even if TLS

@@ -1,6 +1,8 @@
 //! Decides which deliveries to a destination begin, and which wait in its stored queue. For each destination, a node
 //! keeps a counter of the deliveries since the last answer, and the due time of a probe. While the destination
 //! answers, its queue is emptied as fast as deliveries end. Otherwise only the probe is claimed.
+//!
+//! A provider that has asked for less mail has such a queue too, for all its domains. Its probe follows the pause.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::time::Duration;
@@ -25,6 +27,21 @@ const DESTINATION_BUSY_PAUSE: Duration = Duration::from_secs(5);
 const DESTINATION_SEARCH_INTERVAL: Duration = Duration::from_secs(20);
 /// Number of entries that are claimed together from the queue of a destination.
 const DESTINATION_CLAIMS: usize = 16;
+
+/// The first octet of the id of a queue.
+#[derive(Clone, Copy)]
+enum QueueKind {
+    Destination = 0,
+    Provider = 1,
+}
+
+impl QueueKind {
+    fn id(self, name: &str) -> DestinationId {
+        let mut id = [self as u8; 16];
+        id[1..].copy_from_slice(&blake3::hash(name.to_ascii_lowercase().as_bytes()).as_bytes()[..15]);
+        DestinationId(id)
+    }
+}
 
 /// The recipients of an entry that wait for their destinations, by their positions in the envelope.
 pub(super) type Waits = BTreeMap<usize, Place>;
@@ -119,6 +136,14 @@ impl State {
         }
     }
 
+    /// Stops a provider's queue for the rest of its pause. New mail that finds no connection does not stop it.
+    fn pause(&mut self, rest: Duration, has_turn: bool, now: Instant) {
+        if has_turn || !rest.is_zero() {
+            self.is_answering = false;
+            self.probe_due = Some(now + rest.max(DESTINATION_BUSY_PAUSE));
+        }
+    }
+
     fn is_in_use(&self) -> bool {
         self.running > 0 || self.claimed > 0
     }
@@ -191,8 +216,7 @@ impl Destinations {
         wake: Option<Wake>,
     ) -> Result<DeliveryResult, Waiting> {
         let name = request.destination.to_string();
-        let mut id = DestinationId([0; 16]);
-        id.0.copy_from_slice(&blake3::hash(name.to_ascii_lowercase().as_bytes()).as_bytes()[..16]);
+        let id = QueueKind::Destination.id(&name);
         let limits = Limits::of(outbound);
         let has_turn = wake == Some(Wake::Turn(id));
         let is_requested = request.retry_requested.is_some();
@@ -231,6 +255,17 @@ impl Destinations {
             state.record(&result, Instant::now());
             has_turn || state.unanswered >= limits.unanswered
         });
+        if let DeliveryResult::Paused { provider, retry_after, reason } = &result {
+            let queue = QueueKind::Provider.id(provider);
+            let has_turn = wake == Some(Wake::Turn(queue));
+            self.update(queue, |state| state.pause(*retry_after, has_turn, Instant::now()));
+            return Err(waiting(queue, "4.4.5", reason.clone()));
+        }
+        if let Some(Wake::Turn(queue)) = wake
+            && queue.0[0] == QueueKind::Provider as u8
+        {
+            self.update(queue, |state| state.record(&result, Instant::now()));
+        }
         if matches!(result, DeliveryResult::Busy) {
             self.update(id, |state| state.is_only_bulk_busy = is_bulk);
             return Err(busy());
@@ -356,5 +391,19 @@ mod tests {
         state.record(&DeliveryResult::Busy, now);
         assert_eq!(state.room(LIMITS, now), 0);
         assert!(state.is_full(false, now) && !state.is_full(false, now + DESTINATION_BUSY_PAUSE));
+    }
+
+    #[test]
+    fn queue_of_provider_rests_until_its_pause_ends() {
+        let now = Instant::now();
+        let pause = Duration::from_secs(900);
+        let mut state = State { is_answering: true, ..State::default() };
+        state.pause(pause, false, now);
+        let end = now + pause;
+        assert_eq!((state.room(LIMITS, now + pause / 2), state.room(LIMITS, end)), (0, 1));
+        state.pause(Duration::ZERO, false, end);
+        assert_eq!(state.room(LIMITS, end), 1);
+        state.pause(Duration::ZERO, true, end);
+        assert_eq!(state.room(LIMITS, end), 0);
     }
 }

@@ -407,12 +407,8 @@ impl Worker {
                 note_reason(envelope, &tried.positions, &reason);
                 return tried.positions.iter().map(|at| (*at, place)).collect();
             }
-            Ok(DeliveryResult::Paused { retry_after, reason }) => {
-                self.postpone(envelope, &tried.positions, retry_after);
-                note_reason(envelope, &tried.positions, &RecipientFailure::temporary("4.4.5", reason, None));
-            }
             // If the claim is lost, the next write of the entry fails with `NotFound`.
-            Ok(DeliveryResult::ClaimUnconfirmed | DeliveryResult::Busy) => {
+            Ok(DeliveryResult::ClaimUnconfirmed | DeliveryResult::Busy | DeliveryResult::Paused { .. }) => {
                 let soon = QUEUE_CLAIM_BACKOFF.mul_f64(0.5 + rand::random::<f64>());
                 self.postpone(envelope, &tried.positions, soon);
             }
