@@ -127,7 +127,8 @@ mod tests {
         let claims = queue.claim_due(queue.now().plus(HOUR), 10).await.expect("claims");
         assert_eq!(wakes(&claims), [(expiring, None)]);
         let overtaken = put_waiting(&fixture, &queue, false).await;
-        queue.retry_now(overtaken, queue.now()).await.expect("is there");
+        let gone = QueueId::new(queue.now());
+        assert_eq!(queue.retry_all(&[gone, overtaken], queue.now()).await.expect("commits"), [overtaken]);
         let (claims, _) = queue.claim_waiting(FAR, 10).await.expect("claims");
         assert_eq!(wakes(&claims), [(overtaken, Some(Wake::Requested))]);
     }

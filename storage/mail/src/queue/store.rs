@@ -14,9 +14,9 @@ use sterna_storage_types::{Error, OperationId, QueueId, Result, Timestamp, boxed
 
 use super::clock_lag::{ClockLag, LagHistory};
 use super::due_index::DueIndexCache;
-use super::entry::{self, Entry, EntryHeader, Incarnation, ListedEntry};
+use super::entry::{self, Entry, EntryHeader, Incarnation, ListedEntry, QUEUE_ENTRIES};
 use super::heartbeat::{HeartbeatHistory, beat};
-use super::late_entries::LateEntries;
+use super::late_entries::{LateEntries, QUEUE_CLAIMED_BATCH};
 use super::node_settings::NodeSettingsRecord;
 use super::unreadable::UnreadableEntries;
 use crate::submissions::{scheduled, write};
@@ -251,16 +251,24 @@ impl Queue {
     /// Makes the entry due at `now`, unless a worker has claimed it. Fails with `NotFound` if there is no
     /// such entry, and with `Invalid` if it is on hold.
     pub async fn retry_now(&self, id: QueueId, now: Timestamp) -> Result<()> {
-        let due_now = |head: &mut EntryHeader| {
-            if head.held {
+        let retried = self.inner.db.run_idempotent(async |tx| {
+            if make_due(tx, std::slice::from_ref(&id), now).await?.is_empty() {
+                entry::head(tx, id).await?;
                 return Err(Error::Invalid("the message is held: release it first".into()));
             }
-            if head.claim.is_none() {
-                head.due = head.due.min(now);
-            }
             Ok(())
-        };
-        self.change(id, due_now).await
+        });
+        retried.await
+    }
+
+    /// Like [`Self::retry_now`], with few commits. Skips the entries that are gone or on hold, and returns the others.
+    pub async fn retry_all(&self, ids: &[QueueId], now: Timestamp) -> Result<Vec<QueueId>> {
+        let mut retried = Vec::new();
+        for batch in ids.chunks(QUEUE_CLAIMED_BATCH) {
+            let found = self.inner.db.run_idempotent(async |tx| make_due(tx, batch, now).await).await?;
+            retried.extend(found);
+        }
+        Ok(retried)
     }
 
     /// Replaces the entry's payload with the result of `rewrite`, and makes the entry due at `now`. An entry
@@ -357,4 +365,18 @@ impl Queue {
     ) -> Result<Vec<(QueueId, EntryHeader)>> {
         entry::read_heads(tx, after, limit, |id, error| self.inner.unreadable.add(id, error)).await
     }
+}
+
+/// Makes the unclaimed ones of these entries due, and returns those that exist and are not on hold.
+async fn make_due(tx: &mut Transaction, ids: &[QueueId], now: Timestamp) -> Result<Vec<QueueId>> {
+    entry::read_heads_ahead(tx, ids);
+    let mut found = Vec::new();
+    for id in ids.iter().copied() {
+        let Some(before) = QUEUE_ENTRIES.at(id).get(tx).await?.filter(|head| !head.held) else { continue };
+        if before.claim.is_none() && now < before.due {
+            EntryHeader { due: now, ..before.clone() }.replace(tx, id, Some(&before));
+        }
+        found.push(id);
+    }
+    Ok(found)
 }

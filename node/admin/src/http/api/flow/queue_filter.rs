@@ -187,15 +187,19 @@ async fn change_selected(
             }
             let owners = Mutex::new(MailOwners::default());
             let request = Request { caller: &caller, query: &query, change: &change };
-            let results = stream::iter(selected).map(|id| carry_out(&state, request, id, &owners));
-            let results: Vec<Result<bool>> = results.buffer_unordered(ADMIN_QUEUE_PARALLEL).collect().await;
+            let results: Vec<Result<u64>> = if matches!(change, Change::Action(Action::Retry)) {
+                vec![retry_all(&state, &selected).await]
+            } else {
+                let results = stream::iter(selected).map(|id| carry_out(&state, request, id, &owners));
+                results.buffer_unordered(ADMIN_QUEUE_PARALLEL).collect().await
+            };
             let owners = std::mem::take(&mut *owners.lock());
             match &change {
                 Change::Action(action) => record_action(&state, &author, *action, domains).await?,
                 Change::Redirect(_) => record_redirect(&state, &author, owners).await?,
             }
             for result in results {
-                changed += u64::from(result?);
+                changed += result?;
             }
             // A line for each batch would tell an administrator of domains how long the whole queue is.
             if caller.is_server_admin() {
@@ -296,15 +300,24 @@ async fn redirect_one(
     Ok(())
 }
 
-/// Applies the change to one message, and returns whether the message was changed. A message that has been
-/// delivered in the meantime is not changed. A retry also skips a message that is on hold, and a redirect
-/// skips a message that is being delivered.
+/// Makes these messages due, except those on hold, and returns their number.
+async fn retry_all(state: &ApiState, ids: &[QueueId]) -> Result<u64> {
+    let mut count = 0;
+    for id in state.queue.retry_all(ids, state.queue.now()).await? {
+        state.logs.recorder.record(steps::step("retried").with("reason", "administrator").of(id));
+        count += 1;
+    }
+    Ok(count)
+}
+
+/// Applies the change to one message, and returns 1 if the message was changed. A message that has been
+/// delivered in the meantime is not changed. A redirect also skips a message that is being delivered.
 async fn carry_out(
     state: &ApiState,
     request: Request<'_>,
     id: QueueId,
     owners: &Mutex<MailOwners>,
-) -> Result<bool> {
+) -> Result<u64> {
     let Request { caller, query, change } = request;
     let changed = match change {
         Change::Action(action) => {
@@ -314,8 +327,8 @@ async fn carry_out(
         Change::Redirect(target) => redirect_one(state, query, target, id, owners).await,
     };
     match changed {
-        Ok(()) => Ok(true),
-        Err(Error::NotFound(_) | Error::Invalid(_)) => Ok(false),
+        Ok(()) => Ok(1),
+        Err(Error::NotFound(_) | Error::Invalid(_)) => Ok(0),
         Err(error) => Err(error),
     }
 }
