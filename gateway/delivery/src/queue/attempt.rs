@@ -550,9 +550,8 @@ impl Worker {
         report: Option<StagedReport>,
     ) -> Result<()> {
         let parts = &self.inner.parts;
-        // A plain removal reads only the header, with a conflict, so it needs no new read version.
         let is_removal = next.is_none() && report.is_none() && envelope.submission.is_none();
-        if is_removal && parts.database.optimistic(parts.queue.remove(claim)).await.is_ok() {
+        if is_removal && parts.queue.remove_with_others(claim).await {
             return Ok(());
         }
         let payload = envelope.payload();
