@@ -10,11 +10,12 @@ use tokio::sync::oneshot;
 
 use super::claim::{Claim, claimed_header};
 use super::entry;
-use super::late_entries::QUEUE_CLAIMED_BATCH;
 use super::store::Queue;
 
 /// Time for which the removal of a delivered queue entry waits for others. A crash meanwhile repeats the delivery.
 const QUEUE_REMOVAL_DELAY: Duration = Duration::from_millis(10);
+/// Delivered queue entries that one transaction removes.
+const QUEUE_REMOVED_BATCH: usize = 64;
 
 /// The claims that end in one commit, each with the signal for its caller.
 type Batch = Mutex<Vec<(Claim, oneshot::Sender<()>)>>;
@@ -34,7 +35,7 @@ impl Queue {
         let (sender, removed) = oneshot::channel();
         let batch = {
             let mut open = self.inner.removals.open.lock();
-            match open.upgrade().filter(|batch| batch.lock().len() < QUEUE_CLAIMED_BATCH) {
+            match open.upgrade().filter(|batch| batch.lock().len() < QUEUE_REMOVED_BATCH) {
                 Some(batch) => {
                     batch.lock().push((claim.clone(), sender));
                     None

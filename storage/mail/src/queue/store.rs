@@ -16,7 +16,7 @@ use super::clock_lag::{ClockLag, LagHistory};
 use super::due_index::DueIndexCache;
 use super::entry::{self, Entry, EntryHeader, Incarnation, ListedEntry, QUEUE_ENTRIES};
 use super::heartbeat::{HeartbeatHistory, beat};
-use super::late_entries::{LateEntries, QUEUE_CLAIMED_BATCH};
+use super::late_entries::LateEntries;
 use super::node_settings::NodeSettingsRecord;
 use super::removals::Removals;
 use super::unreadable::UnreadableEntries;
@@ -30,6 +30,8 @@ pub(super) const QUEUE_LISTED_BATCH: usize = 1000;
 ///
 /// Past the limit: the page ends; `next` leads to the rest.
 pub(super) const QUEUE_LISTED_OCTETS: usize = 4 << 20;
+/// Queue entries that one transaction makes due.
+const QUEUE_RETRIED_BATCH: usize = 100;
 
 /// Settings for claims.
 #[derive(Debug, Clone)]
@@ -267,7 +269,7 @@ impl Queue {
     /// Like [`Self::retry_now`], with few commits. Skips the entries that are gone or on hold, and returns the others.
     pub async fn retry_all(&self, ids: &[QueueId], now: Timestamp) -> Result<Vec<QueueId>> {
         let mut retried = Vec::new();
-        for batch in ids.chunks(QUEUE_CLAIMED_BATCH) {
+        for batch in ids.chunks(QUEUE_RETRIED_BATCH) {
             let found = self.inner.db.run_idempotent(async |tx| make_due(tx, batch, now).await).await?;
             retried.extend(found);
         }
