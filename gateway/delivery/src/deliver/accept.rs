@@ -355,6 +355,7 @@ impl Deliverer {
         if may_be_held.into_inner() && !self.is_stored_unchanged(&entry).await {
             sending_limits::record_hold(&self.inner.trace, id);
         } else if let Some(handoff) = handoff {
+            self.inner.bodies.expect_read(entry.body, &octets);
             handoff.send(self.inner.queue.initial_claim(entry));
         } else if has_local {
             let claim = self.inner.queue.initial_claim(entry);

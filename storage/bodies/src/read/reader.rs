@@ -10,6 +10,7 @@ use sterna_storage_types::{BodyId, Result, boxed};
 use super::decoder::BodyDecoder;
 use super::range::{RangeRead, STEP_OCTETS, StoredBody};
 use crate::encryption::frame::FRAME_OCTETS;
+use crate::frame_cache::Frame;
 use crate::store::BodyStore;
 
 /// Bodies are decrypted in frames of this many octets, so a read fetches the frames that it touches.
@@ -37,6 +38,13 @@ enum Content {
 
 #[boxed]
 impl BodyStore {
+    /// Caches a body that has just been committed and is about to be read, if it is short. `octets` is the whole body.
+    pub fn expect_read(&self, id: BodyId, octets: &[u8]) {
+        if (1..FRAME_OCTETS).contains(&octets.len()) {
+            self.inner.cache.insert(id, 0, Frame { plain: Bytes::copy_from_slice(octets), last: true });
+        }
+    }
+
     /// Opens a body. Fails with `NotFound` if it was deleted, or its domain's key was erased.
     pub async fn open_body(&self, id: BodyId) -> Result<BodyReader> {
         if let Some(octets) = self.inner.cache.whole(id) {
