@@ -551,7 +551,7 @@ impl Worker {
     ) -> Result<()> {
         let parts = &self.inner.parts;
         let is_removal = next.is_none() && report.is_none() && envelope.submission.is_none();
-        if is_removal && parts.queue.remove_with_others(claim).await {
+        if is_removal && self.inner.removals.remove(&parts.queue, claim).await {
             return Ok(());
         }
         let payload = envelope.payload();

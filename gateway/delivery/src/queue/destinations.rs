@@ -8,14 +8,11 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use sterna_gateway_net::Drain;
 use sterna_gateway_smtp::HOSTS_TRACKED;
-use sterna_storage_mail::queue::{Claim, DestinationId, Place, Wake};
-use sterna_storage_types::Result;
+use sterna_storage_mail::queue::{DestinationId, Place, Wake};
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
-use super::worker::{QUEUE_BACKOFF, Worker};
 use crate::deliver::RecipientFailure;
 use crate::outbound::{DeliveryRequest, DeliveryResult, Outbound, RecipientResult};
 
@@ -23,8 +20,6 @@ use crate::outbound::{DeliveryRequest, DeliveryResult, Outbound, RecipientResult
 const DESTINATION_PROBE_INTERVAL: Duration = Duration::from_secs(30);
 /// Pause of a destination's queue after one of its deliveries has found no place to wait in memory.
 const DESTINATION_BUSY_PAUSE: Duration = Duration::from_secs(5);
-/// Interval at which a node looks for queues of destinations that other nodes have filled.
-const DESTINATION_SEARCH_INTERVAL: Duration = Duration::from_secs(20);
 /// Number of entries that are claimed together from the queue of a destination.
 const DESTINATION_CLAIMS: usize = 16;
 
@@ -59,7 +54,7 @@ pub(super) struct Waiting {
 pub(super) struct Destinations {
     known: Mutex<Known>,
     /// Signals a change to a destination for which entries wait.
-    changed: Notify,
+    pub(super) changed: Notify,
 }
 
 #[derive(Default)]
@@ -192,9 +187,28 @@ impl Destinations {
         }
     }
 
-    /// Returns the destinations whose queues can advance, each with a number of entries, and the time of the next
+    /// Undoes [`Self::note_queued`].
+    pub(super) fn forget_queued(&self, id: DestinationId) {
+        self.known.lock().queued.remove(&id);
+    }
+
+    /// Counts an entry that was claimed from the destination's queue, until [`Self::end_turn`].
+    pub(super) fn begin_turn(&self, id: DestinationId) {
+        self.update(id, |state| state.claimed += 1);
+    }
+
+    pub(super) fn end_turn(&self, id: DestinationId) {
+        self.update(id, |state| state.claimed -= 1);
+    }
+
+    /// Returns the queues that can advance, each with a number of entries, and the time of the next
     /// probe of the others.
-    fn ready(&self, limits: Limits, now: Instant) -> (Vec<(DestinationId, usize)>, Option<Instant>) {
+    pub(super) fn ready(
+        &self,
+        outbound: &Outbound,
+        now: Instant,
+    ) -> (Vec<(DestinationId, usize)>, Option<Instant>) {
+        let limits = Limits::of(outbound);
         let known = self.known.lock();
         let mut ready = Vec::new();
         let mut probes = Vec::new();
@@ -234,11 +248,8 @@ impl Destinations {
                     return Some(busy());
                 }
                 if state.unanswered >= limits.unanswered && !state.may_probe(limits, now) {
-                    return Some(waiting(
-                        id,
-                        "4.4.1",
-                        format!("{name} has not answered for earlier messages"),
-                    ));
+                    let text = format!("{name} has not answered for earlier messages");
+                    return Some(waiting(id, "4.4.1", text));
                 }
             }
             state.running += 1;
@@ -290,78 +301,6 @@ struct Running<'d> {
 impl Drop for Running<'_> {
     fn drop(&mut self) {
         self.destinations.update(self.id, |state| state.running -= 1);
-    }
-}
-
-/// Counts an entry in [`State::claimed`] until it is dropped.
-struct Turn {
-    worker: Worker,
-    id: DestinationId,
-}
-
-impl Drop for Turn {
-    fn drop(&mut self) {
-        self.worker.inner.destinations.update(self.id, |state| state.claimed -= 1);
-    }
-}
-
-impl Worker {
-    /// Starts the entries in the queues of destinations when it is their turn. Never returns.
-    pub(super) async fn serve_destinations(self, drain: Drain) {
-        let mut next_search = Instant::now();
-        loop {
-            if let Err(error) = self.advance_destinations(&mut next_search, &drain).await {
-                tracing::warn!(%error, "cannot read queue, retrying");
-                tokio::time::sleep(QUEUE_BACKOFF).await;
-            }
-        }
-    }
-
-    /// Advances each queue that has room. If none has, waits for a change.
-    async fn advance_destinations(&self, next_search: &mut Instant, drain: &Drain) -> Result<()> {
-        let destinations = &self.inner.destinations;
-        let queue = &self.inner.parts.queue;
-        if *next_search <= Instant::now() {
-            let mut last = None;
-            for _ in 0..HOSTS_TRACKED {
-                last = queue.next_destination(last).await?;
-                let Some(id) = last else { break };
-                destinations.note_queued(id);
-            }
-            *next_search = Instant::now() + DESTINATION_SEARCH_INTERVAL;
-        }
-        let limits = Limits::of(&self.inner.parts.outbound.load());
-        let (ready, next_probe) = destinations.ready(limits, Instant::now());
-        if ready.is_empty() {
-            let until = next_probe.map_or(*next_search, |probe| probe.min(*next_search));
-            // The next round looks again, however the wait has ended.
-            let _ = tokio::time::timeout_at(until, destinations.changed.notified()).await;
-        }
-        for (id, room) in ready {
-            // Claim nothing while all slots are taken.
-            drop(self.inner.slots.all.acquire().await);
-            // The mark is removed before the read, so that an entry that arrives meanwhile sets it again.
-            destinations.known.lock().queued.remove(&id);
-            let claimed = queue.claim_waiting(id, room).await;
-            if !matches!(claimed, Ok((_, false))) {
-                destinations.note_queued(id);
-            }
-            for claim in claimed?.0 {
-                self.start_turn(id, claim, drain);
-            }
-        }
-        Ok(())
-    }
-
-    fn start_turn(&self, id: DestinationId, claim: Claim, drain: &Drain) {
-        self.inner.destinations.update(id, |state| state.claimed += 1);
-        let turn = Turn { worker: self.clone(), id };
-        let own_drain = drain.clone();
-        drain.spawn(async move {
-            let Ok(slot) = turn.worker.inner.slots.all.clone().acquire_owned().await else { return };
-            turn.worker.process(claim, slot, &own_drain).await;
-            drop(turn);
-        });
     }
 }
 

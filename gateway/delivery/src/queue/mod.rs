@@ -10,6 +10,7 @@
 //! `remote` (remote recipients) with `own_author` and `destinations` (mail that waits for another server),
 //! `mailbox_servers` (recipients of domains that relay
 //! their mail) with `switched_accounts`, `renamed_accounts` and `returned_mail`,
+//! `turns` (entries that leave the queue of a destination), `removals` (completed entries),
 //! `bounce` (the DSNs that are due), `suspects` (entries that were active in a crash),
 //! [`Worker`] (all entries, until shutdown).
 
@@ -29,6 +30,7 @@ mod own_author;
 mod quotas;
 mod release;
 mod remote;
+mod removals;
 mod renamed_accounts;
 mod reresolve;
 mod returned_mail;
@@ -37,6 +39,7 @@ mod served;
 mod slots;
 mod suspects;
 mod switched_accounts;
+mod turns;
 mod worker;
 
 pub use worker::{Worker, WorkerConfig, WorkerParts};

@@ -13,7 +13,7 @@ use sterna_gateway_smtp::codec::MailDomain;
 use sterna_storage_auxiliary::statistics::Measure;
 use sterna_storage_mail::queue::{Claim, Entry, Wake};
 use sterna_storage_types::spans::span;
-use sterna_storage_types::{Address, Error, QueueId, Result, Timestamp};
+use sterna_storage_types::{Address, Error, QueueId, Result};
 use tokio::time::Instant;
 use tracing::Instrument;
 
@@ -21,7 +21,7 @@ use super::destinations::{Waiting, Waits};
 use super::mailbox_servers::MailboxServers;
 use super::slots::Slot;
 use super::worker::Worker;
-use crate::deliver::envelope::{DeliveryTarget, Envelope, LastFailure, RecipientState};
+use crate::deliver::envelope::{DeliveryTarget, Envelope, RecipientState};
 use crate::deliver::group_delivery::ListCopy;
 use crate::deliver::{RecipientFailure, metrics, signatures};
 use crate::outbound::{Content, DeliveryRequest, DeliveryResult, Destination, Outbound, RecipientResult};
@@ -375,12 +375,13 @@ impl Worker {
     ) {
         let mut first = Vec::new();
         for at in positions {
-            let recipient = &mut envelope.recipients[*at];
-            if recipient.attempts == 0 {
+            let attempts = envelope.recipients[*at].attempts;
+            if attempts == 0 {
                 first.push((*at, failure.clone()));
+            } else {
+                envelope.record_failure(*at, failure.clone(), self.inner.parts.queue.now());
+                envelope.recipients[*at].attempts = attempts;
             }
-            let RecipientFailure { status, text, host, .. } = failure.clone();
-            recipient.last_failure = Some(LastFailure { at: Timestamp::now(), status, text, host });
         }
         self.record_failures(id, envelope, servers, first);
     }

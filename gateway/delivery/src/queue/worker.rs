@@ -18,6 +18,7 @@ use tokio::time::Instant;
 
 use super::destinations::Destinations;
 use super::downtime;
+use super::removals::Removals;
 use super::schedule::RetrySchedule;
 use super::slots::Slots;
 use crate::deliver::Deliverer;
@@ -113,6 +114,7 @@ pub(super) struct Inner {
     pub(super) relay_marks: std::sync::OnceLock<RelayMarks>,
     pub(super) slots: Slots,
     pub(super) destinations: Destinations,
+    pub(super) removals: Removals,
     /// Locks under which recipients are counted against daily limits, chosen by the hash of a counter.
     pub(super) counting: [Mutex<()>; 32],
     /// When the worker was created.
@@ -133,6 +135,7 @@ impl Worker {
             relay_marks: std::sync::OnceLock::new(),
             slots: Slots::new(config.load().entries.max(1)),
             destinations: Destinations::default(),
+            removals: Removals::default(),
             config,
             counting: Default::default(),
             created: Instant::now(),

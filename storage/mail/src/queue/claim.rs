@@ -346,6 +346,33 @@ impl Queue {
         self.clear(tx, claim.entry.id, &head);
         Ok(())
     }
+
+    /// Like [`Queue::remove`], for several claims in one commit. Returns for each whether the removal is certain. If
+    /// it is not, the caller must remove the entry in the ordinary way.
+    pub async fn remove_all(&self, claims: &[Claim]) -> Vec<bool> {
+        let db = &self.inner.db;
+        // Only the headers are read, with conflicts, so no new read version is needed.
+        let removal = db.optimistic(db.run(async |tx| self.remove_valid(tx, claims).await));
+        removal.await.unwrap_or_else(|_| vec![false; claims.len()])
+    }
+
+    /// Removes the entries of the claims that are valid, and returns which are.
+    async fn remove_valid(&self, tx: &mut Transaction, claims: &[Claim]) -> Result<Vec<bool>> {
+        let ids: Vec<QueueId> = claims.iter().map(|claim| claim.entry.id).collect();
+        entry::read_heads_ahead(tx, &ids);
+        let mut results = Vec::new();
+        for claim in claims {
+            match claimed_header(tx, claim).await {
+                Ok(head) => {
+                    self.clear(tx, claim.entry.id, &head);
+                    results.push(true);
+                }
+                Err(Error::NotFound(_) | Error::Corrupt(_)) => results.push(false),
+                Err(error) => return Err(error),
+            }
+        }
+        Ok(results)
+    }
 }
 
 fn wake_of(wait: &DestinationWait, due: Timestamp, turn: Option<DestinationId>) -> Option<Wake> {

@@ -8,7 +8,7 @@
 //! entries that cannot be read, entries that may be committed late, the index of due times, and the wait for
 //! the next due entry. The module also stores the counts of recipients, the holds of the hourly limit, and the ids of the entries
 //! that were in the queue after a data loss. `former` takes over the entries of a former primary region.
-//! `destinations` has the entries that wait for their turn at another server. `removals` deletes entries in batches.
+//! `destinations` has the entries that wait for their turn at another server.
 //! `node_settings` stores what each process reports about its settings. `restored` holds entries after a restore.
 
 mod all_tables;
@@ -28,7 +28,6 @@ mod hourly_limit;
 mod known_ids;
 mod late_entries;
 mod node_settings;
-mod removals;
 mod restored;
 mod sent;
 mod store;

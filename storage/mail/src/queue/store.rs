@@ -18,7 +18,6 @@ use super::entry::{self, Entry, EntryHeader, Incarnation, ListedEntry, QUEUE_ENT
 use super::heartbeat::{HeartbeatHistory, beat};
 use super::late_entries::LateEntries;
 use super::node_settings::NodeSettingsRecord;
-use super::removals::Removals;
 use super::unreadable::UnreadableEntries;
 use crate::submissions::{scheduled, write};
 
@@ -89,7 +88,6 @@ pub(super) struct Inner {
     pub(super) has_earlier_release: AtomicBool,
     pub(super) unreadable: UnreadableEntries,
     pub(super) late_entries: Mutex<LateEntries>,
-    pub(super) removals: Removals,
 }
 
 /// Number of entries in the queue.
@@ -129,7 +127,6 @@ impl Queue {
             has_earlier_release: AtomicBool::new(true),
             unreadable: UnreadableEntries::default(),
             late_entries: Mutex::default(),
-            removals: Removals::default(),
         };
         let queue = Self { inner: Arc::new(inner) };
         if queue.inner.db.formats().is_without_node_list() {

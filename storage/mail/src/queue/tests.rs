@@ -67,6 +67,19 @@ impl Fixture {
 }
 
 #[tokio::test]
+async fn lost_claim_does_not_stop_other_removals() {
+    let fixture = Fixture::new().await;
+    let queue = fixture.queue(true).await;
+    for _ in 0..3 {
+        fixture.put(&queue, 0, 0, Bytes::new()).await;
+    }
+    let claims = queue.claim_due(queue.now(), 3).await.expect("claims");
+    queue.reschedule(&claims[0], queue.now(), &Bytes::new()).await.expect("a valid claim");
+    assert_eq!(queue.remove_all(&claims).await, [false, true, true]);
+    assert_eq!(queue.counts().await.expect("reads").entries, 1);
+}
+
+#[tokio::test]
 async fn later_format_without_node_list_refuses_start() {
     let fixture =
         Fixture::over(Database::shared(MemoryEngine::new(), CommonFormat::without_node_list())).await;

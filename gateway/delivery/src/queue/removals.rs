@@ -4,13 +4,8 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use sterna_storage_kv::Transaction;
-use sterna_storage_types::{Error, QueueId, Result, boxed};
+use sterna_storage_mail::queue::{Claim, Queue};
 use tokio::sync::oneshot;
-
-use super::claim::{Claim, claimed_header};
-use super::entry;
-use super::store::Queue;
 
 /// Time for which the removal of a delivered queue entry waits for others. A crash meanwhile repeats the delivery.
 const QUEUE_REMOVAL_DELAY: Duration = Duration::from_millis(10);
@@ -27,14 +22,13 @@ pub(super) struct Removals {
     open: Mutex<Weak<Batch>>,
 }
 
-#[boxed]
-impl Queue {
+impl Removals {
     /// Like [`Queue::remove`], in one commit with the entries that other callers remove at about the same time.
     /// Returns `false` if the removal is not certain. The caller must then remove the entry in the ordinary way.
-    pub async fn remove_with_others(&self, claim: &Claim) -> bool {
+    pub(super) async fn remove(&self, queue: &Queue, claim: &Claim) -> bool {
         let (sender, removed) = oneshot::channel();
         let batch = {
-            let mut open = self.inner.removals.open.lock();
+            let mut open = self.open.lock();
             match open.upgrade().filter(|batch| batch.lock().len() < QUEUE_REMOVED_BATCH) {
                 Some(batch) => {
                     batch.lock().push((claim.clone(), sender));
@@ -48,70 +42,28 @@ impl Queue {
             }
         };
         if let Some(batch) = batch {
-            self.commit_removals(batch).await;
+            self.commit(queue, batch).await;
         }
         removed.await.is_ok()
     }
 
     /// Waits for further removals, and commits the batch. Each caller whose entry may be left gets no signal.
-    async fn commit_removals(&self, batch: Arc<Batch>) {
+    async fn commit(&self, queue: &Queue, batch: Arc<Batch>) {
         tokio::time::sleep(QUEUE_REMOVAL_DELAY).await;
         let taken = {
             // Under this lock no caller is about to join the batch.
-            let _open = self.inner.removals.open.lock();
+            let _open = self.open.lock();
             let taken = std::mem::take(&mut *batch.lock());
             drop(batch);
             taken
         };
         let (claims, senders): (Vec<Claim>, Vec<oneshot::Sender<()>>) = taken.into_iter().unzip();
-        let db = &self.inner.db;
-        // Only the headers are read, with conflicts, so no new read version is needed.
-        let removal = db.optimistic(db.run(async |tx| self.remove_valid(tx, &claims).await));
-        let results = removal.await.unwrap_or_default();
+        let results = queue.remove_all(&claims).await;
         for (sender, is_removed) in senders.into_iter().zip(results) {
             if is_removed {
                 // The caller may have been cancelled.
                 let _ = sender.send(());
             }
         }
-    }
-
-    /// Removes the entries of the claims that are valid, and returns which are.
-    async fn remove_valid(&self, tx: &mut Transaction, claims: &[Claim]) -> Result<Vec<bool>> {
-        let ids: Vec<QueueId> = claims.iter().map(|claim| claim.entry.id).collect();
-        entry::read_heads_ahead(tx, &ids);
-        let mut results = Vec::new();
-        for claim in claims {
-            match claimed_header(tx, claim).await {
-                Ok(head) => {
-                    self.clear(tx, claim.entry.id, &head);
-                    results.push(true);
-                }
-                Err(Error::NotFound(_) | Error::Corrupt(_)) => results.push(false),
-                Err(error) => return Err(error),
-            }
-        }
-        Ok(results)
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use bytes::Bytes;
-
-    use crate::queue::tests::Fixture;
-
-    #[tokio::test]
-    async fn lost_claim_does_not_stop_other_removals() {
-        let fixture = Fixture::new().await;
-        let queue = fixture.queue(true).await;
-        for _ in 0..3 {
-            fixture.put(&queue, 0, 0, Bytes::new()).await;
-        }
-        let claims = queue.claim_due(queue.now(), 3).await.expect("claims");
-        queue.reschedule(&claims[0], queue.now(), &Bytes::new()).await.expect("a valid claim");
-        let removals = claims.iter().map(|claim| queue.remove_with_others(claim));
-        assert_eq!(futures::future::join_all(removals).await, [false, true, true]);
-        assert_eq!(queue.counts().await.expect("reads").entries, 1);
     }
 }
