@@ -55,6 +55,7 @@ const UNFILLED: &[(Filled, &str, &[&str])] = &[
     (NEVER, "it takes an account over its hourly limit", &["LIMITED_ENTRIES", "LIMIT_NOTICES"]),
     (NEVER, "it takes much mail for a stalled server", &["DESTINATION_ENTRIES"]),
     (NEVER, "it takes LDAP or SQL", &["EXTERNAL_DOMAINS"]),
+    (Filled::Sometimes, "they exist only while a restore runs", &["RESTORE_PLAN", "RESTORE_PARTS"]),
     (NEVER, "it takes a witness", &["NAMED_STANDBYS"]),
     (
         NEVER,

@@ -18,7 +18,7 @@ impl<T: PartialEq> LastSeen<T> {
     }
 
     /// Returns the last value.
-    pub(crate) fn value(&self) -> &T {
+    pub fn value(&self) -> &T {
         &self.value
     }
 

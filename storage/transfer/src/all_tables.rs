@@ -61,6 +61,8 @@ mod tests {
                 (markers::TARGET_MARKER.key(), b"wt"),
                 (markers::MIGRATED_OBJECTS.key(body), b"wo\x000123456789abcdef"),
                 (markers::MIGRATION_UPLOADS.key(body), b"wu\x000123456789abcdef"),
+                (markers::RESTORE_PLAN.key(), b"wr"),
+                (markers::RESTORE_PARTS.key(1), b"wq\0\0\0\x01"),
                 (phases::LAST_MOVE.key(), b"wc"),
                 (phases::MOVE_HOLD.key(), b"wh"),
                 (phases::MOVE_PROBLEM.key(), b"we"),

@@ -154,10 +154,7 @@ pub async fn restore_all(
     options: RestoreOptions,
     progress: &(dyn Fn(u64) + Send + Sync),
 ) -> anyhow::Result<RestoredInstallation> {
-    let file = config.server.data.join("cluster.key");
-    let key = cluster_key::load(&file).with_context(|| {
-        format!("backups can only be read with the cluster key: put your copy of it at {}", file.display())
-    })?;
+    let key = load_key(config)?;
     let (target, other) = open_restore_targets(config, key.clone(), options.at).await.map_err(into_anyhow)?;
     let target = if options.skips_unreadable { target.accepting_gaps() } else { target };
     let source = Source { target: &target, other: other.as_ref(), key: &key };
@@ -172,6 +169,35 @@ pub async fn restore_all(
         }
         restored => restored,
     }
+}
+
+/// Copies parts of the metadata for the restore that runs on another machine. Returns the number of keys that this
+/// process has copied, and whether some were read from a spare.
+pub async fn assist_restore(
+    config: &Config,
+    at: Option<Timestamp>,
+    progress: &(dyn Fn(u64) + Send + Sync),
+) -> anyhow::Result<(u64, bool)> {
+    if config.metadata.engine != MetadataEngine::FoundationDb {
+        bail!(
+            "--assist needs FoundationDB: with the other engines, one machine writes all restored metadata"
+        );
+    }
+    let key = load_key(config)?;
+    let (target, _) = open_restore_targets(config, key.clone(), at).await.map_err(into_anyhow)?;
+    let backup = target.open(at).await.map_err(into_anyhow)?;
+    let installation = Installation::target(config, &key).await?;
+    let assist = async { backup.shared_copy(installation.databases()).await?.assist(progress).await };
+    let keys = Box::pin(assist).await;
+    installation.close().await;
+    Ok((keys.map_err(into_anyhow)?, backup.has_used_spare()))
+}
+
+fn load_key(config: &Config) -> anyhow::Result<ClusterKey> {
+    let file = config.server.data.join("cluster.key");
+    cluster_key::load(&file).with_context(|| {
+        format!("backups can only be read with the cluster key: put your copy of it at {}", file.display())
+    })
 }
 
 /// Says how to go on if metadata cannot be read. The operator decides, because an old copy of the cluster key looks
@@ -328,14 +354,13 @@ impl Restore<'_> {
         let bodies = self.bodies.clone();
         let skips_unreadable = options.skips_unreadable;
         let is_trial = config.is_trial;
-        let begun = MetadataMigration::begin(Some(backup.databases.clone()), databases.clone()).await;
-        let (mut mover, beginning) = begun.map_err(into_anyhow)?;
+        let copy = backup.shared_copy(databases.clone()).await.map_err(into_anyhow)?;
+        let (mut mover, beginning) = MetadataMigration::begin_shared(&copy).await.map_err(into_anyhow)?;
         if beginning == ResumePoint::Done {
             bail!("this installation is already restored: start the server");
         }
         // The metadata comes first, because only damage in it ends the restore.
-        let copied = mover.copy_until_equal(&|pass| progress(pass.pairs)).await.map_err(into_anyhow)?;
-        let keys = copied.progress.pairs;
+        let keys = mover.copy_shared(&copy, progress).await.map_err(into_anyhow)?;
         let objects =
             ObjectRestore { to: bodies, owner, is_resumed: beginning != ResumePoint::New, skips_unreadable };
         // The installation in the backup may have begun with such a restore itself.

@@ -11,7 +11,9 @@ mod lost_mail;
 pub mod run;
 
 pub use body_storage::stored_bodies;
-pub use from_backup::{CaughtUp, RestoreOptions, RestoredInstallation, begin_trial, restore_all};
+pub use from_backup::{
+    CaughtUp, RestoreOptions, RestoredInstallation, assist_restore, begin_trial, restore_all,
+};
 pub(crate) use installation::Installation;
 pub use lost_mail::LostMail;
 pub use run::{Migration, MigrationProgress, MigrationResult, undo};

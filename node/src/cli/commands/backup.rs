@@ -12,7 +12,8 @@ use sterna_node_api::{
 };
 use sterna_node_config::{Config, cluster_key, data_folder, trial};
 use sterna_node_server::migrate::{
-    CaughtUp, LostMail, RestoreOptions, RestoredInstallation, begin_trial, restore_all as restore_all_mail,
+    CaughtUp, LostMail, RestoreOptions, RestoredInstallation, assist_restore, begin_trial,
+    restore_all as restore_all_mail,
 };
 use sterna_storage_types::{ClusterKey, Timestamp};
 
@@ -61,6 +62,9 @@ pub struct BackupRestoreArgs {
     /// the backup until they have
     #[arg(long, conflicts_with_all = ["account", "trial"])]
     pub serve_early: bool,
+    /// With --all, on FoundationDB: copy parts of the metadata for the restore that runs on another machine
+    #[arg(long, conflicts_with_all = ["account", "trial", "skip_unreadable"])]
+    pub assist: bool,
     /// Also restore the accounts that were erased by a purge, to undo a mistake
     #[arg(long)]
     pub skip_erasures: bool,
@@ -183,6 +187,17 @@ pub(in crate::cli) async fn restore_all(
     place_key(config, wanted.given_key()?.as_ref())?;
     let bar = Mutex::new(Bar::new());
     let progress = |done| drop(bar.lock().draw("restored", None, &format!("{done} objects and keys")));
+    if wanted.assist {
+        let (keys, has_used_spare) = Box::pin(assist_restore(config, at, &progress)).await?;
+        bar.lock().finish()?;
+        output.value(&serde_json::json!({ "keys": keys, "used_spare": has_used_spare }))?;
+        if has_used_spare {
+            output.warn(USED_SPARE)?;
+        }
+        let text =
+            format!("{keys} keys copied. Start the server once the command without --assist has ended.");
+        return Ok(output.say(text)?);
+    }
     let options = RestoreOptions {
         at,
         ignores_running: wanted.ignore_running,

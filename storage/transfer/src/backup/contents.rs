@@ -16,10 +16,16 @@ use super::moment::{Moment, choose};
 use super::object_list::ObjectList;
 use super::records::BackupSummary;
 use super::target::BackupTarget;
-use crate::migrate::InstallationDatabases;
+use crate::migrate::{InstallationDatabases, SharedCopy};
 
 /// Octets of decrypted bodies that an open backup keeps in memory.
 const CACHE_OCTETS: u64 = 4 << 20;
+/// Most parts into which a restore divides the metadata.
+const MOST_PARTS: usize = 256;
+/// Fewest pieces in such a part.
+const PART_PIECES: usize = if cfg!(test) { 2 } else { 32 };
+/// Octets to which the first key of a part is cut, so that one transaction can list all parts.
+const BOUND_OCTETS: usize = 128;
 
 /// An open backup. Its stores are read-only.
 pub struct BackupContents {
@@ -48,6 +54,23 @@ impl BackupContents {
     /// Returns whether some of the metadata that was read so far had to come from a spare.
     pub fn has_used_spare(&self) -> bool {
         self.target.has_used_spare.as_ref().is_some_and(|flag| flag.load(Ordering::Relaxed))
+    }
+
+    /// Prepares the copy of the metadata into `target`.
+    pub async fn shared_copy(&self, target: InstallationDatabases) -> Result<SharedCopy> {
+        let manifest = self.target.manifest_of(self.moment).await?;
+        let mut bounds = self.target.bounds(manifest.mail, MOST_PARTS, PART_PIECES).await?;
+        bounds.iter_mut().for_each(|bound| bound.truncate(BOUND_OCTETS));
+        bounds.dedup();
+        let tables = [manifest.directory, manifest.mail].into_iter();
+        let tables = tables.chain(manifest.layers.iter().map(|layer| layer.table));
+        let names: Vec<String> = tables.map(|table| table.to_string()).collect();
+        let backup = match self.target.gaps {
+            // The process that repairs the gaps must have seen them all, so it neither resumes nor shares the copy.
+            Some(_) => rand::random(),
+            None => *blake3::hash(names.concat().as_bytes()).as_bytes(),
+        };
+        Ok(SharedCopy { source: self.databases.clone(), target, backup, bounds })
     }
 
     /// Opens the list of the objects that hold message bodies.

@@ -138,6 +138,20 @@ impl Part {
 }
 
 impl BackupTarget {
+    /// Returns the keys that divide a table into at most `most` parts of similar size. Each part but the last has at
+    /// least `pieces` pieces. Reads fewer than `most` lists of each level.
+    pub(super) async fn bounds(&self, table: BlobId, most: usize, pieces: usize) -> Result<Vec<Vec<u8>>> {
+        let PieceList { mut level, mut chunks } = PieceList::decode(&self.blob(table).await?)?;
+        while level > 0 && chunks.len() < most {
+            level -= 1;
+            for list in std::mem::take(&mut chunks) {
+                chunks.extend(PieceList::decode(&self.blob(list.id).await?)?.chunks);
+            }
+        }
+        let step = chunks.len().div_ceil(most).max(if level == 0 { pieces } else { 1 });
+        Ok(chunks.into_iter().step_by(step).skip(1).map(|entry| entry.first).collect())
+    }
+
     /// Returns all pieces of a table at once, which takes a thousandth of its size.
     pub(super) async fn table(&self, id: BlobId) -> Result<TableIndex> {
         let mut walk = Walk::new(id);

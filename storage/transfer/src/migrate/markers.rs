@@ -7,7 +7,7 @@ use sterna_storage_bodies::ObjectName;
 use sterna_storage_kv::moving::{DatabaseRole, MoveRecord, Phase};
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::table::presets;
-use sterna_storage_kv::{Database, tables};
+use sterna_storage_kv::{Database, Transaction, tables};
 use sterna_storage_types::{Error, Result, boxed};
 
 tables! {
@@ -32,6 +32,18 @@ tables! {
     /// In a target: the id of an unfinished multipart upload.
     pub(crate) MIGRATION_UPLOADS: Bytes {
         key: [b"wu", object: ObjectName],
+        database: Mail, stripe: Subspace, owner: Installation,
+        ..presets::OF_DATABASE
+    }
+    /// In a target: the backup that is being copied.
+    pub(crate) RESTORE_PLAN: RestorePlan {
+        key: [b"wr"],
+        database: Mail, stripe: Subspace, owner: Installation,
+        ..presets::OF_DATABASE
+    }
+    /// In a target: a range of keys of that backup that is not copied yet.
+    pub(crate) RESTORE_PARTS: RestorePart {
+        key: [b"wq", number: u32],
         database: Mail, stripe: Subspace, owner: Installation,
         ..presets::OF_DATABASE
     }
@@ -101,6 +113,66 @@ impl TargetMarker {
     /// Encodes the marker with [`EXCLUSIVE_VERSION`].
     pub(super) fn encode_exclusive(&self) -> Bytes {
         [&[EXCLUSIVE_VERSION], &self.encode()[1..]].concat().into()
+    }
+}
+
+/// What the processes of a restore copy.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct RestorePlan {
+    /// Identifies the content of the backup.
+    pub(super) backup: [u8; 32],
+    /// The plan is void if the target's marker has another run, because that run may have written anything.
+    pub(super) run: [u8; 16],
+    /// Whether all parts are copied. The run then changes the restored data.
+    pub(super) is_copied: bool,
+}
+
+impl Record for RestorePlan {
+    const VERSION: u8 = 1;
+}
+
+impl RestorePlan {
+    /// Reads the plan, unless it is void.
+    pub(super) async fn read(tx: &mut Transaction) -> Result<Option<RestorePlan>> {
+        tx.read_ahead(|| [TARGET_MARKER.key(), RESTORE_PLAN.key()]);
+        let run = TARGET_MARKER.at().get(tx).await?.map(|marker| marker.run);
+        Ok(RESTORE_PLAN.at().get(tx).await?.filter(|plan| Some(plan.run) == run))
+    }
+}
+
+/// The keys of a part that are left to copy.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct RestorePart {
+    pub(super) begin: Vec<u8>,
+    pub(super) end: Vec<u8>,
+    /// A random number of the process that has taken the part.
+    pub(super) holder: Option<u64>,
+    /// Rises while the holder is alive.
+    pub(super) renewals: u64,
+}
+
+impl Record for RestorePart {
+    const VERSION: u8 = 1;
+}
+
+/// What allows a process to write to a target. Each of its transactions checks that.
+#[derive(Clone, Copy)]
+pub(super) enum Permit {
+    /// This run is the latest.
+    Run([u8; 16]),
+    /// This backup is still being copied.
+    Backup([u8; 32]),
+}
+
+impl Permit {
+    pub(super) async fn check(self, tx: &mut Transaction) -> Result<()> {
+        let holds = match self {
+            Self::Run(run) => TARGET_MARKER.at().get(tx).await?.is_some_and(|marker| marker.run == run),
+            Self::Backup(backup) => {
+                RestorePlan::read(tx).await?.is_some_and(|plan| plan.backup == backup && !plan.is_copied)
+            }
+        };
+        if holds { Ok(()) } else { Err(Error::Invalid("another run has taken over this migration".into())) }
     }
 }
 

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use futures::channel::mpsc;
 use futures::future::try_join;
-use futures::{SinkExt, StreamExt, TryStreamExt};
+use futures::{StreamExt, TryStreamExt};
 use sterna_storage_kv::key::subspace;
 use sterna_storage_kv::moving::DatabaseRole;
 use sterna_storage_kv::{Database, KeyRange, RangeOptions, Transaction, clock_sync};
@@ -16,22 +16,21 @@ use sterna_storage_mail::queue::HEARTBEATS;
 use sterna_storage_types::{Error, Result};
 
 use super::checksum::Checksums;
-use super::diff::Difference;
-use super::key_ranges::copied_ranges;
 use super::markers::{
-    MIGRATED_OBJECTS, MIGRATION_UPLOADS, SOURCE_MARKER, SourceMarker, TARGET_MARKER, TargetMarker,
+    MIGRATED_OBJECTS, MIGRATION_UPLOADS, Permit, RESTORE_PARTS, RESTORE_PLAN, RestorePlan, SOURCE_MARKER,
+    SourceMarker, TARGET_MARKER, TargetMarker,
 };
 use super::objects::{identity, set_placed};
 use super::page::Page;
+use super::page_copier::{Compared, PAGES_AT_ONCE, PageCopier};
 use super::retry::Side;
+use super::shared_copy::SharedCopy;
 
 /// Maximum passes of a migration. If the source is idle, the second pass finds no differences.
 ///
 /// Past the limit: `sterna migrate` gives up, because a server is still changing the old installation.
 const MIGRATION_PASSES: u32 = 5;
 
-/// Pages that are compared and written at once, and that the source is read ahead.
-const PAGES_AT_ONCE: usize = if cfg!(test) { 4 } else { 8 };
 /// Pages after which the progress is recorded. Each write reads that record, so all of them must end before.
 const PAGES_PER_RECORD: usize = if cfg!(test) { 16 } else { 256 };
 
@@ -45,7 +44,7 @@ pub struct InstallationDatabases {
 }
 
 impl InstallationDatabases {
-    fn database(&self, role: DatabaseRole) -> &Database {
+    pub(super) fn database(&self, role: DatabaseRole) -> &Database {
         match role {
             DatabaseRole::Mail => &self.mail,
             DatabaseRole::Config => &self.config,
@@ -92,23 +91,6 @@ pub struct PassResult {
     pub target: Checksums,
 }
 
-/// A page of the source.
-struct SourcePage {
-    role: DatabaseRole,
-    /// Its first possible key.
-    begin: Bytes,
-    page: Page,
-}
-
-/// A page whose differences are written.
-struct Compared {
-    wanted: Page,
-    /// The target's pairs, if there was no difference.
-    found: Vec<(Bytes, Bytes)>,
-    set: u64,
-    cleared: u64,
-}
-
 impl PassResult {
     /// Adds the next page, in key order.
     fn add(&mut self, Compared { wanted, found, set, cleared }: &Compared) {
@@ -141,6 +123,19 @@ impl MetadataMigration {
         source: Option<InstallationDatabases>,
         target: InstallationDatabases,
     ) -> Result<(Self, ResumePoint)> {
+        Self::take_over(source, target, None).await
+    }
+
+    /// Like [`Self::begin`], for a restore. Keeps the finished parts of the last run, if it has copied the same backup.
+    pub async fn begin_shared(copy: &SharedCopy) -> Result<(Self, ResumePoint)> {
+        Self::take_over(Some(copy.source.clone()), copy.target.clone(), Some(copy.backup)).await
+    }
+
+    async fn take_over(
+        source: Option<InstallationDatabases>,
+        target: InstallationDatabases,
+        backup: Option<[u8; 32]>,
+    ) -> Result<(Self, ResumePoint)> {
         let mut known = None;
         let mut left = None;
         if let Some(source) = &source {
@@ -167,6 +162,13 @@ impl MetadataMigration {
                         }
                     };
                     if beginning != ResumePoint::Done {
+                        if let Some(plan) = RESTORE_PLAN.at().get(tx).await?
+                            && plan.run == marker.run
+                            && Some(plan.backup) == backup
+                            && !plan.is_copied
+                        {
+                            RESTORE_PLAN.at().set(tx, &RestorePlan { run, ..plan });
+                        }
                         marker.run = run;
                         marker.source = marker.source.or(known);
                         TARGET_MARKER.at().set(tx, &marker);
@@ -191,11 +193,14 @@ impl MetadataMigration {
         let is_whole = from.is_empty();
         let progress = PassProgress { pass: number, ..PassProgress::default() };
         let mut pass = PassResult { progress, source: Checksums::default(), target: Checksums::default() };
+        let copier =
+            PageCopier { source: self.source()?, target: &self.target, permit: Permit::Run(self.marker.run) };
+        let rest = KeyRange::new(from, vec![subspace::ENGINE]);
         let (sender, mut pages) = mpsc::channel(PAGES_AT_ONCE);
         let write = async {
             loop {
                 let mut end = None;
-                let steps = pages.by_ref().take(PAGES_PER_RECORD).map(|page| Box::pin(self.step(page)));
+                let steps = pages.by_ref().take(PAGES_PER_RECORD).map(|page| Box::pin(copier.step(page)));
                 let mut steps = steps.buffered(PAGES_AT_ONCE);
                 while let Some(compared) = steps.try_next().await? {
                     pass.add(&compared);
@@ -206,77 +211,8 @@ impl MetadataMigration {
                 self.note_progress(&end).await?;
             }
         };
-        try_join(Box::pin(self.read_source(from, sender)), Box::pin(write)).await?;
+        try_join(Box::pin(copier.read_source(rest, sender)), Box::pin(write)).await?;
         Ok(is_whole.then_some(pass))
-    }
-
-    /// Sends the pages of the source from the key `from` on.
-    async fn read_source(&self, from: Bytes, mut pages: mpsc::Sender<SourcePage>) -> Result<()> {
-        for (mut range, role) in copied_ranges() {
-            let source = self.source()?.database(role);
-            range.begin = range.begin.max(from.clone());
-            while !range.is_empty() {
-                let page = Side::Source.retry(async || Page::read(source, &range).await).await?;
-                let begin = std::mem::replace(&mut range.begin, page.end.clone());
-                pages.send(SourcePage { role, begin, page }).await.map_err(|_| Error::Closed)?;
-            }
-        }
-        Ok(())
-    }
-
-    /// Makes the target equal to a page of the source.
-    async fn step(&self, SourcePage { role, begin, page }: SourcePage) -> Result<Compared> {
-        let target = self.target.database(role);
-        let mut rest = KeyRange::new(begin, page.end.clone());
-        let mut compared = Compared { wanted: page, found: Vec::new(), set: 0, cleared: 0 };
-        let mut unmatched = &compared.wanted.pairs[..];
-        while !rest.is_empty() {
-            let found = Side::Target.retry(async || Page::read(target, &rest).await).await?;
-            let wanted;
-            (wanted, unmatched) = unmatched.split_at(unmatched.partition_point(|(key, _)| *key < found.end));
-            let difference = Difference::between(wanted, &found.pairs);
-            compared.set += difference.set.len() as u64;
-            compared.cleared += difference.cleared.len() as u64;
-            if difference.is_empty() {
-                compared.found.extend(found.pairs);
-            }
-            for difference in difference.into_batches(target) {
-                self.write(&difference, role).await?;
-            }
-            rest.begin = found.end;
-        }
-        Ok(compared)
-    }
-
-    /// Writes a difference to the target, unless another run has taken over.
-    ///
-    /// In a cluster, the directory of domains and accounts has a separate database, to which this process has
-    /// exclusive access. The mail database is then only asked for the current run.
-    async fn write(&self, difference: &Difference, role: DatabaseRole) -> Result<()> {
-        let InstallationDatabases { mail, config } = &self.target;
-        let is_apart = role == DatabaseRole::Config && !config.same_engine(mail);
-        let write = async || {
-            let run = mail.run_idempotent(async |tx| {
-                self.check_current_run(tx).await?;
-                if !is_apart {
-                    difference.write(tx);
-                }
-                Ok(())
-            });
-            run.await
-        };
-        Side::Target.retry(write).await?;
-        if is_apart {
-            let write_apart = async || {
-                let run = config.run_idempotent(async |tx| {
-                    difference.write(tx);
-                    Ok(())
-                });
-                run.await
-            };
-            Side::Target.retry(write_apart).await?;
-        }
-        Ok(())
     }
 
     /// Records the key at which the next run resumes.
@@ -284,20 +220,13 @@ impl MetadataMigration {
         let marker = TargetMarker { next: next.to_vec(), ..self.marker.clone() };
         let note = async || {
             let run = self.target.mail.run_idempotent(async |tx| {
-                self.check_current_run(tx).await?;
+                Permit::Run(self.marker.run).check(tx).await?;
                 TARGET_MARKER.at().set(tx, &marker);
                 Ok(())
             });
             run.await
         };
         Side::Target.retry(note).await
-    }
-
-    async fn check_current_run(&self, tx: &mut Transaction) -> Result<()> {
-        match TARGET_MARKER.at().get(tx).await? {
-            Some(marker) if marker.run == self.marker.run => Ok(()),
-            _ => Err(refused("another run has taken over this migration")),
-        }
     }
 
     /// Repeats passes until one finds no difference, and returns the result of that pass. Fails with
@@ -318,6 +247,16 @@ impl MetadataMigration {
         }
         let passes = MIGRATION_PASSES;
         Err(refused(format!("the old installation changed during each of {passes} passes: stop its servers")))
+    }
+
+    /// Makes the target equal to a backup, together with the processes that [assist](SharedCopy::assist). None of them
+    /// can write afterwards. Returns the number of pairs that this process has compared, and reports it after each page.
+    pub async fn copy_shared(
+        &self,
+        copy: &SharedCopy,
+        progress: &(dyn Fn(u64) + Send + Sync),
+    ) -> Result<u64> {
+        Box::pin(copy.lead(self.marker.run, progress)).await
     }
 
     /// Returns the heartbeats of processes on the source. [`MetadataMigration::retire_source`] needs them to
@@ -380,7 +319,7 @@ impl MetadataMigration {
             self.target
                 .mail
                 .run_idempotent(async |tx| {
-                    self.check_current_run(tx).await?;
+                    Permit::Run(self.marker.run).check(tx).await?;
                     tx.set(TARGET_MARKER.key(), self.marker.encode_exclusive());
                     if has_moved_bodies {
                         set_placed(tx);
@@ -397,7 +336,9 @@ impl MetadataMigration {
     /// [`MetadataMigration::begin`] returned [`ResumePoint::Done`], since the earlier run may have been
     /// interrupted before its clean-up.
     pub async fn clean_up(&self) -> Result<()> {
-        for range in [MIGRATED_OBJECTS.all(), MIGRATION_UPLOADS.all()] {
+        for range in
+            [MIGRATED_OBJECTS.all(), MIGRATION_UPLOADS.all(), RESTORE_PARTS.all(), RESTORE_PLAN.all()]
+        {
             Side::Target.retry(async || self.target.mail.clear_range_in_batches(range.clone()).await).await?;
         }
         Ok(())
@@ -431,7 +372,7 @@ async fn look_at_source(source: &InstallationDatabases) -> Result<(Option<[u8; 1
 }
 
 /// Returns an error that only an operator can resolve.
-fn refused(text: impl Into<Cow<'static, str>>) -> Error {
+pub(super) fn refused(text: impl Into<Cow<'static, str>>) -> Error {
     Error::Invalid(text.into())
 }
 

@@ -2,8 +2,9 @@
 //! sides are equal, then retires the source and activates the target.
 //!
 //! Reading order: `markers` (which installation may serve), `key_ranges` (what to copy and what to skip),
-//! `page` and `diff` (pages of keys and their differences), `checksum`, `retry`, and [`MetadataMigration`]
-//! (the whole process). [`ObjectMigration`] copies the objects that contain the message bodies.
+//! `page` and `diff` (pages of keys and their differences), `checksum`, `retry`, `page_copier`, and
+//! [`MetadataMigration`] (the whole process). [`ObjectMigration`] copies the objects that contain the message bodies.
+//! [`SharedCopy`] copies a backup, on several machines at once.
 //!
 //! `live_copy` copies a database that is in use. [`online`] moves a running installation with it, and `mirror`
 //! keeps a copy of the directory for a backup region.
@@ -24,7 +25,9 @@ mod object_tests;
 pub(crate) mod objects;
 pub mod online;
 mod page;
+mod page_copier;
 pub(crate) mod retry;
+mod shared_copy;
 #[cfg(test)]
 mod tests;
 
@@ -35,3 +38,4 @@ pub use metadata::{InstallationDatabases, MetadataMigration, PassProgress, PassR
 pub use mirror::DirectoryMirror;
 pub use objects::{Identity, ObjectMigration, ObjectProgress, ObjectTotals, identity};
 pub use retry::Side;
+pub use shared_copy::SharedCopy;
