@@ -97,6 +97,36 @@ fn refused_batch_priority_stops_no_backup() {
 }
 
 #[test]
+fn restore_accepts_assisting_machine() {
+    let shared = SharedDatabase::new(TestDatabase::any());
+    let backups = shared.path("backups");
+    let settings = format!("[backup]\nstore = \"folder\"\nfolder = {backups:?}\ninterval_seconds = 0\n");
+    let options = shared.single_server(&Options { settings, ..Options::default() });
+    let mut lost = TestServer::start_with(&["ann"], &options);
+    mail::deliver(&lost, "ann", "before");
+    lost.cli(&["backup", "run"]);
+    let (messages, code) = (mail::messages(&lost, "ann"), lost.cli(&["cluster", "key"]).stdout);
+    lost.stop();
+    let prefix = &shared.database.prefix;
+    let [mut first, second] = [(); 2].map(|()| TestServer::prepare(&options));
+    for server in [&first, &second] {
+        server.reconfigure(&format!("prefix = {prefix:?}"), &format!("prefix = \"{prefix}2\""));
+    }
+    let restore = |server: &TestServer, option: &str| {
+        server.command(&["backup", "restore", "--all", "--cluster-key", "-", option])
+    };
+    let (mut leading, mut assisting) = (restore(&first, "--ignore-running"), restore(&second, "--assist"));
+    let assisted = std::thread::scope(|scope| {
+        let assistant = scope.spawn(|| programs::run_with(&mut assisting, code.as_bytes()).succeeded());
+        programs::run_with(&mut leading, code.as_bytes()).succeeded();
+        assistant.join().expect("no panic")
+    });
+    assert!(assisted.stdout.contains("keys copied"), "{}", assisted.all());
+    first.run();
+    assert_eq!(mail::messages(&first, "ann"), messages);
+}
+
+#[test]
 fn unreachable_foundationdb_causes_only_temporary_errors() {
     let shared = SharedDatabase::new(TestDatabase::double());
     let server = start(&shared, &["ann"]);

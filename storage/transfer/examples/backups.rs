@@ -1,6 +1,7 @@
 //! Speed of backups and restores: `cargo run --release -p sterna-storage-transfer --example backups`. The nodes are in
 //! one thread, and the buckets in memory. With `-- memory [objects]`, compares the memory of backups instead: at a tenth
-//! of `objects` and at all of them, a million by default.
+//! of `objects` and at all of them, a million by default. With `-- restore [milliseconds]`, compares one process with
+//! three that restore metadata into an engine whose commits take so long, 250 by default.
 
 #![allow(clippy::print_stdout, reason = "a benchmark prints its numbers")]
 #![allow(clippy::unwrap_used, reason = "a benchmark may panic on any error")]
@@ -22,7 +23,7 @@ use sterna_storage_transfer::backup::{
     BackupContents, BackupProgress, BackupRun, BackupSource, BackupTarget, BackupTaskWorker, KeepRule,
     ObjectRestore, SharedRestore,
 };
-use sterna_storage_transfer::migrate::{InstallationDatabases, MetadataMigration, PassProgress};
+use sterna_storage_transfer::migrate::{InstallationDatabases, MetadataMigration};
 use sterna_storage_types::Secret;
 use tokio::runtime::Runtime;
 
@@ -73,12 +74,16 @@ async fn take_part(id: u64, (source, target): &Node, ids: &[u64]) {
     }
 }
 
-/// Copies the metadata of the last backup into `db`, and compares both.
-async fn restore_metadata(target: &BackupTarget, db: &Database) -> (BackupContents, PassProgress) {
+fn one(db: &Database) -> InstallationDatabases {
+    InstallationDatabases { mail: db.clone(), config: db.clone() }
+}
+
+/// Copies the metadata of the last backup into `db`. Also returns the pairs that no other process has copied.
+async fn restore_metadata(target: &BackupTarget, db: &Database) -> (BackupContents, u64) {
     let backup = target.open(None).await.unwrap();
-    let databases = InstallationDatabases { mail: db.clone(), config: db.clone() };
-    let (mut mover, _) = MetadataMigration::begin(Some(backup.databases.clone()), databases).await.unwrap();
-    (backup, mover.copy_until_equal(&|_| {}).await.unwrap().progress)
+    let copy = backup.shared_copy(one(db)).await.unwrap();
+    let (mover, _) = MetadataMigration::begin_shared(&copy).await.unwrap();
+    (backup, mover.copy_shared(&copy, &|_| {}).await.unwrap())
 }
 
 /// Returns the time in which the nodes copy the objects of a restore that serves early.
@@ -133,10 +138,10 @@ async fn rates(ids: &[u64]) -> ([f64; 4], Duration) {
     }
 }
 
-/// Restores metadata from a distant bucket into the local engine, and into memory with slow commits.
-async fn print_metadata_rates() {
+/// Returns a distant bucket with a backup of so many pairs.
+async fn backup_of_pairs(pairs: usize) -> BackupTarget {
     let home = installation(1).await;
-    for first in (0..METADATA_PAIRS).step_by(10_000) {
+    for first in (0..pairs).step_by(10_000) {
         let mut tx = home.db.begin();
         for number in first..first + 10_000 {
             // Half of each value can be compressed.
@@ -146,24 +151,61 @@ async fn print_metadata_rates() {
     }
     let node = node(&home, home.originals.clone().into(), distant(&uncounted_store(true), REQUESTS)).await;
     back_up(&node, 1, &|_| {}).await;
-    let folder = tempfile::tempdir().unwrap();
-    let local = LocalEngine::open(LocalConfig { path: folder.path().join("kv"), ..LocalConfig::default() });
-    let slow = InterceptedEngine::new(MemoryEngine::new(), |call| {
+    node.1
+}
+
+fn with_slow_commits(delay: Duration) -> Database {
+    Database::new(InterceptedEngine::new(MemoryEngine::new(), move |call| {
         Box::pin(async move {
             if call == EngineCall::Commit {
-                tokio::time::sleep(Duration::from_millis(50)).await;
+                tokio::time::sleep(delay).await;
             }
             Ok(())
         })
-    });
-    let engines =
-        [("local engine", Database::new(local.await.unwrap())), ("commits of 50 ms", Database::new(slow))];
-    for (engine, db) in engines {
+    }))
+}
+
+/// Restores metadata from a distant bucket into the local engine, and into memory with slow commits.
+async fn print_metadata_rates() {
+    let target = Box::pin(backup_of_pairs(METADATA_PAIRS)).await;
+    let folder = tempfile::tempdir().unwrap();
+    let local = LocalEngine::open(LocalConfig { path: folder.path().join("kv"), ..LocalConfig::default() });
+    let slow = with_slow_commits(Duration::from_millis(50));
+    for (engine, db) in [("local engine", Database::new(local.await.unwrap())), ("commits of 50 ms", slow)] {
         let begun = Instant::now();
-        let (_, PassProgress { pairs, octets, .. }) = Box::pin(restore_metadata(&node.1, &db)).await;
-        let [pairs, octets] = [pairs, octets].map(|count| count as f64 / begun.elapsed().as_secs_f64());
-        println!("restore of metadata, {engine}: {pairs:.0} keys/s, {:.1} MB/s", octets / 1e6);
+        let (_, pairs) = Box::pin(restore_metadata(&target, &db)).await;
+        println!("restore of metadata, {engine}: {:.0} keys/s", pairs as f64 / begun.elapsed().as_secs_f64());
         db.close().await;
+    }
+}
+
+/// Restores metadata by passes as Sterna 1.1 does, then in parts by one and by three processes, each in a thread.
+fn print_shared_restore(commit: Duration) {
+    let runtime = &Runtime::new().unwrap();
+    let target = &runtime.block_on(Box::pin(backup_of_pairs(2 * METADATA_PAIRS)));
+    let by_passes = async {
+        let backup = target.open(None).await.unwrap();
+        let begun = MetadataMigration::begin(Some(backup.databases), one(&with_slow_commits(commit))).await;
+        begun.unwrap().0.copy_until_equal(&|_| {}).await.unwrap().progress.pairs
+    };
+    let begun = Instant::now();
+    let before = runtime.block_on(Box::pin(by_passes)) as f64 / begun.elapsed().as_secs_f64();
+    println!("restore of metadata, commits of {commit:?}, one process by passes: {before:.0} keys/s");
+    for processes in [1, 3] {
+        let db = &with_slow_commits(commit);
+        let assist = move || {
+            let backup = runtime.block_on(target.open(None)).unwrap();
+            let copy = runtime.block_on(backup.shared_copy(one(db))).unwrap();
+            runtime.block_on(copy.assist(&|_| {})).unwrap()
+        };
+        let begun = Instant::now();
+        let pairs = std::thread::scope(|scope| {
+            let others: Vec<_> = (1..processes).map(|_| scope.spawn(assist)).collect();
+            let (_, own) = runtime.block_on(Box::pin(restore_metadata(target, db)));
+            own + others.into_iter().map(|other| other.join().unwrap()).sum::<u64>()
+        });
+        let rate = pairs as f64 / begun.elapsed().as_secs_f64();
+        println!("in parts, by {processes}: {rate:.0} keys/s, {:.2} times", rate / before);
     }
 }
 
@@ -209,6 +251,9 @@ fn main() {
         Some("memory") => {
             print_memory(&runtime, arguments.next().map_or(1_000_000, |it| it.parse().unwrap()))
         }
+        Some("restore") => print_shared_restore(Duration::from_millis(
+            arguments.next().map_or(250, |it| it.parse().unwrap()),
+        )),
         Some(other) => panic!("unknown argument {other}"),
     }
 }

@@ -30,6 +30,7 @@ mod inexact;
 mod many_objects;
 mod scale;
 mod shared;
+mod shared_metadata;
 mod streaming;
 
 use super::*;
