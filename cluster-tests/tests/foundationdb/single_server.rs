@@ -3,7 +3,7 @@
 
 use sterna_cluster_tests::host::wait_for;
 use sterna_cluster_tests::on_foundationdb::SharedDatabase;
-use sterna_cluster_tests::server::{Options, TestServer, address};
+use sterna_cluster_tests::server::{Options, Service, TestServer, address};
 use sterna_cluster_tests::{binary, needs, programs, require};
 use sterna_fdb_server::TestDatabase;
 
@@ -66,6 +66,11 @@ fn foundationdb_server_delivers_and_reads_mail() {
         messages[0].contains("Subject: direct") && messages[1].contains("Subject: queued"),
         "{messages:?}"
     );
+    let (_, page) = server.get(Service::Monitoring, "/metrics").expect("the port is open");
+    for labels in [r#"command="select",kind="read""#, r#"command="delivery",kind="commit""#] {
+        let name = "sterna_foundationdb_operations_total";
+        assert!(page.lines().any(|line| line.starts_with(name) && line.contains(labels)), "{labels}\n{page}");
+    }
     server.terminate();
     assert_eq!(server.wait().code(), Some(0));
 }

@@ -9,7 +9,7 @@ use bytes::BytesMut;
 use sterna_gateway_net::budget::{self, Budget, Payer, Reservation};
 use sterna_gateway_net::metrics::command_ended;
 use sterna_gateway_net::{CLOSE_TIMEOUT, Connection, Drain, ServerTls};
-use sterna_storage_types::spans::span;
+use sterna_storage_types::spans::{in_command, span};
 use sterna_storage_types::{Live, Timestamp};
 use tokio::io::AsyncWriteExt;
 use tracing::Instrument;
@@ -141,7 +141,9 @@ impl<P: Policy> ServerConnection<P> {
                 let verdict = match self.session.transaction() {
                     Some(transaction) => {
                         let check = self.policy.check_recipient(&self.peer, transaction, &candidate);
-                        Box::pin(check).instrument(span("smtp", "recipient")).await
+                        Box::pin(in_command(("smtp", "recipient"), check))
+                            .instrument(span("smtp", "recipient"))
+                            .await
                     }
                     None => return Flow::End,
                 };
@@ -154,6 +156,7 @@ impl<P: Policy> ServerConnection<P> {
                 let next = self.context.budget.empty_reservation();
                 let memory = std::mem::replace(&mut self.memory, next);
                 let accepted = self.policy.accept_message(&self.peer, *message, memory);
+                let accepted = in_command(("smtp", "message"), accepted);
                 let replies = Box::pin(accepted).instrument(span("smtp", "message")).await;
                 command_ended("smtp", "message", started.elapsed());
                 if replies.iter().any(Reply::is_positive) {

@@ -1,4 +1,5 @@
-//! The metrics of transactions: the duration of commits, and the keys that background work reads.
+//! The metrics of transactions: the duration of commits, the keys that background work reads, and the operations
+//! of FoundationDB.
 
 use std::time::Duration;
 
@@ -8,6 +9,7 @@ use sterna_storage_types::{Error, Result};
 use crate::priority::is_background;
 
 const BACKGROUND_KEYS: &str = "sterna_background_keys_read_total";
+const OPERATIONS: &str = "sterna_foundationdb_operations_total";
 const COMMIT_SECONDS: &str = "sterna_commit_duration_seconds";
 
 /// Upper bounds of the buckets for durations, in seconds.
@@ -20,6 +22,10 @@ pub fn describe() {
         "Keys of the metadata that this node has read at low priority, for background work"
     );
     counter!(BACKGROUND_KEYS).increment(0);
+    describe_counter!(
+        OPERATIONS,
+        "Operations of FoundationDB, by protocol, command and kind: version, read, commit, mutation or conflict"
+    );
     describe_histogram!(COMMIT_SECONDS, "Duration of commits of this process to the metadata, by result");
     for result in ["ok", "conflict", "error"] {
         drop(histogram!(COMMIT_SECONDS, "result" => result));
@@ -46,4 +52,12 @@ pub(crate) fn commit_ended<T>(outcome: &Result<T>, duration: Duration) {
         Err(_) => "error",
     };
     histogram!(COMMIT_SECONDS, "result" => result).record(duration);
+}
+
+/// Counts operations of FoundationDB for the running command.
+#[cfg(feature = "foundationdb")]
+pub(crate) fn count_operations(kind: &'static str, count: usize) {
+    let (protocol, command) = sterna_storage_types::spans::current_command();
+    counter!(OPERATIONS, "protocol" => protocol, "command" => command, "kind" => kind)
+        .increment(count as u64);
 }

@@ -1,5 +1,5 @@
 //! Spans: timed units of work, for tracing systems. Spans cost almost nothing unless the process exports
-//! them.
+//! them. Metrics learn here for which command a task works.
 
 use std::fmt::Display;
 
@@ -19,4 +19,21 @@ pub fn span(part: &str, operation: &str) -> Span {
 /// Adds the id of a message, as `sterna trace` shows it, to the current span.
 pub fn record_message(id: impl Display) {
     Span::current().record("message.id", tracing::field::display(id));
+}
+
+/// The protocol and the name of a command. Neither may contain text from a client.
+pub type CommandName = (&'static str, &'static str);
+
+tokio::task_local! {
+    static COMMAND: CommandName;
+}
+
+/// Runs `work` as a part of this command. Tasks that it spawns belong to none.
+pub fn in_command<F: Future>(name: CommandName, work: F) -> impl Future<Output = F::Output> {
+    COMMAND.scope(name, work)
+}
+
+/// Returns the command for which the running task works.
+pub fn current_command() -> CommandName {
+    COMMAND.try_with(|name| *name).unwrap_or(("none", "none"))
 }

@@ -21,6 +21,7 @@ use sterna_storage_kv::Database;
 use sterna_storage_mail::mailstore::MailStore;
 use sterna_storage_mail::queue::{Entry, Queue, ScriptCount, SentRecipients};
 use sterna_storage_mail::submissions::NewSubmission;
+use sterna_storage_types::spans::{current_command, in_command};
 use sterna_storage_types::{AccountId, Address, Error, Live, QueueId, Result, Timestamp, boxed};
 use tokio::sync::oneshot;
 
@@ -227,6 +228,7 @@ impl Deliverer {
 
     /// Starts a task that a shutdown waits for, and charges it to `payer` in the running task's budget.
     pub(crate) fn spawn_for(&self, payer: Payer, task: impl Future<Output = ()> + Send + 'static) {
+        let task = in_command(current_command(), task);
         match Budget::current() {
             Some(budget) => self.inner.drain.spawn(budget.metered(payer, task)),
             None => self.inner.drain.spawn(task),

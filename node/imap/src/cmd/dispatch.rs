@@ -1,6 +1,7 @@
 //! Dispatches each command to the module that implements it.
 
 use futures::future::BoxFuture;
+use sterna_storage_types::spans::in_command;
 
 use super::access::Granted;
 use super::context::CommandContext;
@@ -18,7 +19,8 @@ use crate::session::selected::Expunges;
 /// logins, STARTTLS, IDLE, the literal of APPEND, and LOGOUT.
 // The future is boxed, so that an idle connection needs no memory for it.
 pub(crate) fn run<'a>(context: &'a mut CommandContext<'_>, command: Command) -> BoxFuture<'a, CommandResult> {
-    Box::pin(context.imap.store.command(run_with_updates(context, command)))
+    let name = ("imap", command.class());
+    Box::pin(in_command(name, context.imap.store.command(run_with_updates(context, command))))
 }
 
 async fn run_with_updates(context: &mut CommandContext<'_>, command: Command) -> CommandResult {

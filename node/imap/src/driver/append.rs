@@ -14,7 +14,7 @@ use sterna_node_mailbox::memory::MAILBOX_MEMORY_TIMEOUT;
 use sterna_node_mailbox::pacer::compute_if;
 use sterna_storage_directory::Actor;
 use sterna_storage_mail::mailstore::NewMessage;
-use sterna_storage_types::spans::span;
+use sterna_storage_types::spans::{in_command, span};
 use tokio::time::Instant;
 use tracing::Instrument;
 
@@ -66,7 +66,7 @@ impl ImapConnection {
         literal: Option<LiteralHead>,
     ) -> Result<(), CloseReason> {
         let store = self.imap.store.clone();
-        store.command(self.receive_and_append(tag, head, literal)).await
+        in_command(("imap", "append"), store.command(self.receive_and_append(tag, head, literal))).await
     }
 
     async fn receive_and_append(

@@ -29,6 +29,7 @@ use crate::engine::{
     Versionstamp, WATCHED_KEYS, Watch,
 };
 use crate::key::subspace;
+use crate::metrics::count_operations;
 use crate::priority::is_background;
 use crate::range::KeyRange;
 
@@ -173,6 +174,7 @@ impl FoundationDbEngine {
         if range.is_empty() {
             return Ok(Chunk::default());
         }
+        count_operations("read", 1);
         let (begin, end) = prefix.range(&range);
         let option = RangeOption {
             // This mode respects both the row limit and the size limit, and does not prefetch.
@@ -202,6 +204,8 @@ impl FoundationDbEngine {
             None => self.begin()?,
         };
         layout.translate(commit, &transaction)?;
+        count_operations("commit", 1);
+        count_operations("mutation", commit.mutations.len());
         let stamp = transaction.get_versionstamp();
         let commit = async {
             let committed = transaction.commit().await.map_err(FdbError::from)?;
@@ -210,7 +214,9 @@ impl FoundationDbEngine {
             drop(committed);
             Ok(stamp)
         };
-        let stamp = errors::commit(commit).await?;
+        let stamp = errors::commit(commit).await;
+        count_operations("conflict", usize::from(matches!(stamp, Err(Error::Conflict))));
+        let stamp = stamp?;
         // The commit has succeeded, so a missing versionstamp is reported as `CommitUnknown`, never as a
         // failure.
         let stamp = stamp.ok().and_then(|stamp| <[u8; 10]>::try_from(&stamp[..]).ok());
@@ -254,6 +260,7 @@ impl FoundationDbEngine {
 impl Engine for FoundationDbEngine {
     async fn read_version(&self) -> Result<Version> {
         self.layout().await?;
+        count_operations("version", 1);
         let batch = if is_background() { self.batch_version().await } else { None };
         let version = match batch {
             Some(version) => Ok(version),
@@ -265,6 +272,7 @@ impl Engine for FoundationDbEngine {
 
     async fn get(&self, at: Version, key: &[u8]) -> Result<Option<Bytes>> {
         let key = self.layout().await?.key(key);
+        count_operations("read", 1);
         let value = errors::read(|| async { Ok(self.begin_at(at)?.get(&key, true).await) }).await?;
         Ok(value.map(|value| Bytes::copy_from_slice(&value)))
     }

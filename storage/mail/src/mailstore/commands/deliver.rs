@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use sterna_storage_bodies::{BodyStore, Owner};
 use sterna_storage_kv::{Transaction, idempotency};
+use sterna_storage_types::spans::in_command;
 use sterna_storage_types::{
     AccountId, BodyId, Error, MailboxId, MailboxKey, OperationId, Result, Timestamp, Uid, boxed,
     spawn_detached,
@@ -84,7 +85,8 @@ impl MailStore {
         let key = (delivery.account, delivery.target);
         let has_note = delivery.arrival.as_ref().is_some_and(|arrival| arrival.invitation.is_some());
         if self.inner.lanes.enqueue(key, PendingDelivery { delivery, answer })? {
-            spawn_detached(DeliveryWorker { store: self.clone(), key, emptied: false }.run());
+            let worker = DeliveryWorker { store: self.clone(), key, emptied: false };
+            spawn_detached(in_command(("none", "delivery"), worker.run()));
         }
         let delivered = result.await.map_err(|_| Error::Closed)??;
         if has_note {
