@@ -185,7 +185,8 @@ fn print_shared_restore(commit: Duration) {
     let target = &runtime.block_on(Box::pin(backup_of_pairs(2 * METADATA_PAIRS)));
     let by_passes = async {
         let backup = target.open(None).await.unwrap();
-        let begun = MetadataMigration::begin(Some(backup.databases), one(&with_slow_commits(commit))).await;
+        let target_databases = one(&with_slow_commits(commit));
+        let begun = MetadataMigration::begin(Some(backup.databases.clone()), target_databases).await;
         begun.unwrap().0.copy_until_equal(&|_| {}).await.unwrap().progress.pairs
     };
     let begun = Instant::now();

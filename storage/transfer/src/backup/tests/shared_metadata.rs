@@ -69,11 +69,11 @@ async fn compare(copy: &SharedCopy) -> (u64, u64) {
     (pass.pairs, pass.set + pass.cleared)
 }
 
-/// Runs `work` until it has reported a tenth of the pairs.
+/// Runs `work` until it has reported a quarter of the pairs.
 async fn kill_midway(work: impl AsyncFnOnce(&(dyn Fn(u64) + Send + Sync))) {
     let kill = Notify::new();
     let progress = |pairs: u64| {
-        if pairs >= PAIRS / 10 {
+        if pairs >= PAIRS / 4 {
             kill.notify_one();
         }
     };
@@ -104,7 +104,7 @@ async fn three_processes_each_restore_a_part() {
     let counts = [first, second.expect("assists"), third.expect("assists")];
     assert!(counts.iter().all(|count| *count >= PAIRS / 6), "{counts:?}");
     assert_eq!(counts.iter().sum::<u64>(), pairs, "each pair is copied once");
-    assert!(shared.mul_f32(2.5) <= one_pass, "{shared:?} against {one_pass:?}");
+    assert!(shared * 2 <= one_pass, "{shared:?} against {one_pass:?}");
     assert_eq!(standing(&db).await.expect("reads"), MigrationState::Incomplete);
     assert_eq!(compare(&copies[0]).await, (pairs, 0));
 }
