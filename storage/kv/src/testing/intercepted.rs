@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
-use sterna_storage_types::{Result, boxed};
+use sterna_storage_types::{Error, Result, boxed};
 
 use crate::engine::{Chunk, ChunkLimit, CommitRequest, Distance};
 use crate::key::subspace;
@@ -34,6 +34,7 @@ pub struct InterceptedEngine {
     guard: Box<Guard>,
     copy: Mutex<Option<Arc<FrozenReplica>>>,
     watches: AtomicUsize,
+    conflicts: AtomicUsize,
     distance: Mutex<Distance>,
 }
 
@@ -51,6 +52,7 @@ impl InterceptedEngine {
             guard: Box::new(guard),
             copy: Mutex::default(),
             watches: AtomicUsize::new(0),
+            conflicts: AtomicUsize::new(0),
             distance: Mutex::new(Distance::Local),
         })
     }
@@ -63,6 +65,11 @@ impl InterceptedEngine {
     /// Returns the total number of watches that have been set.
     pub fn watches_set(&self) -> usize {
         self.watches.load(Ordering::Relaxed)
+    }
+
+    /// Returns the number of commits that have failed with a conflict since the last call.
+    pub fn take_conflicts(&self) -> usize {
+        self.conflicts.swap(0, Ordering::Relaxed)
     }
 
     /// Like [`InterceptedEngine::new`], with a synchronous hook.
@@ -120,7 +127,9 @@ impl Engine for InterceptedEngine {
 
     async fn commit(&self, commit: CommitRequest) -> Result<Committed> {
         (self.guard)(EngineCall::Commit).await?;
-        self.engine.commit(commit).await
+        let outcome = self.engine.commit(commit).await;
+        self.conflicts.fetch_add(usize::from(matches!(outcome, Err(Error::Conflict))), Ordering::Relaxed);
+        outcome
     }
 
     fn watch(&self, key: Bytes, at: Version) -> Watch {

@@ -2,6 +2,8 @@
 
 use std::collections::BTreeSet;
 
+use sterna_storage_kv::testing::intercepted::{EngineCall, InterceptedEngine};
+
 use super::*;
 
 const DELIVERERS: usize = 8;
@@ -86,4 +88,50 @@ async fn expunge_includes_copy_that_overtakes_it() {
         assert_eq!(expunge.await.expect("expunges"), uids(&[1, 2]), "open: {is_open}");
         fixture.check().await;
     }
+}
+
+/// Runs each common command once, under a quota of the account and of its domain.
+async fn common_commands(fixture: &Fixture, store: &MailStore, account: AccountId) {
+    let limits = Quota { account_octets: Some(1 << 30), domain_octets: Some(1 << 30) };
+    let inbox = store.mailbox(account, &named("INBOX")).await.expect("exists").id;
+    let archive = store.mailbox(account, &named("Archive")).await.expect("exists").id;
+    let first = fixture.message("delivered", Flags::default()).await;
+    let second = fixture.message("appended", Flags::default()).await;
+    let delivered = store.deliver(Delivery { account, limits, ..delivery(first) }).await.expect("delivers");
+    let appended = store.append(account, inbox, vec![second], limits).await.expect("appends");
+    let (moved, expunged) = (uids(&[delivered.uid.get()]), uids(&[appended.uids[0].get()]));
+    store.store_flags(account, inbox, &expunged, &FlagChange::Add(deleted()), None).await.expect("stores");
+    store.move_messages(account, inbox, archive, &moved).await.expect("moves");
+    store.expunge(account, inbox, Some(&expunged)).await.expect("expunges");
+}
+
+#[tokio::test(start_paused = true)]
+async fn commands_of_different_accounts_never_conflict() {
+    // Both nodes read before either commits.
+    let engine = InterceptedEngine::new(MemoryEngine::new(), |call| {
+        Box::pin(async move {
+            if call == EngineCall::Commit {
+                tokio::time::sleep(Duration::from_millis(10)).await;
+            }
+            Ok(())
+        })
+    });
+    let fixture = Fixture::over(Database::new(engine.clone()), config()).await;
+    let other = fixture.other_node();
+    // It adds to the same counter of the domain's usage.
+    let neighbour = AccountId(ACCOUNT.0 + (1 << 16));
+    let mut tx = fixture.db.begin();
+    other.init_account_in(&mut tx, neighbour, DOMAIN);
+    tx.commit().await.expect("creates");
+    Box::pin(common_commands(&fixture, &fixture.store, ACCOUNT)).await;
+    engine.take_conflicts();
+    let mut conflicts = Vec::new();
+    for account in [neighbour, ACCOUNT] {
+        tokio::join!(
+            Box::pin(common_commands(&fixture, &fixture.store, ACCOUNT)),
+            Box::pin(common_commands(&fixture, &other, account)),
+        );
+        conflicts.push(engine.take_conflicts());
+    }
+    assert!(conflicts[0] == 0 && conflicts[1] > 0, "two accounts, and one: {conflicts:?}");
 }
