@@ -2,7 +2,6 @@
 //! keys and copies the differences to the target. After a pass that finds no differences, the run retires the
 //! source and activates the target.
 
-use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
@@ -10,7 +9,6 @@ use futures::channel::mpsc;
 use futures::future::try_join;
 use futures::{StreamExt, TryStreamExt};
 use sterna_storage_kv::key::subspace;
-use sterna_storage_kv::moving::DatabaseRole;
 use sterna_storage_kv::{Database, KeyRange, RangeOptions, Transaction, clock_sync};
 use sterna_storage_mail::queue::HEARTBEATS;
 use sterna_storage_types::{Error, Result};
@@ -22,8 +20,8 @@ use super::markers::{
 };
 use super::objects::{identity, set_placed};
 use super::page::Page;
-use super::page_copier::{Compared, PAGES_AT_ONCE, PageCopier};
-use super::retry::Side;
+use super::page_copier::{Compared, InstallationDatabases, PAGES_AT_ONCE, PageCopier};
+use super::retry::{Side, refused};
 use super::shared_copy::SharedCopy;
 
 /// Maximum passes of a migration. If the source is idle, the second pass finds no differences.
@@ -33,24 +31,6 @@ const MIGRATION_PASSES: u32 = 5;
 
 /// Pages after which the progress is recorded. Each write reads that record, so all of them must end before.
 const PAGES_PER_RECORD: usize = if cfg!(test) { 16 } else { 256 };
-
-/// Databases of an installation. If the installation has a single database, both fields refer to it.
-#[derive(Clone)]
-pub struct InstallationDatabases {
-    /// Mailboxes, bodies and the queue.
-    pub mail: Database,
-    /// The directory of domains and accounts.
-    pub config: Database,
-}
-
-impl InstallationDatabases {
-    pub(super) fn database(&self, role: DatabaseRole) -> &Database {
-        match role {
-            DatabaseRole::Mail => &self.mail,
-            DatabaseRole::Config => &self.config,
-        }
-    }
-}
 
 /// Where a run resumes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -369,11 +349,6 @@ async fn look_at_source(source: &InstallationDatabases) -> Result<(Option<[u8; 1
             Ok((Some(id.cluster()), SOURCE_MARKER.at().get(tx).await?))
         })
         .await
-}
-
-/// Returns an error that only an operator can resolve.
-pub(super) fn refused(text: impl Into<Cow<'static, str>>) -> Error {
-    Error::Invalid(text.into())
 }
 
 fn moved_elsewhere(left: &Option<SourceMarker>) -> Error {

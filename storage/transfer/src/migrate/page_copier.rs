@@ -3,19 +3,36 @@
 use bytes::Bytes;
 use futures::SinkExt;
 use futures::channel::mpsc;
-use sterna_storage_kv::KeyRange;
 use sterna_storage_kv::moving::DatabaseRole;
+use sterna_storage_kv::{Database, KeyRange};
 use sterna_storage_types::{Error, Result};
 
 use super::diff::Difference;
 use super::key_ranges::copied_ranges;
 use super::markers::Permit;
-use super::metadata::InstallationDatabases;
 use super::page::Page;
 use super::retry::Side;
 
 /// Pages that are compared and written at once, and that the source is read ahead.
 pub(super) const PAGES_AT_ONCE: usize = if cfg!(test) { 4 } else { 8 };
+
+/// Databases of an installation. If the installation has a single database, both fields refer to it.
+#[derive(Clone)]
+pub struct InstallationDatabases {
+    /// Mailboxes, bodies and the queue.
+    pub mail: Database,
+    /// The directory of domains and accounts.
+    pub config: Database,
+}
+
+impl InstallationDatabases {
+    fn database(&self, role: DatabaseRole) -> &Database {
+        match role {
+            DatabaseRole::Mail => &self.mail,
+            DatabaseRole::Config => &self.config,
+        }
+    }
+}
 
 /// A page of the source.
 pub(super) struct SourcePage {

@@ -1,6 +1,7 @@
 //! Retries the requests of a migration for a limited time while one side is unavailable. After that the run
 //! fails. The data already written is kept, and the next run resumes from there.
 
+use std::borrow::Cow;
 use std::fmt;
 use std::time::Duration;
 
@@ -62,6 +63,11 @@ impl Side {
             error => Error::Unavailable(format!("{self}: {error}").into()),
         }
     }
+}
+
+/// Returns an error that only an operator can resolve.
+pub(super) fn refused(text: impl Into<Cow<'static, str>>) -> Error {
+    Error::Invalid(text.into())
 }
 
 /// Returns whether a retry may succeed. A full disk needs an operator, and a closed engine stays closed.

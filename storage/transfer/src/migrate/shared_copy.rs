@@ -18,9 +18,8 @@ use sterna_storage_types::{Error, Result};
 use tokio::time::{Instant, sleep};
 
 use super::markers::{Permit, RESTORE_PARTS, RESTORE_PLAN, RestorePart, RestorePlan, TARGET_MARKER};
-use super::metadata::{InstallationDatabases, refused};
-use super::page_copier::{PAGES_AT_ONCE, PageCopier};
-use super::retry::Side;
+use super::page_copier::{InstallationDatabases, PAGES_AT_ONCE, PageCopier};
+use super::retry::{Side, refused};
 
 /// Parts that a process copies at once. The second keeps the target busy while the first begins or ends.
 const PARTS_AT_ONCE: usize = 2;
