@@ -190,6 +190,37 @@ async fn feed_waits_for_watched_keys() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn table_watch_reports_writes_of_other_nodes() {
+    let cluster = Cluster::of(1, 6).await;
+    let voters = cluster.groups.keys().copied().collect();
+    let engine = Arc::new(RemoteEngine::new("mail", NODE, voters, cluster.net.of(NODE), cluster.life));
+    let database = Database::new(engine.clone());
+    count_surely(&database, 0).await;
+    assert!(engine.watch_table("ta".into()).is_none(), "the feed has no position yet");
+    let mut keys = watch(&database, 1).await;
+    let watch_table = |prefix: &'static str| {
+        let mut table = engine.watch_table(prefix.into()).expect("the feed is being read");
+        assert!(is_pending(&mut table));
+        table
+    };
+    let voter = cluster.database(cluster.leader().await);
+    let write = async |key: &'static str| {
+        let mut tx = voter.begin();
+        tx.set(key, "task");
+        tx.commit().await.expect("commits");
+    };
+    let mut other = watch_table("tb");
+    for key in ["ta1", "ta2"] {
+        let table = watch_table("ta");
+        write(key).await;
+        completes(table).await;
+        assert!(is_pending(&mut other) && keys.iter_mut().all(is_pending));
+    }
+    write("tb1").await;
+    completes(other).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn feed_continues_if_voter_refuses_filter() {
     let cluster = Cluster::of(1, 5).await;
     let (database, recorder) = frontend(&cluster).await;
