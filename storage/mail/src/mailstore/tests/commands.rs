@@ -1,7 +1,7 @@
 //! Behaviour of single commands.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
 use futures::{StreamExt, TryStreamExt};
 use parking_lot::Mutex;
@@ -163,6 +163,49 @@ async fn store_flags_respects_unchanged_since() {
     store(&[1], FlagChange::Remove(tagged("$work")), None).await;
     store(&[1], FlagChange::Replace(deleted()), None).await;
     assert_eq!(**view.snapshot().by_sequence(1).expect("there").flags, deleted());
+    fixture.check().await;
+}
+
+#[tokio::test]
+async fn waiting_stores_share_one_commit() {
+    let commits = Arc::new(AtomicUsize::new(0));
+    let counted = commits.clone();
+    let engine = InterceptedEngine::with_sync_hook(MemoryEngine::new(), move |call| {
+        counted.fetch_add(usize::from(call == EngineCall::Commit), Ordering::SeqCst);
+        Ok(())
+    });
+    let fixture = Fixture::over(Database::new(engine), config()).await;
+    fixture.append(fixture.inbox, 3, &Flags::default()).await;
+    let view = fixture.store.open(ACCOUNT, fixture.inbox).await.expect("opens");
+    let before = view.snapshot().highest_modseq;
+    let inbox = MailboxKey { account: ACCOUNT, mailbox: fixture.inbox };
+    let store = async |set: &[u32], flags: Flags, since: Option<ModSeq>| {
+        fixture.store.store_flags(ACCOUNT, fixture.inbox, &uids(set), &FlagChange::Add(flags), since).await
+    };
+
+    let turn = fixture.store.inner.locks.lock(inbox).await;
+    commits.store(0, Ordering::SeqCst);
+    let (first, second, third, ()) = futures::join!(
+        store(&[1], tagged("$Work"), Some(before)),
+        store(&[1, 2], seen(), Some(before)),
+        store(&[1], tagged("$Work"), None),
+        async move { drop(turn) },
+    );
+    assert_eq!(commits.load(Ordering::SeqCst), 1);
+    assert_eq!(first.expect("stores").changed, [(uid(1), ModSeq(before.0 + 1))]);
+    let second = second.expect("stores");
+    assert_eq!((second.changed, second.modified), (vec![(uid(2), ModSeq(before.0 + 2))], uids(&[1])));
+    assert!(third.expect("stores").changed.is_empty());
+    assert_eq!(view.snapshot().highest_modseq, ModSeq(before.0 + 2));
+
+    // A STORE that fails does not fail the others.
+    let keywords = (0..=KEYWORDS_PER_MESSAGE).map(|number| format!("k{number}").parse().expect("an atom"));
+    let too_many = Flags { keywords: keywords.collect(), ..Flags::default() };
+    let turn = fixture.store.inner.locks.lock(inbox).await;
+    let (stored, refused, ()) =
+        futures::join!(store(&[3], seen(), None), store(&[2], too_many, None), async move { drop(turn) });
+    assert_eq!(stored.expect("stores").changed.len(), 1);
+    assert!(matches!(refused, Err(Error::TooLarge(_))));
     fixture.check().await;
 }
 
