@@ -29,6 +29,11 @@ impl MailboxLocks {
         turn
     }
 
+    /// Returns whether the lock of a mailbox is held or waited for.
+    pub(in crate::mailstore) fn is_busy(&self, key: MailboxKey) -> bool {
+        self.0.lock().contains_key(&key)
+    }
+
     /// Locks two mailboxes, always in the same order, so that callers cannot deadlock.
     pub(in crate::mailstore) async fn lock_pair(
         self: &Arc<Self>,

@@ -31,6 +31,7 @@ mod email_index;
 mod email_records;
 mod fates;
 mod first_copy;
+mod flag_changes;
 mod former;
 mod import_step;
 mod imported_message;
@@ -89,7 +90,8 @@ pub use commands::restore_shares::{LostShare, ShareRestore, SharedPart};
 pub use commands::share_origins::UnconfirmedShare;
 pub use commands::shared_mailboxes::SharedMailbox;
 pub use commands::snooze::SNOOZED_MESSAGES;
-pub use commands::store_flags::{FlagChange, StoreFlags, StoreFlagsResult};
+pub use commands::store_flags::StoreFlags;
+pub use flag_changes::{FlagChange, StoreFlagsResult};
 
 pub use email_index::attention::InboxPosition;
 pub use email_index::reader::{EmailIndex, IndexPositions, ListedEmail};

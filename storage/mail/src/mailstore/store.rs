@@ -13,6 +13,7 @@ use tokio::sync::watch;
 use super::delivery_batches::DeliveryBatches;
 use super::email_records::records::DescribeEmail;
 use super::email_records::remembered::CurrentIndexes;
+use super::flag_changes::WaitingStores;
 use super::locks::MailboxLocks;
 use super::quota::{DOMAIN_USAGES, QuotaHeadroom, USED_OCTETS, domain_octets};
 use super::recent_marks::RecentMarks;
@@ -91,6 +92,7 @@ pub(super) struct Inner {
     // Distinguishes this process's bulk inserts from those of an earlier process.
     pub(super) incarnation: u64,
     pub(super) lanes: DeliveryBatches,
+    pub(super) waiting_stores: WaitingStores,
     pub(super) messages_handled: AtomicU64,
     // An entry may be out of date, since an account can move. It only says which keys to read ahead.
     pub(super) domains: Cache<AccountId, DomainId>,
@@ -128,6 +130,7 @@ impl MailStore {
             current_indexes: CurrentIndexes::new(),
             incarnation: rand::random::<u64>() | 1,
             lanes: DeliveryBatches::default(),
+            waiting_stores: WaitingStores::default(),
             messages_handled: AtomicU64::new(0),
             domains: Cache::new(ACCOUNTS_CACHED),
             inboxes: Cache::new(ACCOUNTS_CACHED),

@@ -21,7 +21,8 @@ use super::append::AppendUid;
 use super::copy_move::{CopyTarget, CopyUid};
 use super::expunge::{ExpungeFilter, marked};
 use super::recent::{FIRST_RECENT_UIDS, raise_marks};
-use super::store_flags::{FlagChange, StoreFlags, StoreFlagsResult};
+use super::store_flags::StoreFlags;
+use crate::mailstore::flag_changes::{FlagChange, StoreFlagsResult};
 use crate::mailstore::records::mailbox::{MAILBOX_COUNTERS, find_id};
 use crate::mailstore::snapshots::commit_delta::CommitDeltas;
 use crate::mailstore::store::Inner;
@@ -360,6 +361,13 @@ impl MailStore {
         let mut first = db.begin();
         first.read_version().await?;
         let Ok(mailbox) = change.find(&mut first).await else { return Ok(None) };
+        if let Action::Store { uids, change, unchanged_since, own_seen } = &change.action {
+            let unchanged_since = unchanged_since.map(ModSeq);
+            let store = StoreFlags { uids, change, unchanged_since, own_seen: *own_seen };
+            if let Some(stored) = self.store_with_others(mailbox, store, Some(operation)).await? {
+                return Ok(Some(Changed::of_store(mailbox.mailbox, &stored)));
+            }
+        }
         let source = if let Action::Move { from, .. } = change.action { from } else { mailbox };
         let _turns = self.inner.locks.lock_pair(source, mailbox).await;
         let once = async |tx: &mut Transaction| -> Result<(Option<Changed>, CommitDeltas)> {
@@ -383,6 +391,21 @@ impl MailStore {
         }
     }
 
+    /// Keeps the result of a STORE for a caller that gets no reply. Fails if that caller has stopped waiting.
+    #[boxed]
+    pub(super) async fn record_store(
+        tx: &mut Transaction,
+        operation: OperationId,
+        mailbox: MailboxKey,
+        stored: &StoreFlagsResult,
+    ) -> Result<()> {
+        if idempotency::load_result::<Option<Changed>>(tx, operation).await?.is_some() {
+            return Err(declined());
+        }
+        let until = tx.now().await?.plus(idempotency::COMMIT_RETENTION);
+        idempotency::store_result(tx, operation, until, &Some(Changed::of_store(mailbox.mailbox, stored)))
+    }
+
     #[boxed]
     async fn apply_action(
         &self,
@@ -399,9 +422,7 @@ impl MailStore {
                 let store = StoreFlags { uids, change, unchanged_since, own_seen: *own_seen };
                 let cursor = MessageCursor::new(mailbox, uids, u32::MAX);
                 let ((stored, rest), deltas) = self.store_step(tx, cursor, store).await?;
-                changed.modseq = stored.changed.first().map_or(0, |(_, modseq)| modseq.0);
-                changed.uids = stored.changed.iter().map(|(uid, _)| *uid).collect();
-                changed.others = stored.modified;
+                changed = Changed::of_store(mailbox.mailbox, &stored);
                 (deltas, rest.is_none())
             }
             Action::Expunge { uids, chosen_at } => {
@@ -511,6 +532,16 @@ impl Changed {
             others: UidSet::new(),
             modseq: 0,
             former_mark: None,
+        }
+    }
+
+    /// The reply to a STORE needs no UIDVALIDITY.
+    fn of_store(mailbox: MailboxId, stored: &StoreFlagsResult) -> Self {
+        Self {
+            uids: stored.changed.iter().map(|(uid, _)| *uid).collect(),
+            others: stored.modified.clone(),
+            modseq: stored.changed.first().map_or(0, |(_, modseq)| modseq.0),
+            ..Self::nothing(mailbox, 0)
         }
     }
 

@@ -1,13 +1,16 @@
-//! STORE: changes the flags of messages in batches, one commit per batch.
+//! STORE: changes the flags of messages in batches, one commit per batch. Short STOREs that wait for the same
+//! mailbox share a commit.
 
-use serde::{Deserialize, Serialize};
 use sterna_storage_kv::Transaction;
 use sterna_storage_types::{
-    AccountId, Error, FlagMask, Flags, MailboxId, MailboxKey, ModSeq, Result, SystemFlag, Uid, UidSet, boxed,
+    AccountId, Error, FlagMask, Flags, MailboxId, MailboxKey, ModSeq, OperationId, Result, SystemFlag, Uid,
+    UidSet, boxed, spawn_detached,
 };
+use tokio::sync::oneshot;
 
 use super::acts::note_marks;
 use crate::mailstore::MailStore;
+use crate::mailstore::flag_changes::{FlagChange, StoreFlagsResult, WaitingStore};
 use crate::mailstore::message::KEYWORDS_PER_MESSAGE;
 use crate::mailstore::records::flag_ranges::{FLAG_RANGES, FlagRange, FlagRanges};
 use crate::mailstore::records::keywords::StoredFlags;
@@ -21,39 +24,8 @@ use crate::mailstore::write::own_seen_edit::OwnSeenEdit;
 
 /// At least this many neighbours with the same new flags are stored as a range.
 const RANGE_MESSAGES: usize = if cfg!(test) { 2 } else { 128 };
-
-/// A change of flags (RFC 9051 §6.4.6).
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub enum FlagChange {
-    /// `+FLAGS`.
-    Add(Flags),
-    /// `-FLAGS`.
-    Remove(Flags),
-    /// `FLAGS`.
-    Replace(Flags),
-    /// `FLAGS` by a user that may change only the flags in the mask. All other flags stay as they are.
-    ReplaceSome(Flags, FlagMask),
-}
-
-impl FlagChange {
-    fn marks_as_deleted(&self) -> bool {
-        match self {
-            Self::Add(flags) | Self::Replace(flags) => flags.system.contains(SystemFlag::Deleted),
-            Self::ReplaceSome(flags, mask) => mask.restrict(flags).system.contains(SystemFlag::Deleted),
-            Self::Remove(_) => false,
-        }
-    }
-}
-
-/// Result of STORE.
-#[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct StoreFlagsResult {
-    /// UID and new MODSEQ of each message that had its flags changed, sorted by UID.
-    pub changed: Vec<(Uid, ModSeq)>,
-    /// Messages that were not changed because their MODSEQ is above `unchanged_since` (MODIFIED, RFC 7162
-    /// §3.1.3).
-    pub modified: UidSet,
-}
+/// Most UIDs of a STORE that shares its commit with others.
+const SHORT_STORE_MESSAGES: u64 = 16;
 
 /// A change of the flags of several messages.
 #[derive(Debug, Clone, Copy)]
@@ -162,9 +134,12 @@ impl MailStore {
         mailbox: MailboxKey,
         store: StoreFlags<'_>,
     ) -> Result<StoreFlagsResult> {
-        if self.calls_leader_for(store.uids)
-            && let Some(stored) = self.store_at_leader(mailbox, store).await?
-        {
+        let stored = if self.calls_leader_for(store.uids) {
+            self.store_at_leader(mailbox, store).await?
+        } else {
+            self.store_with_others(mailbox, store, None).await?
+        };
+        if let Some(stored) = stored {
             if store.change.marks_as_deleted() {
                 note_marks(mailbox, &stored.changed);
             }
@@ -184,6 +159,90 @@ impl MailStore {
             cursor = rest;
         }
         Ok(stored)
+    }
+
+    /// If the mailbox is busy, makes a short STORE in one commit with the others that wait. Returns `None` if nothing
+    /// was done: then the STORE needs a transaction of its own.
+    #[boxed]
+    pub(super) async fn store_with_others(
+        &self,
+        mailbox: MailboxKey,
+        store: StoreFlags<'_>,
+        operation: Option<OperationId>,
+    ) -> Result<Option<StoreFlagsResult>> {
+        if store.uids.len() > SHORT_STORE_MESSAGES || !self.inner.locks.is_busy(mailbox) {
+            return Ok(None);
+        }
+        let (answer, result) = oneshot::channel();
+        let waiting = WaitingStore {
+            uids: store.uids.clone(),
+            change: store.change.clone(),
+            unchanged_since: store.unchanged_since,
+            own_seen: store.own_seen,
+            operation,
+            answer,
+        };
+        let Some(is_first) = self.inner.waiting_stores.add(mailbox, waiting) else { return Ok(None) };
+        if is_first {
+            // The commit has a task of its own, so that it outlives a caller that is cancelled.
+            let mail = self.clone();
+            spawn_detached(async move { mail.commit_waiting_stores(mailbox).await });
+        }
+        result.await.map_err(|_| Error::CommitUnknown)?
+    }
+
+    /// Commits and answers the STOREs that wait for a mailbox.
+    #[boxed]
+    async fn commit_waiting_stores(&self, mailbox: MailboxKey) {
+        let _turn = self.inner.locks.lock(mailbox).await;
+        let waiting = self.inner.waiting_stores.take(mailbox);
+        let scope = [mailbox];
+        let all = async |tx: &mut Transaction| self.store_in_order(tx, mailbox, &waiting).await;
+        let mut outcome =
+            self.inner.db.optimistic(self.commit_exactly_once(&scope, all)).await.map(Vec::into_iter);
+        for store in waiting {
+            let answer = match &mut outcome {
+                Ok(results) => Ok(results.next()),
+                Err(Error::CommitUnknown) => Err(Error::CommitUnknown),
+                // The error may be that of another STORE, or come from an old read version.
+                Err(_) => Ok(None),
+            };
+            // The caller may have been cancelled.
+            let _ = store.answer.send(answer);
+        }
+    }
+
+    /// Each STORE sees the changes of those before it, and gets its own MODSEQ. Fails if none changes anything,
+    /// because only a commit confirms the read version.
+    #[boxed]
+    async fn store_in_order(
+        &self,
+        tx: &mut Transaction,
+        mailbox: MailboxKey,
+        waiting: &[WaitingStore],
+    ) -> Result<(Vec<StoreFlagsResult>, CommitDeltas)> {
+        let apart = || Error::Invalid("the changes need transactions of their own".into());
+        let mut results = Vec::with_capacity(waiting.len());
+        let mut deltas = CommitDeltas::new();
+        for one in waiting {
+            let store = StoreFlags {
+                uids: &one.uids,
+                change: &one.change,
+                unchanged_since: one.unchanged_since,
+                own_seen: one.own_seen,
+            };
+            let cursor = MessageCursor::new(mailbox, store.uids, u32::MAX);
+            let ((stored, rest), more) = self.store_step(tx, cursor, store).await?;
+            if rest.is_some() {
+                return Err(apart());
+            }
+            if let Some(operation) = one.operation {
+                Self::record_store(tx, operation, mailbox, &stored).await?;
+            }
+            results.push(stored);
+            deltas.extend(more);
+        }
+        if deltas.is_empty() { Err(apart()) } else { Ok((results, deltas)) }
     }
 
     /// Changes one batch. Also returns the position of the next one.

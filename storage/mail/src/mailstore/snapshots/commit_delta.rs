@@ -23,5 +23,5 @@ pub(in crate::mailstore) struct CommitDelta {
     pub(in crate::mailstore) keywords: Option<Arc<KeywordTable>>,
 }
 
-/// The deltas of one commit, one for each mailbox that it changed.
+/// The deltas of one commit, in the order of its changes.
 pub(in crate::mailstore) type CommitDeltas = SmallVec<[CommitDelta; 1]>;
