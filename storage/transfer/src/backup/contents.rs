@@ -64,11 +64,13 @@ impl BackupContents {
         bounds.dedup();
         let tables = [manifest.directory, manifest.mail].into_iter();
         let tables = tables.chain(manifest.layers.iter().map(|layer| layer.table));
-        let names: Vec<String> = tables.map(|table| table.to_string()).collect();
+        let mut identity: String = tables.map(|table| table.to_string()).collect();
+        // Another release may leave out other keys, so its parts do not count.
+        identity.push_str(env!("CARGO_PKG_VERSION"));
         let backup = match self.target.gaps {
             // The process that repairs the gaps must have seen them all, so it neither resumes nor shares the copy.
             Some(_) => rand::random(),
-            None => *blake3::hash(names.concat().as_bytes()).as_bytes(),
+            None => *blake3::hash(identity.as_bytes()).as_bytes(),
         };
         Ok(SharedCopy { source: self.databases.clone(), target, backup, bounds })
     }

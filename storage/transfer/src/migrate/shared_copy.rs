@@ -39,7 +39,7 @@ type Parts = Vec<(u32, RestorePart)>;
 pub struct SharedCopy {
     pub(crate) source: InstallationDatabases,
     pub(crate) target: InstallationDatabases,
-    /// Identifies the content of the source.
+    /// Identifies the content of the source, and the release that copies it.
     pub(crate) backup: [u8; 32],
     /// The first key of each part but the first, in ascending order.
     pub(crate) bounds: Vec<Vec<u8>>,
@@ -67,7 +67,7 @@ impl SharedCopy {
                 (Some(plan), _) if plan.backup == self.backup => break,
                 (Some(_), _) => {
                     return Err(refused(
-                        "the running restore copies another backup, or has --skip-unreadable: name the same --at",
+                        "the running restore copies another backup, is of another release, or has --skip-unreadable",
                     ));
                 }
                 _ if begun.elapsed() >= PLAN_TIMEOUT => {
