@@ -179,7 +179,7 @@ async fn print_metadata_rates() {
     }
 }
 
-/// Restores metadata by passes as Sterna 1.1 does, then in parts by one and by three processes, each in a thread.
+/// Restores metadata by passes as a migration does, then in parts by one and by three processes, each in a thread.
 fn print_shared_restore(commit: Duration) {
     let runtime = &Runtime::new().unwrap();
     let target = &runtime.block_on(Box::pin(backup_of_pairs(2 * METADATA_PAIRS)));

@@ -25,9 +25,9 @@ impl Restored {
         let backup = home.target.open(None).await.expect("opens");
         let db = Database::new(MemoryEngine::new());
         let databases = InstallationDatabases { mail: db.clone(), config: db.clone() };
-        let begun = MetadataMigration::begin(Some(backup.databases.clone()), databases).await;
-        let mut mover = begun.expect("begins").0;
-        mover.copy_until_equal(&|_| {}).await.expect("copied");
+        let copy = Box::pin(backup.shared_copy(databases)).await.expect("divided");
+        let mut mover = Box::pin(MetadataMigration::begin_shared(&copy)).await.expect("begins").0;
+        mover.copy_shared(&copy, &|_| {}).await.expect("copied");
         let to = bucket(&home.switch);
         let restore = ObjectRestore { to, owner: None, is_resumed: false, skips_unreadable: false };
         backup.defer_objects(&restore, &db, &|_| {}).await.expect("listed");
