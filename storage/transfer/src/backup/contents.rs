@@ -66,7 +66,7 @@ impl BackupContents {
         let tables = tables.chain(manifest.layers.iter().map(|layer| layer.table));
         let mut identity: String = tables.map(|table| table.to_string()).collect();
         // Another release may leave out other keys, so its parts do not count.
-        identity.push_str(env!("CARGO_PKG_VERSION"));
+        identity.push_str(release::VERSION);
         let backup = match self.target.gaps {
             // The process that repairs the gaps must have seen them all, so it neither resumes nor shares the copy.
             Some(_) => rand::random(),
