@@ -113,6 +113,7 @@ fn files_return_no_deleted_mail_after_its_hash_expires() {
     let warnings = server.cli(&import).stderr;
     assert_eq!(mail::count(&server, "ann"), 2, "the deleted message is back, or the new one is missing");
     assert!(warnings.contains("1 messages are skipped"), "{warnings}");
+    assert_eq!(warnings.matches(" is skipped").count(), 1, "{warnings}");
     server.cli(&["import", "forget", &ann, "--yes"]);
     server.cli(&import);
     assert_eq!(mail::count(&server, "ann"), 3);
