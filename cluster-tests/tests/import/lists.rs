@@ -1,6 +1,7 @@
 //! Every command that reads a list takes it as people save it, also as a workbook.
 
 use serde_json::{Value, json};
+use sterna_cluster_tests::counts::SyncCounter;
 use sterna_cluster_tests::programs::{Run, run_with};
 use sterna_cluster_tests::server::{TestServer, address};
 
@@ -64,4 +65,27 @@ fn members_are_read_as_people_save_them() {
         feed(&server, &["group", "add-member", &team, "--file", "-"], b"g@remote.example\rh\r").failed();
     assert!(told.stderr.contains("line 2"), "{}", told.stderr);
     assert!(!server.cli(&["group", "members", &team]).stdout.contains("g@remote.example"));
+}
+
+#[test]
+fn aliases_are_imported_in_few_commits() {
+    let mut server = TestServer::start(&["ann"]);
+    let counter = SyncCounter::compile();
+    server.stop();
+    counter.watch(&mut server);
+    server.run();
+    let line = |name: &str| format!("{} {}\n", address(name), address("ann"));
+    let mut map: String = (0..300).map(|number| line(&format!("a{number}"))).collect();
+    map.insert_str(0, "a@missing.test b@far.test\n");
+
+    let before = counter.total([&server]);
+    let first = feed(&server, &["alias", "import", "-"], map.as_bytes()).failed().all();
+    let syncs = counter.total([&server]) - before;
+    assert!(first.contains("created: 300; already existing: 0; rejected: 1."), "{first}");
+    assert!(syncs < 150, "{syncs} syncs");
+
+    map.push_str(&line("late"));
+    let again = feed(&server, &["alias", "import", "-"], map.as_bytes()).failed().all();
+    assert!(again.contains("created: 1; already existing: 300; rejected: 1."), "{again}");
+    assert!(server.cli(&["resolve", &address("a299")]).stdout.contains(&address("ann")));
 }
