@@ -1,4 +1,4 @@
-//! Types for creating many accounts at once.
+//! Types for creating many accounts or aliases at once.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -6,6 +6,11 @@ use serde::{Deserialize, Serialize};
 use super::reply::ErrorView;
 use super::text_schemas::AddressText;
 use super::typed_address::TypedAddress;
+
+/// Maximum targets of all aliases that are created in one transaction. A single alias may have more.
+///
+/// Past the limit: the admin API rejects the import: `413`. `sterna alias import` sends several requests.
+pub const IMPORTED_ALIAS_TARGETS: usize = 128;
 
 /// An account to create. In an import with the command-line tool, each line of the input file describes one
 /// such account.
@@ -66,7 +71,14 @@ pub struct ImportView {
     pub refused: Vec<RefusedView>,
 }
 
-/// An account that was not created.
+/// Result of an import of aliases.
+#[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
+pub struct ImportedAliasesView {
+    /// Aliases that were not created. The kind of error is `exists` if the address is in use.
+    pub refused: Vec<RefusedView>,
+}
+
+/// An account or alias that was not created.
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 pub struct RefusedView {
     /// Index in the request, starting at 0.

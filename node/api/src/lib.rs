@@ -150,7 +150,7 @@ pub use file_import::{
 pub use group::{
     AddressGroupView, GroupChange, GroupMemberView, MemberQuery, MembersChange, MembersChanged, NewGroupView,
 };
-pub use import::{ImportView, ImportedAccountView, RefusedView};
+pub use import::{IMPORTED_ALIAS_TARGETS, ImportView, ImportedAccountView, ImportedAliasesView, RefusedView};
 pub use limited_role::{LimitedRoleName, LimitedView};
 pub use lookup::{FoundKind, FoundView, LookupQuery, LookupView};
 pub use mail_import::{

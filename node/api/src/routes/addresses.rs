@@ -38,6 +38,13 @@ macro_rules! address_routes {
                 create_alias() body(AliasView) -> Changed<AliasView> = POST "/aliases"
                     => people::alias::create, Admins, Always;
 
+                /// Imports aliases.
+                /// An error for one alias does not affect the others, so the request can be repeated.
+                /// Errors: 413 if several aliases have more than 128 targets in all.
+                import_aliases() body(Vec<AliasView> as [AliasView])
+                    -> Changed<ImportedAliasesView> = POST "/aliases/import"
+                    => mail::import::aliases, Admins, Always;
+
                 /// Shows an alias.
                 alias(address: &Address) -> AliasView = GET "/aliases/{address}"
                     => people::alias::show, Address, Free, shows_object;

@@ -2,11 +2,12 @@
 
 use std::collections::HashSet;
 
+use anyhow::Context as _;
 use sterna_node_api::client::Refusal;
 use sterna_node_api::{AliasView, TypedAddress};
 use sterna_storage_types::{Address, boxed};
 
-use super::aliases::import_further_address;
+use super::aliases::{NO_RESULT, batches, finish_further_address};
 use super::target::{Created, Event, Target, ValidLine};
 use crate::directory_files::account_line::AccountLine;
 use crate::directory_files::remarks::Remarks;
@@ -104,19 +105,32 @@ impl AccountImport {
     /// Creates the aliases for the further addresses. Call this after the last line, so that no alias takes the
     /// address of an account.
     pub async fn add_further_addresses(&mut self, target: &mut dyn Target) -> anyhow::Result<()> {
+        let mut lines = Vec::new();
         for (number, account, addresses) in std::mem::take(&mut self.further) {
-            let made = self.aliases_made.get_or_insert(0);
+            self.aliases_made.get_or_insert(0);
             for address in addresses {
-                let alias = AliasView { address, targets: vec![account.clone()], send_as: Vec::new() };
-                let key = alias.address.lookup_key();
-                match import_further_address(target, &alias, self.taken.contains(&key)).await {
-                    Ok(true) => {
-                        *made += 1;
-                        self.taken.insert(key);
+                lines.push((
+                    number,
+                    AliasView { address, targets: vec![account.clone()], send_as: Vec::new() },
+                ));
+            }
+        }
+        for batch in batches(lines, |_| 1) {
+            // A dry run cannot look up the addresses that the import has given away.
+            let are_free: Vec<bool> =
+                batch.iter().map(|(_, alias)| !self.taken.contains(&alias.address.lookup_key())).collect();
+            let free = batch.iter().zip(&are_free).filter(|(_, is_free)| **is_free);
+            let new: Vec<AliasView> = free.map(|((_, alias), _)| alias.clone()).collect();
+            let mut outcomes = target.create_aliases(new).await?.into_iter();
+            for ((number, alias), is_free) in batch.into_iter().zip(are_free) {
+                let created = if is_free { outcomes.next().context(NO_RESULT)? } else { Ok(false) };
+                let created = created.map(|is_new| is_new && self.taken.insert(alias.address.lookup_key()));
+                match finish_further_address(target, &alias, created).await {
+                    Ok(is_new) => *self.aliases_made.get_or_insert(0) += u64::from(is_new),
+                    Err(error) => {
+                        target
+                            .report(number, Event::LeftOut(&alias.address, &error.downcast::<Refusal>()?))?;
                     }
-                    Ok(false) => {}
-                    Err(error) => target
-                        .report(number, Event::LeftOut(&alias.address, &error.downcast::<Refusal>()?))?,
                 }
             }
         }

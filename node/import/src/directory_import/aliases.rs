@@ -1,12 +1,15 @@
 //! Imports aliases. Existing aliases stay as they are.
 
+use anyhow::Context as _;
 use sterna_node_api::client::Refusal;
-use sterna_node_api::{AccountChange, AccountDetails, AliasView};
+use sterna_node_api::{AccountChange, AccountDetails, AliasView, IMPORTED_ALIAS_TARGETS};
 use sterna_storage_types::boxed;
 
 use super::target::{Event, Target};
 use crate::directory_files::aliases::AliasLine;
 use crate::directory_files::forwarding;
+
+pub(super) const NO_RESULT: &str = "the server has returned no result for an alias";
 
 /// The totals of an import of aliases so far.
 #[derive(Debug, Default)]
@@ -19,40 +22,89 @@ pub struct AliasImport {
 
 #[boxed]
 impl AliasImport {
-    /// Imports a line, or reports it as rejected.
-    pub async fn add(&mut self, target: &mut dyn Target, line: AliasLine) -> anyhow::Result<()> {
-        let alias = match line.alias {
-            Ok(alias) => alias,
-            Err(reason) => return target.report(line.number, Event::Rejected(&reason)),
+    /// Imports lines, or reports them as rejected.
+    pub async fn add(&mut self, target: &mut dyn Target, lines: Vec<AliasLine>) -> anyhow::Result<()> {
+        let targets = |line: &AliasLine| line.alias.as_ref().map_or(0, |alias| alias.targets.len());
+        for batch in batches(lines, targets) {
+            let valid = batch.iter().filter_map(|line| line.alias.as_ref().ok());
+            let new: Vec<AliasView> = valid.filter(|alias| !lists_itself(alias)).cloned().collect();
+            let mut outcomes = target.create_aliases(new).await?.into_iter();
+            for AliasLine { number, alias } in batch {
+                match alias {
+                    Ok(alias) => {
+                        let created = match lists_itself(&alias) {
+                            true => Ok(false),
+                            false => outcomes.next().context(NO_RESULT)?,
+                        };
+                        self.finish(target, number, alias, created).await?;
+                    }
+                    Err(reason) => target.report(number, Event::Rejected(&reason))?,
+                }
+            }
+        }
+        Ok(())
+    }
+
+    async fn finish(
+        &mut self,
+        target: &mut dyn Target,
+        line: u64,
+        alias: AliasView,
+        created: anyhow::Result<bool>,
+    ) -> anyhow::Result<()> {
+        let imported = match created {
+            Ok(false) => import_at_used_address(target, line, alias.clone()).await,
+            created => created,
         };
-        match import(target, line.number, alias.clone()).await {
+        match imported {
             Ok(is_new) => {
                 self.made += u64::from(is_new);
                 self.existed += u64::from(!is_new);
-                target.report(line.number, Event::Alias { alias: &alias, is_new })
+                target.report(line, Event::Alias { alias: &alias, is_new })
             }
-            Err(error) => target.report(line.number, Event::Rejected(&error.downcast::<Refusal>()?.message)),
+            Err(error) => target.report(line, Event::Rejected(&error.downcast::<Refusal>()?.message)),
         }
     }
 }
 
-/// Imports an alias, and returns whether anything has changed. If an account has its address, its targets become the
-/// forwarding addresses of that account.
-async fn import(target: &mut dyn Target, line: u64, mut alias: AliasView) -> anyhow::Result<bool> {
-    let keep_copy = forwarding::take_own_address(&mut alias);
-    // A line that lists its own address may name the account by a domain alias.
-    let mut found = if keep_copy { target.account(&alias.address).await? } else { None };
-    if let Some(found) = &found {
-        alias.address = found.account.address.clone().into();
-    }
-    target.check_alias(&alias).await?;
-    let address = &alias.address;
-    if !keep_copy {
-        if target.create_alias(&alias).await? {
-            return Ok(true);
+/// Divides items with these numbers of targets into the batches that [`Target::create_aliases`] takes.
+pub(super) fn batches<T>(items: Vec<T>, targets: impl Fn(&T) -> usize) -> Vec<Vec<T>> {
+    let mut batches: Vec<Vec<T>> = Vec::new();
+    let mut total = 0;
+    for item in items {
+        let count = targets(&item).max(1);
+        total += count;
+        if let Some(batch) = batches.last_mut().filter(|_| total <= IMPORTED_ALIAS_TARGETS) {
+            batch.push(item);
+        } else {
+            batches.push(vec![item]);
+            total = count;
         }
-        found = target.account(address).await?;
     }
+    batches
+}
+
+fn lists_itself(alias: &AliasView) -> bool {
+    forwarding::take_own_address(&mut alias.clone())
+}
+
+/// Imports a line that has created no alias, and returns whether anything has changed. If an account has its address,
+/// its targets become the forwarding addresses of that account.
+async fn import_at_used_address(
+    target: &mut dyn Target,
+    line: u64,
+    mut alias: AliasView,
+) -> anyhow::Result<bool> {
+    let keep_copy = forwarding::take_own_address(&mut alias);
+    let found = target.account(&alias.address).await?;
+    if keep_copy {
+        // A line that lists its own address may name the account by a domain alias.
+        if let Some(found) = &found {
+            alias.address = found.account.address.clone().into();
+        }
+        target.check_alias(&alias).await?;
+    }
+    let address = &alias.address;
     let Some(AccountDetails { account, messages, .. }) = found else {
         if keep_copy {
             return Err(invalid(format!(
@@ -75,20 +127,19 @@ async fn import(target: &mut dyn Target, line: u64, mut alias: AliasView) -> any
     Ok(true)
 }
 
-/// Creates the alias for a further address of an account, and returns whether it is new. It never changes another
-/// account. `is_taken` says that the import has given the address away, which a dry run cannot look up.
-pub(super) async fn import_further_address(
+/// Returns whether the alias for a further address of an account is new, given the result of its creation. It never
+/// changes another account.
+pub(super) async fn finish_further_address(
     target: &mut dyn Target,
     alias: &AliasView,
-    is_taken: bool,
+    created: anyhow::Result<bool>,
 ) -> anyhow::Result<bool> {
-    target.check_alias(alias).await?;
-    let created = if is_taken { Ok(false) } else { target.create_alias(alias).await };
     let refusal = match created {
         Ok(true) => return Ok(true),
         Ok(false) => Refusal { kind: "exists".to_owned(), message: "the address is in use".to_owned() },
         Err(error) => error.downcast::<Refusal>()?,
     };
+    target.check_alias(alias).await?;
     if exists(target, alias).await? { Ok(false) } else { Err(refusal.into()) }
 }
 

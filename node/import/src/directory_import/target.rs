@@ -61,8 +61,8 @@ pub trait Target: Send {
     /// Sets the forwarding of an account.
     async fn change_account(&mut self, address: &Address, change: AccountChange) -> anyhow::Result<()>;
 
-    /// Fails unless the administrator may import this alias. Precedes the two calls below, so that their
-    /// results tell nothing about a domain of others. A target that checks each call needs no such check.
+    /// Fails unless the administrator may import this alias. Precedes a call of `alias`, so that its
+    /// result tells nothing about a domain of others. A target that checks each call needs no such check.
     async fn check_alias(&mut self, _alias: &AliasView) -> anyhow::Result<()> {
         Ok(())
     }
@@ -70,8 +70,9 @@ pub trait Target: Send {
     /// Returns the alias at an address.
     async fn alias(&mut self, address: &Address) -> anyhow::Result<Option<AliasView>>;
 
-    /// Creates an alias. Returns false if an account, alias or group has its address.
-    async fn create_alias(&mut self, alias: &AliasView) -> anyhow::Result<bool>;
+    /// Checks and creates aliases in one transaction. Returns a result for each: false if an account, alias or group has
+    /// its address.
+    async fn create_aliases(&mut self, aliases: Vec<AliasView>) -> anyhow::Result<Vec<anyhow::Result<bool>>>;
 
     /// Tells the administrator about a line.
     fn report(&mut self, line: u64, event: Event<'_>) -> anyhow::Result<()>;

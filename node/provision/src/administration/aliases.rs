@@ -1,10 +1,11 @@
 //! Creates, changes and deletes aliases.
 
+use sterna_node_api::IMPORTED_ALIAS_TARGETS;
 use sterna_storage_directory::{Alias, Precondition, check_targets};
 use sterna_storage_types::{Address, Error, boxed};
 
 use super::actor::Actor;
-use super::error::{AdminResult, InField as _};
+use super::error::{AdminError, AdminResult, InField as _};
 use super::services::Administration;
 
 #[boxed]
@@ -25,6 +26,38 @@ impl Administration {
         created.in_field(field)?;
         tracing::info!(alias = %alias.address, "alias created");
         Ok(())
+    }
+
+    /// Creates aliases in one transaction, and returns a result for each.
+    pub async fn import_aliases(
+        &self,
+        actor: Actor<'_>,
+        aliases: Vec<Alias>,
+    ) -> AdminResult<Vec<AdminResult<()>>> {
+        let targets: usize = aliases.iter().map(|alias| alias.targets.len().max(1)).sum();
+        if aliases.len() > 1 && targets > IMPORTED_ALIAS_TARGETS {
+            let text = format!("{targets} targets at once, at most {IMPORTED_ALIAS_TARGETS}");
+            return Err(Error::TooLarge(text.into()).into());
+        }
+        let mut outcomes = Vec::with_capacity(aliases.len());
+        let mut places = Vec::new();
+        let mut allowed = Vec::new();
+        for alias in aliases {
+            let checked = self.check_entry(actor, &alias.address, &alias.targets).await;
+            if checked.is_ok() {
+                places.push(outcomes.len());
+                allowed.push(alias);
+            }
+            outcomes.push(checked);
+        }
+        let created = self.directory.create_aliases(&allowed).await?;
+        for ((place, alias), created) in places.into_iter().zip(allowed).zip(created) {
+            if created.is_ok() {
+                tracing::info!(alias = %alias.address, "alias created");
+            }
+            outcomes[place] = created.map_err(AdminError::from);
+        }
+        Ok(outcomes)
     }
 
     /// Replaces the targets of an alias.

@@ -38,9 +38,7 @@ impl ApiCommands {
         }
         let mut import = AliasImport::default();
         let mut target = ApiTarget::new(self);
-        for line in lines {
-            import.add(&mut target, line).await?;
-        }
+        import.add(&mut target, lines).await?;
         let AliasImport { made, existed } = import;
         target.relay_domains.report(self).await?;
         let ApiTarget { rejected, new_targets, .. } = target;

@@ -6,8 +6,8 @@ use anyhow::{Context as _, bail};
 use sterna_node_admin::http::ADMIN_REQUEST_OCTETS;
 use sterna_node_api::client::{Refusal, requests};
 use sterna_node_api::{
-    AccountChange, AccountDetails, AliasView, ImportView, ImportedAccountView, ProgressLine, PropagationView,
-    TypedAddress, WithPropagation,
+    AccountChange, AccountDetails, AliasView, ErrorView, ImportView, ImportedAccountView, ProgressLine,
+    PropagationView, RefusedView, TypedAddress, WithPropagation,
 };
 use sterna_node_import::directory_import::{Created, Event, Target, ValidLine};
 use sterna_storage_types::{Address, boxed};
@@ -185,12 +185,22 @@ impl Target for ApiTarget<'_> {
         self.commands.client.find(&requests::alias(address)).await
     }
 
-    async fn create_alias(&mut self, alias: &AliasView) -> anyhow::Result<bool> {
-        self.relay_domains.note(self.commands, alias.address.domain()).await;
-        match self.commands.client.send(&requests::create_alias(alias)).await {
-            Err(error) if Refusal::is(&error, "exists") => Ok(false),
-            created => created.map(|_| true),
+    async fn create_aliases(&mut self, aliases: Vec<AliasView>) -> anyhow::Result<Vec<anyhow::Result<bool>>> {
+        let mut outcomes = Vec::with_capacity(aliases.len());
+        if aliases.is_empty() {
+            return Ok(outcomes);
         }
+        for alias in &aliases {
+            self.relay_domains.note(self.commands, alias.address.domain()).await;
+            outcomes.push(Ok(true));
+        }
+        let reply = self.commands.client.send(&requests::import_aliases(&aliases)).await?;
+        for RefusedView { place, error: ErrorView { kind, message, .. } } in reply.what.refused {
+            let outcome =
+                outcomes.get_mut(place).context("the server has rejected an alias that was not sent")?;
+            *outcome = if kind == "exists" { Ok(false) } else { Err(Refusal { kind, message }.into()) };
+        }
+        Ok(outcomes)
     }
 
     fn report(&mut self, line: u64, event: Event<'_>) -> anyhow::Result<()> {

@@ -1,5 +1,6 @@
 //! Creates, changes, deletes and lists aliases: addresses that expand to other addresses.
 
+use parking_lot::Mutex;
 use sterna_storage_kv::Transaction;
 use sterna_storage_kv::record::Record;
 use sterna_storage_types::{Address, DomainId, DomainName, Error, Result, boxed};
@@ -22,14 +23,33 @@ impl Directory {
     pub async fn create_alias(&self, alias: &Alias) -> Result<()> {
         check(alias)?;
         self.change(async |tx| {
-            let domain = domain_in(tx, alias.address.domain()).await?;
-            let mut touched =
-                vec![claim_address(tx, domain, &alias.address, &AddressRecord::from(alias)).await?];
-            disown(tx, domain, &alias.address).await?;
-            touched.extend(retarget(tx, domain, &alias.address, &[], &alias.targets).await?);
+            let touched = insert(tx, alias).await??;
             change_log::append(tx, touched).await
         })
         .await
+    }
+
+    /// Like [`Self::create_alias`] for each alias, in one transaction. The caller limits their number.
+    pub async fn create_aliases(&self, aliases: &[Alias]) -> Result<Vec<Result<()>>> {
+        if aliases.is_empty() {
+            return Ok(Vec::new());
+        }
+        let written = Mutex::new(Vec::new());
+        self.change(async |tx| {
+            let mut outcomes = Vec::with_capacity(aliases.len());
+            let mut touched = Vec::new();
+            for alias in aliases {
+                let inserted = match check(alias) {
+                    Ok(()) => insert(tx, alias).await?,
+                    Err(error) => Err(error),
+                };
+                outcomes.push(inserted.map(|keys| touched.extend(keys)));
+            }
+            *written.lock() = outcomes;
+            if touched.is_empty() { Ok(touched) } else { change_log::append(tx, touched).await }
+        })
+        .await?;
+        Ok(written.into_inner())
     }
 
     /// Changes the targets or the senders of an alias. A personal alias thereby becomes an ordinary alias.
@@ -116,6 +136,26 @@ async fn existing(
             AddressRecord::Relayed => Err(Error::NotFound(format!("alias {address}").into())),
         },
     }
+}
+
+/// Stores a new alias, and returns the affected keys. After the inner error, nothing is written.
+async fn insert(tx: &mut Transaction, alias: &Alias) -> Result<Result<Vec<CacheKey>>> {
+    let claimed = match domain_in(tx, alias.address.domain()).await {
+        Ok(domain) => claim_address(tx, domain, &alias.address, &AddressRecord::from(alias))
+            .await
+            .map(|key| (domain, key)),
+        Err(error) => Err(error),
+    };
+    let (domain, key) = match claimed {
+        Err(error @ (Error::NotFound(_) | Error::Exists(_) | Error::Invalid(_) | Error::TooLarge(_))) => {
+            return Ok(Err(error));
+        }
+        claimed => claimed?,
+    };
+    disown(tx, domain, &alias.address).await?;
+    let mut touched = vec![key];
+    touched.extend(retarget(tx, domain, &alias.address, &[], &alias.targets).await?);
+    Ok(Ok(touched))
 }
 
 fn check(alias: &Alias) -> Result<()> {

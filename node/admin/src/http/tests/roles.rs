@@ -285,6 +285,7 @@ const DOMAIN: &[&str] = &[
     "DELETE /deleted-accounts/{address}",
     "PUT /accounts/{address}/role",
     "POST /aliases",
+    "POST /aliases/import",
     "GET /aliases/{address}",
     "PUT /aliases/{address}",
     "PUT /aliases/{address}/send-as",

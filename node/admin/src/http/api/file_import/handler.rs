@@ -37,13 +37,11 @@ pub(crate) async fn run(
     let is_dry_run = query.dry_run;
     Ok(progress_response(move |progress| async move {
         let _memory = memory;
-        let mut job =
-            Job { state: state.0, author, progress, is_dry_run, view, unrecorded_aliases: Vec::new() };
+        let mut job = Job { state: state.0, author, progress, is_dry_run, view };
         let imported = match entries {
             Entries::Accounts(lines) => import_accounts(&mut job, lines).await,
             Entries::Aliases(lines) => import_aliases(&mut job, lines).await,
         };
-        job.record_aliases().await;
         imported.map_err(|error| error.downcast::<ApiError>().unwrap_or_else(ApiError::internal))?;
         job.view.refused_lines.sort_by_key(|refused| refused.line);
         Ok(job.view)
@@ -109,12 +107,11 @@ async fn import_accounts(job: &mut Job, lines: Vec<AccountLine>) -> anyhow::Resu
 
 async fn import_aliases(job: &mut Job, lines: Vec<AliasLine>) -> anyhow::Result<()> {
     let mut import = AliasImport::default();
-    for (done, line) in (1_u64..).zip(lines) {
-        import.add(job, line).await?;
-        if done.is_multiple_of(BATCH_LINES as u64) || done == job.view.total {
-            job.record_aliases().await;
-            job.progress.done(done).await;
-        }
+    let mut lines = lines.into_iter();
+    while !lines.as_slice().is_empty() {
+        let batch: Vec<AliasLine> = lines.by_ref().take(BATCH_LINES).collect();
+        import.add(job, batch).await?;
+        job.progress.done(job.view.total - lines.len() as u64).await;
     }
     job.view.made = import.made;
     job.view.existed = import.existed;

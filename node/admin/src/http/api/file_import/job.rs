@@ -25,8 +25,6 @@ pub(super) struct Job {
     pub(super) progress: Arc<Progress>,
     pub(super) is_dry_run: bool,
     pub(super) view: FileImportView,
-    /// New aliases that the audit log lacks so far.
-    pub(super) unrecorded_aliases: Vec<String>,
 }
 
 impl Job {
@@ -48,12 +46,6 @@ impl Job {
         if self.view.first.len() < SHOWN_ENTRIES {
             self.view.first.push(entry);
         }
-    }
-
-    /// Writes the audit log for the aliases that it lacks.
-    pub(super) async fn record_aliases(&mut self) {
-        let aliases = std::mem::take(&mut self.unrecorded_aliases);
-        self.record("Imports aliases", aliases).await;
     }
 
     /// Writes the audit log for the objects that the import has created.

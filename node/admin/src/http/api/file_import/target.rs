@@ -8,7 +8,7 @@ use sterna_node_operations::audit_log::RecordedChange;
 use sterna_storage_directory::{AccountCreation, Alias, NewAccount, Precondition};
 use sterna_storage_types::{Address, boxed};
 
-use super::job::{BATCH_LINES, Job, shown};
+use super::job::{Job, shown};
 use crate::http::admission::admit_new;
 use crate::http::api::account::details;
 use crate::http::error::{ApiError, ApiResult};
@@ -67,20 +67,37 @@ impl Target for Job {
         Ok(self.state.directory.alias(address).await.map_err(failure)?.map(AliasView::from))
     }
 
-    async fn create_alias(&mut self, alias: &AliasView) -> anyhow::Result<bool> {
-        let administration = &self.state.administration;
-        if administration.is_taken(&alias.address).await.map_err(failure)? {
-            return Ok(false);
+    async fn create_aliases(&mut self, aliases: Vec<AliasView>) -> anyhow::Result<Vec<anyhow::Result<bool>>> {
+        let mut outcomes = Vec::with_capacity(aliases.len());
+        if self.is_dry_run {
+            for alias in &aliases {
+                outcomes.push(match self.check_alias(alias).await {
+                    Ok(()) => {
+                        Ok(!self.state.administration.is_taken(&alias.address).await.map_err(failure)?)
+                    }
+                    Err(error) => Err(error),
+                });
+            }
+            return Ok(outcomes);
         }
-        if !self.is_dry_run {
-            let alias = Alias::from(alias.clone());
-            administration.create_alias(self.author.caller.actor(), &alias).await.map_err(failure)?;
-            self.unrecorded_aliases.push(alias.address.to_string());
+        let addresses: Vec<String> = aliases.iter().map(|alias| alias.address.to_string()).collect();
+        let aliases: Vec<Alias> = aliases.into_iter().map(Alias::from).collect();
+        let created = self.state.administration.import_aliases(self.author.caller.actor(), aliases).await;
+        let mut made = Vec::new();
+        for (address, created) in addresses.into_iter().zip(created.map_err(failure)?) {
+            outcomes.push(match created.map_err(failure) {
+                Ok(()) => {
+                    made.push(address);
+                    Ok(true)
+                }
+                Err(error) if Refusal::is(&error, "exists") => Ok(false),
+                Err(error) => Err(error),
+            });
         }
-        if self.unrecorded_aliases.len() == BATCH_LINES {
-            self.record_aliases().await;
+        if !made.is_empty() {
+            self.record("Imports aliases", made).await;
         }
-        Ok(true)
+        Ok(outcomes)
     }
 
     fn report(&mut self, line: u64, event: Event<'_>) -> anyhow::Result<()> {

@@ -1,12 +1,15 @@
-//! Handler that creates many accounts in one request.
+//! Handlers that create many accounts or aliases in one request.
 
 use axum::Json;
-use sterna_node_api::{ImportView, ImportedAccountView, RefusedView, WithPropagation};
+use sterna_node_api::{
+    AliasView, ImportView, ImportedAccountView, ImportedAliasesView, RefusedView, WithPropagation,
+};
 use sterna_node_provision::administration::imported_account;
-use sterna_storage_directory::AccountCreation;
+use sterna_storage_directory::{AccountCreation, Alias};
 
 use crate::http::admission::admit_new;
 use crate::http::author::Author;
+use crate::http::caller::Caller;
 use crate::http::error::{ApiError, ApiResult};
 use crate::http::extract::ApiJson;
 use crate::http::reply::{AuditObjects, Naming};
@@ -56,6 +59,25 @@ pub(crate) async fn accounts(
         "accounts imported"
     );
     Ok(Naming(made, state.changed(view).await))
+}
+
+pub(crate) async fn aliases(
+    state: Context,
+    caller: Caller,
+    given: ApiJson<Vec<AliasView>>,
+) -> ApiResult<Naming<Json<WithPropagation<ImportedAliasesView>>>> {
+    let aliases: Vec<Alias> = given.0.into_iter().map(Alias::from).collect();
+    let addresses: Vec<String> = aliases.iter().map(|alias| alias.address.to_string()).collect();
+    let outcomes = state.administration.import_aliases(caller.actor(), aliases).await?;
+    let mut view = ImportedAliasesView::default();
+    let mut made = Vec::new();
+    for (place, (address, outcome)) in addresses.into_iter().zip(outcomes).enumerate() {
+        match outcome {
+            Ok(()) => made.push(address),
+            Err(error) => view.refused.push(refused(place, error.into())),
+        }
+    }
+    Ok(Naming(AuditObjects(made), state.changed(view).await))
 }
 
 fn refused(place: usize, failure: ApiError) -> RefusedView {
