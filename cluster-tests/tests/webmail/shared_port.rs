@@ -14,7 +14,7 @@ use sterna_cluster_tests::{needs, require};
 
 use super::client::at;
 
-const PAGE: &str = include_str!("../../../docs/admin/other-webmails.md");
+const PAGE: &str = include_str!("../../../docs/admin/console.md");
 /// What the recipe's lines follow in the file that Debian installs.
 const DEFAULTS: &str = "defaults\n mode http\n option httplog\n timeout connect 60s\n";
 /// The first octet that a TLS client sends (RFC 8446 §5.1).
