@@ -1,4 +1,4 @@
-//! Runs the commands of `docs/start/import-dovecot.md` for the four SQL schemas, with MariaDB.
+//! Runs the commands of `docs/start/import.md` for the four SQL schemas, with MariaDB.
 
 use std::path::Path;
 use std::process::Command;
@@ -13,7 +13,7 @@ use sterna_cluster_tests::{needs, require};
 
 use crate::support::mail;
 
-const MANUAL: &str = include_str!("../../../docs/start/import-dovecot.md");
+const MANUAL: &str = include_str!("../../../docs/start/import.md");
 
 /// Each schema's name and expected errors. There is one excerpt of an error message for each line that the
 /// import must reject.
