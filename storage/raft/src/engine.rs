@@ -68,7 +68,7 @@ impl Group {
 
     /// Like [`Self::wait_for_version`], for a read. The leader may be delaying the notice of that commit, and sends it
     /// once this member asks for the read index.
-    async fn catch_up(&self, at: Version) -> bool {
+    async fn catch_up_for_read(&self, at: Version) -> bool {
         let ask = async {
             let (this, route) = (self.this.clone(), self.route.clone());
             // The wait for the version decides the outcome.
@@ -84,7 +84,11 @@ impl Group {
 
     /// Reads a key on this member only. Returns `None` if it lags, or meets damage.
     pub(super) async fn get_local(&self, at: Version, key: &[u8]) -> Result<Option<Option<Bytes>>> {
-        if self.catch_up(at).await { self.unless_damaged(self.state.store().get(at, key)) } else { Ok(None) }
+        if self.catch_up_for_read(at).await {
+            self.unless_damaged(self.state.store().get(at, key))
+        } else {
+            Ok(None)
+        }
     }
 
     /// Reads a range on this member only. Returns `None` if it lags, or meets damage.
@@ -94,7 +98,7 @@ impl Group {
         range: &KeyRange,
         limit: ChunkLimit,
     ) -> Result<Option<Chunk>> {
-        if self.catch_up(at).await {
+        if self.catch_up_for_read(at).await {
             self.unless_damaged(self.state.store().range(at, range, limit))
         } else {
             Ok(None)
@@ -104,7 +108,7 @@ impl Group {
     /// Answers a batch of reads on this member only. Returns `None` if it lags, or meets damage.
     pub(super) async fn read_local(&self, at: Option<Version>, reads: &[Read]) -> Result<Option<Answers>> {
         let at = match at {
-            Some(at) => self.catch_up(at).await.then_some(at),
+            Some(at) => self.catch_up_for_read(at).await.then_some(at),
             None => self.read_version_local().await?,
         };
         let Some(at) = at else { return Ok(None) };
