@@ -19,8 +19,7 @@ from typing import Any
 
 HERE = pathlib.Path(__file__).resolve().parent
 ROOT = HERE.parents[1]
-START, OPERATE, RECOVER = "start/kubernetes.md", "operate/kubernetes.md", "operate/kubernetes-recovery.md"
-REGIONS = "operate/kubernetes-regions.md"
+START, OPERATE = "start/kubernetes.md", "operate/kubernetes.md"
 TUTORIAL = "From nothing to a message"
 USER = "ann@example.org"
 UPGRADE = "helm upgrade sterna helm/sterna --reset-then-reuse-values --wait"
@@ -246,11 +245,11 @@ def restore_to_time() -> None:
         expect("The cluster key is rotated." in site.run(*printed(OPERATE, "Rotate the cluster key")), True)
         expect(site.run("cat ~/cluster.key") == old_key, False)
         site.values["backup"] = site.bucket | {"intervalSeconds": 0}
-        site.run(*printed(RECOVER, "Backups"), "kubectl exec sterna-0 -- sterna backup run")
+        site.run(*printed(OPERATE, "Backups"), "kubectl exec sterna-0 -- sterna backup run")
         moment = int(time.time()) + 1
         site.until(f"(($(date +%s) > {moment}))")
         site.send("later")
-        key, _, restore, finish = printed(RECOVER, "All volumes are lost")
+        key, _, restore, finish = printed(OPERATE, "All volumes are lost")
         site.run("kubectl exec sterna-0 -- sterna backup run", "kubectl delete pvc --all --wait=false", "kubectl delete pod --all",
                  key, f"time=$(date --utc --date @{moment} +%FT%T)", restore)
         site.restart()
@@ -273,7 +272,7 @@ def deleted_release() -> None:
         site.await_restore_point()
         site.run(*printed(OPERATE, "Uninstall"))
         expect(site.run("helm list --short", "kubectl get pvc,statefulset --output name"), "")
-        key, restore, _, finish = printed(RECOVER, "All volumes are lost")
+        key, restore, _, finish = printed(OPERATE, "All volumes are lost")
         site.run(key, restore)
         site.run(finish)
         site.await_voters()
@@ -323,7 +322,7 @@ def gitops() -> None:
 def two_regions() -> None:
     """Three pods in each region: a switch and back, a promotion, the return of the old region, and a failover."""
     with new_site("south") as south, new_site("north") as north:
-        secrets, installs = printed(REGIONS, "Install")
+        secrets, installs = printed(OPERATE, "Install two regions")
         for site in (south, north):
             site.values |= {"bodies": south.bucket, "standbyBodies": north.bucket}
             site.run("secret=the-same-secret-in-both-regions", secrets)
@@ -339,10 +338,10 @@ def two_regions() -> None:
 
 def switch_and_back(south: Site, north: Site) -> None:
     """South has a frontend, and loses a volume while its values still name its own pods as the voters."""
-    (switch,) = printed(REGIONS, "Switch")
+    (switch,) = printed(OPERATE, "Switch regions")
     south.run(f"{UPGRADE} --set frontends.count=1")
     north.await_standbys()
-    _, *promote, log = printed(REGIONS, "Promote")[0].splitlines()
+    _, *promote, log = printed(OPERATE, "Promote a region")[0].splitlines()
     north.refuses("{ time=$(date --utc --date '9 minutes' +%FT%R); " + "\n".join(promote) + "; }", "sterna-promote")
     expect("the primary region still runs" in north.run(log), True)
     expect((south.is_primary(), north.is_primary()), (True, False))
@@ -373,13 +372,13 @@ def promote_and_return(south: Site, north: Site) -> None:
     south.stop()
     north.start()
     north.send("held")
-    expect("Region north is the primary one now." in north.run(*printed(REGIONS, "Promote")), True)
+    expect("Region north is the primary one now." in north.run(*printed(OPERATE, "Promote a region")), True)
     north.await_voters()
     north.expect_mail("sterna-2", "first", "switched", "held")
     south.start()
     north.expect_mail("sterna-1", "first", "switched", "held", "unseen")
     south.await_standbys()
-    forget, install = printed(REGIONS, "After a promotion")
+    forget, install = printed(OPERATE, "After a promotion")
     south.run(*printed(OPERATE, "Uninstall"))
     north.run(forget)
     south.install_region(install.replace("north.example.org", f"sterna-nodes.{north.name}.svc"))
@@ -389,7 +388,7 @@ def promote_and_return(south: Site, north: Site) -> None:
 def fail_over(primary: Site, standby: Site) -> None:
     """The standby takes over without a command. The lost region's values, which name old Jobs, do not undo that."""
     with new_site("witness") as third:
-        secret, install, enable = printed(REGIONS, "Automatic failover")
+        secret, install, enable = printed(OPERATE, "Automatic failover")
         third.values = {"image": {"registry": "registry.example.org"}}
         for site in (third, primary, standby):
             site.run("secret=the-secret-of-the-witness", secret)
@@ -417,7 +416,7 @@ def fail_over(primary: Site, standby: Site) -> None:
 def stopped_standby() -> None:
     """With the values of the first chart: promotes one pod that lacks a message, merges that message, and adds pods."""
     with new_site("old-south") as south, new_site("old-north") as north:
-        secrets, installs = printed(REGIONS, "Install")
+        secrets, installs = printed(OPERATE, "Install two regions")
         south.values["standbyBodies"] = {"bucket": ""}
         north.values["bodies"] = south.bucket
         north.values["config"]["standby"] = {"bodies": {"endpoint": north.s3["endpoint"], "plain_http": True, "prefix": north.name}}
@@ -438,12 +437,12 @@ def stopped_standby() -> None:
         south.expect_mail("sterna-0", "first", "unseen")
         south.stop()
         north.start(1)
-        promote, finish = printed(RECOVER, "Promote the standby")
+        promote, finish = printed(OPERATE, "Promote one pod")
         log = north.run(promote)
         expect(("is the primary one now" in log, "cannot be changed" in log), (True, False))
         north.restart()
         north.expect_mail("sterna-0", "first")
-        north.run(finish, *printed(RECOVER, "Merge the old region"))
+        north.run(finish, *printed(OPERATE, "Merge the old region"))
         north.run(f"{UPGRADE} --set nodes.count=3,config.standby=null,bodies.bucket=example-mail-north,bodies.prefix={north.name}")
         north.await_voters()
         north.expect_mail("sterna-2", "first", "unseen")

@@ -9,9 +9,11 @@ fn read(path: &str) -> String {
     fs::read_to_string(root().join(path)).expect("a file of the repository")
 }
 
-/// Returns the text of the pages that list security guarantees with their tests.
+/// Returns the section of the manual that lists security guarantees with their tests.
 fn security_guarantees() -> String {
-    read("docs/operate/security.md") + &read("docs/operate/isolation.md")
+    let page = read("docs/reference/rare-operations.md");
+    let section = page.split("\n## ").find(|section| section.starts_with("Security guarantees\n"));
+    section.expect("the section of the guarantees").to_owned()
 }
 
 #[test]
