@@ -40,7 +40,7 @@ fn code_that_adds_recipients_names_their_path() {
 
 #[test]
 fn every_delivery_path_is_used_and_documented() {
-    let page = fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/reference/paths.md"))
+    let page = fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/reference/verdicts.md"))
         .expect("the page");
     let code = product_code();
     let (_, table) = code.iter().find(|(path, _)| path.ends_with("deliver/paths.rs")).expect("the table");
@@ -51,7 +51,7 @@ fn every_delivery_path_is_used_and_documented() {
     let wrong = rows.into_iter().filter_map(|(path, rule)| {
         let (name, rule) = (format!("| `{path}` |"), format!("| `{}` |", rule.replace(", ", "` | `")));
         if !page.lines().any(|line| line.starts_with(&name) && line.ends_with(&rule)) {
-            return Some(format!("docs/reference/paths.md lacks {name} … {rule}"));
+            return Some(format!("docs/reference/verdicts.md lacks {name} … {rule}"));
         }
         let is_used = code.iter().any(|(_, text)| text.contains(&format!("DeliveryPath::{path}")));
         (!is_used).then(|| format!("no code uses {path}"))

@@ -120,15 +120,6 @@ fn exists(path: &Path, anchor: &str) -> bool {
     fs::read_to_string(path).is_ok_and(|page| anchors(&page).iter().any(|known| known == anchor))
 }
 
-/// Returns whether the path names a decision by its number alone.
-fn is_decision(path: &str) -> bool {
-    let folder = "docs/develop/decisions/";
-    let Some(number) = path.strip_prefix(folder) else { return false };
-    let start = format!("{number}-");
-    entries(&root().join(folder))
-        .any(|page| page.file_name().is_some_and(|name| name.to_string_lossy().starts_with(&start)))
-}
-
 #[test]
 fn links_and_anchors_in_pages_exist() {
     let mut wrong = Vec::new();
@@ -162,7 +153,7 @@ fn pages_named_in_code_and_chart_exist() {
     for (file, text) in text_files(&[SOURCE_FOLDERS.as_slice(), &["docs"]].concat()) {
         for name in named_pages(&text) {
             let (path, anchor) = name.split_once('#').unwrap_or((name, ""));
-            if !exists(&root().join(path), anchor) && !is_decision(path) {
+            if !exists(&root().join(path), anchor) {
                 wrong.push(format!("{file}: {name} does not exist"));
             }
         }
@@ -183,5 +174,5 @@ fn links_paths_and_anchors_are_recognized() {
         ["docs/operate/cluster.md#status"]
     );
     assert!(!exists(&root().join("docs/operate/cluster.md"), "no-such-heading"));
-    assert!(is_decision("docs/develop/decisions/0001"));
+    assert!(exists(&root().join("docs/develop/decisions.md"), "raft"));
 }
