@@ -1,4 +1,4 @@
-# Adds Bulwark, a webmail on JMAP, to compose.yaml. See docs/admin/other-webmails.md.
+# Adds Bulwark, a webmail on JMAP, to compose.yaml. See docs/reference/rare-administration.md#other-webmails.
 # sterna.toml needs these settings:
 #
 #   [public]

@@ -1,4 +1,4 @@
-# Adds webmail (Roundcube), and calendars and contacts (Radicale), to compose.yaml. See docs/admin/other-webmails.md.
+# Adds webmail (Roundcube), and calendars and contacts (Radicale), to compose.yaml. See docs/reference/rare-administration.md#other-webmails.
 # For Sterna's own calendars and contacts, remove the service `radicale`.
 #
 #   echo HOST_NAME=mail.example.org > .env      # the name in the server's certificate

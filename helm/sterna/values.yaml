@@ -135,7 +135,7 @@ adminApi:
   # whose key is derived from the token. The network policy admits only the Jobs.
   existingSecret: ""
 
-# Domains, accounts, administrators, aliases and groups (docs/admin/directory-files.md). A Job applies them after a change.
+# Domains, accounts, administrators, aliases and groups (docs/admin/directories.md#directory-files). A Job applies them after a change.
 directory:
   # Such as {domains: {example.org: {}}}.
   content: {}
@@ -267,7 +267,7 @@ outbound:
   addresses: []
 
 # Starts rspamd with Redis in a pod of its own. It scans incoming mail, and learns from what users move into and out of
-# Junk (docs/operate/kubernetes-filters.md).
+# Junk (docs/reference/rare-operations.md#rspamd-and-clamav-in-the-chart).
 rspamd:
   enabled: false
   # Defaults: rspamd/rspamd:3.12 and redis:7.2-alpine, from global.imageRegistry if that is set.
@@ -301,7 +301,7 @@ join:
   existingSecret: ""
 
 # Two regions, each with an installation of this chart in a Kubernetes cluster of its own
-# (docs/operate/kubernetes-regions.md).
+# (docs/operate/kubernetes.md#two-regions).
 region:
   # Name of this region, such as south. Leave it empty if there is only one region.
   name: ""
@@ -377,7 +377,7 @@ test:
   # Secret with `address` and `password` of an account.
   existingSecret: ""
 
-# Operations for which one pod runs alone (docs/operate/kubernetes-recovery.md). Remove the value afterwards, so that the
+# Operations for which one pod runs alone (docs/operate/kubernetes.md#recovery). Remove the value afterwards, so that the
 # other pods join.
 recovery:
   # After the loss of most volumes: a pod with a surviving volume, such as sterna-0. It becomes the whole cluster. Data
@@ -387,9 +387,9 @@ recovery:
   restoreBackup: ""
   # Restores the last backup made at or before this time, such as 2027-01-31T14:00 (UTC). Default: the latest.
   restoreAt: ""
-  # Lets that restore leave out what it cannot read (docs/operate/backup-faults.md).
+  # Lets that restore leave out what it cannot read (docs/operate/backup.md#check).
   skipUnreadable: false
-  # Starts the pods as soon as that restore has the metadata; they copy the bodies (docs/operate/early-service.md).
+  # Starts the pods as soon as that restore has the metadata; they copy the bodies (docs/operate/backup.md#serve-during-a-restore).
   serveEarly: false
   # Makes the first pod of this standby the primary region, without the admin API. Data that it has not copied is lost.
   promote: false

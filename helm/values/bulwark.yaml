@@ -4,7 +4,7 @@
 #   kubectl create secret generic bulwark --from-literal session-secret=$(openssl rand -hex 32)
 #   helm upgrade sterna helm/sterna --values mine.yaml --values bulwark.yaml
 #
-# Browsers and Bulwark's pod must reach hostName on port 443. docs/admin/other-webmails.md explains the rest.
+# Browsers and Bulwark's pod must reach hostName on port 443. docs/reference/rare-administration.md#other-webmails explains the rest.
 jmap:
   public: true
   origins: [https://webmail.example.org]

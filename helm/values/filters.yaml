@@ -1,4 +1,4 @@
-# Adds rspamd and ClamAV to another value set (docs/operate/kubernetes-filters.md).
+# Adds rspamd and ClamAV to another value set (docs/reference/rare-operations.md#rspamd-and-clamav-in-the-chart).
 rspamd:
   enabled: true
 clamav:

@@ -1,4 +1,4 @@
-# The first primary region of two; region-north.yaml is the other one. docs/operate/kubernetes-regions.md creates the Secrets.
+# The first primary region of two; region-north.yaml is the other one. docs/operate/kubernetes.md#two-regions creates the Secrets.
 hostName: mail.south.example.org
 # Both buckets are the same in both regions.
 bodies:

@@ -4,7 +4,7 @@
 #   helm upgrade sterna helm/sterna --values mine.yaml --values webmail.yaml
 #
 # Both programs log in at the server's public name, so pods must reach hostName on ports 993, 465 and 4190.
-# docs/admin/other-webmails.md explains the rest. For Sterna's own calendars and contacts, remove `calendar_host`, and the
+# docs/reference/rare-administration.md#other-webmails explains the rest. For Sterna's own calendars and contacts, remove `calendar_host`, and the
 # Ingress rule and the objects named `calendar`.
 mail:
   ports: {sieve: 4190}

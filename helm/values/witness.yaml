@@ -1,5 +1,5 @@
 # The witness for automatic failover between two regions, in a Kubernetes cluster at a third place.
-# docs/operate/kubernetes-regions.md#automatic-failover creates the Secret.
+# docs/operate/kubernetes.md#automatic-failover creates the Secret.
 witness:
   enabled: true
   service:

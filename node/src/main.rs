@@ -87,7 +87,7 @@ async fn serve(options: &GlobalOptions) -> anyhow::Result<()> {
 fn restart_if_due(error: anyhow::Error) -> anyhow::Error {
     let Some(reason) = error.downcast_ref::<Restart>() else { return error };
     // Meaning: the regions [change their roles](docs/operate/failover.md#switch-the-primary-region), or the
-    // node [rebuilds a damaged replica](docs/operate/damaged-files.md#while-the-server-runs).
+    // node [rebuilds a damaged replica](docs/operate/damage.md#while-the-server-runs).
     tracing::info!(%reason, "restarting");
     // The file may have been replaced by another release, which the operator has not started yet.
     let program = std::env::current_exe().ok().filter(|path| path.exists());

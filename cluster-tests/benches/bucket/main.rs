@@ -1,6 +1,6 @@
 //! Measures reading from a distant bucket with cold caches.
 //!
-//! `cargo bench --bench bucket [-- ROW…]`; `docs/develop/benchmarks.md` has the method.
+//! `cargo bench --bench bucket [-- ROW…]`; `docs/develop/performance.md#running-the-benchmarks` has the method.
 
 #![allow(clippy::print_stdout, reason = "a benchmark prints its results")]
 

@@ -1,6 +1,6 @@
 //! Measures an import from a distant Dovecot beside `mbsync`, and its memory for ten times the mail.
 //!
-//! `cargo bench --bench import`; `docs/develop/benchmarks-import.md` has the method.
+//! `cargo bench --bench import`; `docs/develop/performance.md#imports` has the method.
 
 #![allow(clippy::print_stdout, reason = "a benchmark prints its results")]
 

@@ -1,7 +1,8 @@
 //! Measures the processor time of JMAP calls in accounts of several sizes, and what the index of Emails adds to
 //! a delivery (invariant I10).
 //!
-//! `cargo bench --bench jmap [-- calls | delivery]`; `docs/develop/benchmarks.md` has the method.
+//! `cargo bench --bench jmap [-- calls | delivery]`; `docs/develop/performance.md#running-the-benchmarks` has the
+//! method.
 
 #![allow(clippy::print_stdout, reason = "a benchmark prints its results")]
 

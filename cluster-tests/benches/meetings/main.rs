@@ -1,6 +1,6 @@
 //! Measures what an answer, a query by UID and an invitation cost as meetings and calendars grow (invariant I10).
 //!
-//! `cargo bench --bench meetings [-- answers | queries | invitations]`; `docs/develop/benchmarks-meetings.md` has the
+//! `cargo bench --bench meetings [-- answers | queries | invitations]`; `docs/develop/performance.md#meetings` has the
 //! method.
 
 #![allow(clippy::print_stdout, reason = "a benchmark prints its results")]

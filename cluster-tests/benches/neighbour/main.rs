@@ -2,7 +2,8 @@
 //! one account sends the input on all its connections at once, while a neighbour sends NOOP and receives
 //! mail and invitations.
 //!
-//! `cargo bench --bench neighbour [-- PART_OF_A_NAME…]`; `docs/develop/benchmarks.md` has the method.
+//! `cargo bench --bench neighbour [-- PART_OF_A_NAME…]`; `docs/develop/performance.md#running-the-benchmarks` has
+//! the method.
 
 #![allow(clippy::print_stdout, reason = "a benchmark prints its results")]
 

@@ -1,6 +1,6 @@
 //! Compares Sterna with Postfix and Dovecot: applies the same load from the same client to each server in
 //! turn, checks that all mail arrived, and prints the figures and how they compare.
-//! `docs/develop/benchmarks.md` explains the figures.
+//! `docs/develop/performance.md#running-the-benchmarks` explains the figures.
 
 mod client;
 mod host;

@@ -34,7 +34,7 @@ For the groups of the day:
   --frontends N   frontends of the three voters (default 2)
   --company N     accounts, a multiple of 500; the load grows with them (default 10000)
   --pace X        multiplies the rate of the load (default 1)
-  --target FILE   describes another server that is running already, see docs/develop/benchmarks.md
+  --target FILE   describes another server that is running already, see docs/develop/performance.md#running-the-benchmarks
   --store PATH    folder of the large store, which is kept (default: a temporary one)
   --messages N    messages in the large store (default 5000000)
   --fill-seconds S  stops filling after this time; the next call continues

@@ -1,6 +1,6 @@
 //! Measures what grows with the nodes, and with the messages.
 //!
-//! `cargo bench --bench scale [-- nodes | messages]`; `docs/develop/benchmarks-scale.md` has the method.
+//! `cargo bench --bench scale [-- nodes | messages]`; `docs/develop/performance.md#scale` has the method.
 
 #![allow(clippy::print_stdout, reason = "a benchmark prints its results")]
 

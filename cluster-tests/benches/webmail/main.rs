@@ -1,6 +1,6 @@
 //! Measures the round trips, octets and times of the webmail and of Roundcube, on one large account.
 //!
-//! `cargo bench --bench webmail`; `docs/develop/benchmarks.md` has the method.
+//! `cargo bench --bench webmail`; `docs/develop/performance.md#running-the-benchmarks` has the method.
 
 #![allow(clippy::print_stdout, reason = "a benchmark prints its results")]
 

@@ -1,4 +1,4 @@
-// Measures a webmail by the browser's traffic: round trips, octets and times. docs/develop/benchmarks.md has the method.
+// Measures a webmail by the browser's traffic: round trips, octets and times. docs/develop/performance.md#running-the-benchmarks has the method.
 
 import http from 'node:http';
 import { pipeline } from 'node:stream';

@@ -1,5 +1,5 @@
 //! Runs whole installations of the real server on simulated time, network and disks, and checks the invariants.
-//! `docs/develop/simulation.md` says how to use it.
+//! `docs/develop/testing.md#simulation` says how to use it.
 //!
 //! Reading order: `scenario`, then `plan`, `world`, `installation`, `load`, `faults` and `audit`, and last
 //! `administration`.

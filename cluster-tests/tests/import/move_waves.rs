@@ -85,7 +85,7 @@ fn start_postfix(dovecot: &Dovecot, users: &[String], partner: &TestServer) -> R
     RelayHost::start_with_mailboxes(partner.port(Service::Mx), &settings)
 }
 
-/// Starts Radicale, with a calendar for each user and the rights of `docs/start/move-sources.md`.
+/// Starts Radicale, with a calendar for each user and the rights of `docs/start/move-domain.md#prepare-the-source`.
 fn start_radicale(folder: &TempDir, users: &[String]) -> (Background, String) {
     let rights = folder.path().join("rights");
     let rules = "[mover]\nuser: mover\ncollection: .*\npermissions: Rr\n\

@@ -297,7 +297,8 @@ fn send_files(server: &TestServer, folders: &OsStr) -> usize {
     sent
 }
 
-/// With `STERNA_GOOD_MAIL`, it measures the real mail in those folders instead (docs/develop/benchmarks.md).
+/// With `STERNA_GOOD_MAIL`, it measures the real mail in those folders instead
+/// (docs/develop/performance.md#running-the-benchmarks).
 #[test]
 fn untrained_server_meets_its_rates() {
     let names = NameServer::start();

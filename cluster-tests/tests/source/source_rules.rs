@@ -132,7 +132,7 @@ fn unsafe_code_is_limited_to_ffi_packages() {
 }
 
 /// Files that may read the wall clock, each with its reason. The list is checked because the expiry of stored
-/// data must depend on the store's own clock, not on the wall clock (`docs/develop/decisions/0014`).
+/// data must depend on the store's own clock, not on the wall clock (`docs/develop/decisions.md#store-clock`).
 const WALL_CLOCK: &[(&str, &str)] = &[
     ("storage/types/src/time.rs", "defines `Timestamp::now`"),
     ("node/src/cli/dispatch.rs", "the deadline of `--not-after`"),

@@ -2,7 +2,7 @@
 
 use sterna_gateway_message::header;
 
-/// A built-in sign, as listed in docs/admin/phishing.md.
+/// A built-in sign, as listed in docs/admin/spam-filtering.md#phishing.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct SignKind {
     pub(crate) code: &'static str,

@@ -1,10 +1,11 @@
 //! Tells junk from good mail by its content: a linear model over hashed sequences of characters. Does no I/O
-//! (`docs/develop/decisions/0033`).
+//! (`docs/develop/decisions.md#spam-filter`).
 //!
 //! Reading order: `content` (what is read of a message), `reading`, `sequences`, `features`, `model`, `labels`,
 //! `training`, `committee`, `starting` (the model before any training).
 //! `languages` recognizes mail in an unknown language, with `wording`, `vocabulary` and `known_junk`.
-//! `unpadded` removes such text for a second judgement, with `scripts` and `passages` (`docs/develop/decisions/0068`).
+//! `unpadded` removes such text for a second judgement, with `scripts` and `passages`
+//! (`docs/develop/decisions.md#spam-filter`).
 
 mod committee;
 mod content;

@@ -150,7 +150,7 @@ impl Tally {
             .waiting_first()
             .on_failure(FailureLog::Debug("cannot store the statistics, retrying"))
             .with_shutdown_timeout(LAST_WRITE_TIMEOUT)
-            // Meaning: the [statistics](docs/admin/statistics.md) lack this node's last counts.
+            // Meaning: the [statistics](docs/admin/trace.md#statistics) lack this node's last counts.
             // Remedy: see the lines on storage.
             .warning_of_loss("cannot store the statistics before the shutdown, counts lost")
     }

@@ -1,4 +1,4 @@
-//! The file of a language. `docs/develop/languages.md` describes its fields.
+//! The file of a language. `docs/develop/extending.md#a-language` describes its fields.
 
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
@@ -59,7 +59,8 @@ fn read_all() -> Vec<Catalogue> {
         match Catalogue::parse(content) {
             Ok(catalogue) => all.push(catalogue),
             Err(error) => {
-                // Meaning: this build has a malformed [catalogue](docs/develop/languages.md), and lacks its language.
+                // Meaning: this build has a malformed [catalogue](docs/develop/extending.md#a-language), and lacks
+                // its language.
                 // Remedy: correct `file`, and build again.
                 tracing::error!(file, %error, "cannot read the catalogue of a language");
             }

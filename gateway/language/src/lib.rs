@@ -1,5 +1,5 @@
 //! The languages in which users read the server's pages and mail. Each is one catalogue in `node/languages`, which the
-//! build includes (`docs/develop/decisions/0074`). The English text is the key of its translation.
+//! build includes (`docs/develop/decisions.md#languages`). The English text is the key of its translation.
 //!
 //! Reading order: `plural`, `placeholders`, `dates`, `catalogue`, `language`.
 

@@ -240,7 +240,7 @@ impl LdapDirectory {
                 {
                     // Meaning: `entry` looks like a user of Active Directory, but lacks the attribute. It is
                     // logged once.
-                    // Remedy: [let `search_login` read it](docs/admin/directory-sync.md#set-it-up).
+                    // Remedy: [let `search_login` read it](docs/admin/directories.md#directory-sync).
                     tracing::warn!(
                         entry = entry.dn,
                         "cannot read userAccountControl, disabled users keep their credentials"
@@ -317,7 +317,7 @@ impl<'a> Followed<'a> {
             entries.iter_mut().position(|entry| take_id(entry, &attributes).as_deref() == Some(self.id));
         if let (None, Some(other)) = (found, entries.first()) {
             // Meaning: `entry` has the address of another user's account.
-            // Remedy: see [directory sync](docs/admin/directory-sync.md#problems).
+            // Remedy: see [directory sync](docs/reference/rare-administration.md#problems-of-a-sync).
             tracing::warn!(account = %self.address, entry = other.dn, "login refused: the account follows another LDAP entry");
         }
         found.map(|position| entries.swap_remove(position))

@@ -18,11 +18,11 @@ use super::password_source::PasswordSource;
 
 /// Maximum entries of one LDAP search of a sync. A run keeps them in memory.
 ///
-/// Past the limit: the [sync](docs/admin/directory-sync.md) fails, and changes nothing.
+/// Past the limit: the [sync](docs/admin/directories.md#directory-sync) fails, and changes nothing.
 pub const SYNC_ENTRIES: usize = 200_000;
 /// Maximum memory for the entries that one sync reads from LDAP, in octets.
 ///
-/// Past the limit: the [sync](docs/admin/directory-sync.md) fails, and changes nothing.
+/// Past the limit: the [sync](docs/admin/directories.md#directory-sync) fails, and changes nothing.
 const SYNC_OCTETS: usize = 512 << 20;
 /// Memory that a text needs besides its content, in octets.
 const TEXT_OVERHEAD_OCTETS: usize = 64;

@@ -26,7 +26,7 @@ pub(super) const PASSWORD_OCTETS: usize = 1024;
 ///
 /// Past the limit: `454 4.7.0`, `NO [UNAVAILABLE]`, `-ERR [SYS/TEMP]`. Clients that logged in from the same
 /// source before have a queue of their own; in the queue for all other clients, the [lowest-ranked
-/// attempt](docs/develop/decisions/0023-password-checks-are-ranked.md) is refused.
+/// attempt](docs/develop/decisions.md#logins) is refused.
 pub(super) const PASSWORD_CHECKS_WAITING: usize = 4096;
 /// Maximum memory that a stored hash may require, in KiB, so that an imported hash cannot exhaust the
 /// machine.

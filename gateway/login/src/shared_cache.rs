@@ -1,6 +1,6 @@
 //! The verified passwords that the nodes of a region share. Each account has two nodes that remember keyed
 //! digests of its correct passwords. They never get a password, and never hash one for others
-//! (`docs/develop/decisions/0058`).
+//! (`docs/develop/decisions.md#logins`).
 //!
 //! Likewise, one node counts the guesses at each login for all.
 //!

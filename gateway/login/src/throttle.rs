@@ -48,7 +48,7 @@ const LOGIN_LOCK: Duration = Duration::from_secs(15 * 60);
 /// Past the limit: the source no longer waits behind others.
 const SOURCE_SUSPECTED: Duration = Duration::from_secs(60 * 60);
 /// How long a node keeps a password hint: 16 bits of a keyed hash of an account's last correct password
-/// (`docs/develop/decisions/0023`).
+/// (`docs/develop/decisions.md#logins`).
 const PASSWORD_HINT_LIFETIME: Duration = Duration::from_secs(7 * 24 * 60 * 60);
 /// Maximum number of accounts with a password hint. Each hint takes about 80 octets. Beyond this limit the
 /// oldest hint is evicted.

@@ -8,7 +8,7 @@ pub const SIEVE_WORK_OCTETS: usize = 128 << 20;
 /// Maximum memory for one run of a recipient's scripts, in octets. It suffices for the longest text that
 /// `body` searches together with the greatest number of variables of full length.
 ///
-/// Past the limit: the [script](docs/users/sieve.md#limits) fails, and the message is kept.
+/// Past the limit: the [script](docs/reference/rare-moving.md#limits-of-a-sieve-script) fails, and the message is kept.
 pub const SIEVE_MEMORY_OCTETS: usize = 10 << 20;
 /// Octets that are charged for each item of a list, besides its text: three times the size of a `String`,
 /// because a growing list briefly has both its old and its doubled buffer.

@@ -1,4 +1,4 @@
-//! jemalloc, with settings that limit how much freed memory it keeps (`docs/develop/decisions/0006`).
+//! jemalloc, with settings that limit how much freed memory it keeps (`docs/develop/decisions.md#jemalloc`).
 
 use std::ffi::c_char;
 

@@ -24,7 +24,7 @@ pub(crate) fn decode<T: DeserializeOwned>(text: &[u8]) -> Result<T> {
     let mut value: Value = serde_json::from_slice(text)?;
     let stated = value.as_object_mut().and_then(|object| object.remove(CHECKSUM));
     if stated.is_some_and(|stated| stated != checksum(value)) {
-        return Err(Error::custom("the checksum is wrong: see docs/operate/damaged-files.md"));
+        return Err(Error::custom("the checksum is wrong: see docs/operate/damage.md"));
     }
     serde_json::from_slice(text)
 }

@@ -1,5 +1,5 @@
 //! Confirms without a quorum that a node is still a member, from the node lists that the voters state in their
-//! handshakes (`docs/develop/decisions/0009`).
+//! handshakes (`docs/develop/decisions.md#node-calls`).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, OnceLock, Weak};

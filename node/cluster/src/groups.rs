@@ -80,7 +80,7 @@ async fn open_group(
     }
     let group = match opened {
         Err(error) if wal::is_lost_end(&error) && folder.is_rebuildable() => {
-            // Meaning: a [file of the log](docs/operate/damaged-files.md) was cut off, emptied or deleted. The
+            // Meaning: a [file of the log](docs/operate/damage.md) was cut off, emptied or deleted. The
             // node does not vote until it has the group's state again.
             // Remedy: check the disk, and let the other voters run.
             tracing::error!(
@@ -93,7 +93,7 @@ async fn open_group(
         Err(error) if damage::is_damaged_content(&error) && is_dispensable(&settings, transport).await => {
             let old_copy = folder.old_copy();
             tokio::task::spawn_blocking(move || folder.replace()).await??;
-            // Meaning: a [file of the replica](docs/operate/damaged-files.md) is damaged or missing. The node does
+            // Meaning: a [file of the replica](docs/operate/damage.md) is damaged or missing. The node does
             // not vote until it has the group's state again.
             // Remedy: check the disk, and let the other voters run.
             tracing::error!(%error, folder = %old_copy.display(), "unreadable replica moved aside");

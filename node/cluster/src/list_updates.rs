@@ -1,5 +1,5 @@
 //! What other nodes say about the changes that this node's list lacks. It decides which nodes are refused
-//! until this node has read the list itself (`docs/develop/decisions/0078`).
+//! until this node has read the list itself (`docs/develop/decisions.md#node-list`).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Instant;

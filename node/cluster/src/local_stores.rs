@@ -32,7 +32,8 @@ impl LocalStores {
             let was_sound = others.insert(path.clone(), fault.clone()).flatten().is_none();
             if let Some(finding) = fault.filter(|_| was_sound) {
                 // Meaning: a small file or held mail is damaged, and this node has no sound copy.
-                // Remedy: check the disk, and see [damaged files](docs/operate/damaged-files.md#small-files).
+                // Remedy: check the disk, and see [damaged
+                // files](docs/reference/rare-operations.md#small-files-and-their-spares).
                 tracing::error!(path = %path.display(), finding, "cannot repair damage in the data folder");
             }
         }

@@ -1,5 +1,5 @@
 //! Carries the calls with which the serving nodes of a region share verified passwords, and decides which nodes
-//! take part (`docs/develop/decisions/0058`). The gateway defines the content of the calls.
+//! take part (`docs/develop/decisions.md#logins`). The gateway defines the content of the calls.
 
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;

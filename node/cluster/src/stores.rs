@@ -289,7 +289,7 @@ async fn report_lost_folder(config: &Config, bodies: &BodyStore) {
     let Ok(sample) = bodies.verify_sample().await else { return };
     if sample.problems.iter().any(|problem| matches!(problem, Problem::Damaged { .. })) {
         // Meaning: the folder was deleted, left out of a copy, or is not mounted.
-        // Remedy: stop the server, and [put the files back](docs/operate/damaged-files.md#what-to-do).
+        // Remedy: stop the server, and [put the files back](docs/operate/damage.md#if-a-store-does-not-open).
         tracing::error!(folder = %folder.display(), "folder of bodies missing or empty: stored messages cannot be read");
     }
 }

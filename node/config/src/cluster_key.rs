@@ -102,7 +102,7 @@ pub fn load(path: &Path) -> io::Result<ClusterKey> {
     if recorded_older_keys(path, &key).is_some_and(|older| !octets.expose().starts_with(older.expose())) {
         let reason = format!(
             "an older key in it differs from {CHECK_FILE}: put your newest copy back, and see \
-             docs/operate/damaged-files.md"
+             docs/operate/damage.md"
         );
         return Err(io::Error::new(io::ErrorKind::InvalidData, reason));
     }

@@ -93,7 +93,7 @@ impl ManageSieveHandler<'_> {
                 let result = driver.log_in(Arc::clone(&account));
                 let account = &account.address;
                 match result {
-                    // Meaning: a mail program edits [mail filters](docs/users/sieve.md).
+                    // Meaning: a mail program edits [mail filters](docs/users/my-account.md#sieve-scripts).
                     Ok(()) => tracing::info!(%peer, %account, "managesieve login"),
                     Err(_) => {
                         // Meaning: see the limit `ACCOUNT_CONNECTIONS`.

@@ -14,7 +14,7 @@ use crate::source::{Entry, ListedSender, SenderRules};
 /// Most senders that the entry of a group may allow, and most that it may refuse. They are in the group's record.
 ///
 /// Past the limit: a group with a longer list of allowed or refused senders in LDAP is
-/// [closed](docs/admin/directory-sync.md#exchange), and is reported.
+/// [closed](docs/reference/rare-administration.md#exchange-attributes-in-a-sync), and is reported.
 const LISTED_SENDERS: usize = 500;
 
 /// Selects the recipients that are neither users nor groups.

@@ -18,7 +18,7 @@ use crate::source::{Entry, Wanted};
 
 /// Time limit for reading one LDAP directory.
 ///
-/// Past the limit: the [sync](docs/admin/directory-sync.md) fails, and changes nothing.
+/// Past the limit: the [sync](docs/admin/directories.md#directory-sync) fails, and changes nothing.
 const SYNC_READ_TIMEOUT: Duration = Duration::from_secs(15 * 60);
 
 /// Maximum contacts that an LDAP sync makes members of one group. They are listed in one stored record.

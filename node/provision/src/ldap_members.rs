@@ -8,7 +8,7 @@ use crate::source::Entry;
 
 /// Maximum members of all groups of an LDAP source together. A nested group counts for each group that has it.
 ///
-/// Past the limit: the [sync](docs/admin/directory-sync.md) fails, and changes nothing.
+/// Past the limit: the [sync](docs/admin/directories.md#directory-sync) fails, and changes nothing.
 const SYNC_MEMBERSHIPS: usize = 2_000_000;
 
 /// Attributes of groups with the DNs of their members.

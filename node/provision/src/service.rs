@@ -308,7 +308,7 @@ impl SyncService {
         let changes = early.done.len() + outcome.done.len();
         counter!(CHANGES, "source" => name.clone()).increment(changes as u64);
         if changes > 0 {
-            // Meaning: a [sync](docs/admin/directory-sync.md) has changed something.
+            // Meaning: a [sync](docs/admin/directories.md#directory-sync) has changed something.
             tracing::info!(source = name, changes, problems = problems.len(), "directory sync complete");
         }
         Ok(Finished { run: finished_run(changes, &problems, None), waiting, left_out })

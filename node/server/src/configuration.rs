@@ -139,7 +139,7 @@ impl Configuration {
             .ok_or_else(|| format!("revision {} cannot be read", revision.number))?;
         self.change(move |live| live.apply(&values, is_starting)).await?;
         if self.progress.borrow().running != revision.number {
-            // Meaning: this node has applied a [change of the settings](docs/operate/configuration.md).
+            // Meaning: this node has applied a [change of the settings](docs/operate/cluster.md#configuration).
             tracing::info!(revision = revision.number, "settings of the cluster applied");
         }
         self.progress.send_modify(|progress| {

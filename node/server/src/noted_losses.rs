@@ -1,6 +1,6 @@
 //! Counts a single server's data losses in its data folder, outside the store. Damage can take the count in the store,
-//! and a salvage would then skip too few ids (`docs/develop/decisions/0052`). The count is the name of an empty file,
-//! so no damaged sector can change it.
+//! and a salvage would then skip too few ids (`docs/develop/decisions.md#salvage`). The count is the name of an
+//! empty file, so no damaged sector can change it.
 
 use std::fs::{self, File};
 use std::io::{self, ErrorKind};

@@ -1,7 +1,7 @@
 //! Recovery at the first start after data loss (`sterna cluster recover`, `sterna restored`). Before clients
 //! are served, the stores skip all ids that may have been used by the lost commits. In the same step,
 //! accounts that have lost their mailboxes get new ones (invariant I2 in docs/develop/architecture.md,
-//! `docs/develop/decisions/0015`).
+//! `docs/develop/decisions.md#skipped-ids`).
 
 use anyhow::{Context, bail};
 use sterna_gateway_delivery::backup_mx::hold_overdue;
@@ -35,7 +35,7 @@ pub async fn mark_restored(config: &Config, skips_erasures: bool) -> anyhow::Res
     let database = installation.databases().mail;
     let forgotten = forgotten_losses(config, &database).await.unwrap_or_else(|error| {
         // Meaning: `sterna restored` continues as if this were the first restore of the copy.
-        // Remedy: see [repeated restores](docs/operate/backup-faults.md#repeated-restores).
+        // Remedy: see [repeated restores](docs/operate/backup.md#repeated-restores).
         tracing::warn!(%error, "cannot read the number of earlier restores in the backup target");
         0
     });

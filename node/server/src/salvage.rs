@@ -28,7 +28,7 @@ const SCRATCH: &str = "salvage.tmp";
 /// What the new folder does not get from the old one.
 const NOT_COPIED: [&str; 5] = [STORE, LOSSES_FILE, SCRATCH, "cache", "lost+found"];
 const CHOICES: &str = "A lost change may have withdrawn a password or other access, so nothing was written. \
-                       Repeat the command with one of these (docs/operate/salvage.md):\n\
+                       Repeat the command with one of these (docs/operate/damage.md#salvage):\n\
                        --lock-accounts   suspends all accounts, and removes their passwords. They still receive mail\n\
                        --keep-passwords  keeps passwords and suspensions as found, but no doubtful app password, token, role or share\n\
                        --keep-access     keeps everything as found";
@@ -68,7 +68,7 @@ pub fn check(config: &Config, to: &Path) -> anyhow::Result<Option<File>> {
         MetadataEngine::FoundationDb => bail!("the metadata is in FoundationDB, and not in the data folder"),
         MetadataEngine::Raft => bail!(
             "this command is for a single server. Replace a damaged node of a cluster, or, if no voter is sound, \
-             restore a backup: see docs/operate/damaged-files.md"
+             restore a backup: see docs/operate/damage.md"
         ),
     }
     ensure!(data.is_dir(), "{} is not a folder: is `server.data` wrong?", data.display());

@@ -30,7 +30,7 @@ pub(super) fn load_or_create(config: &Config) -> anyhow::Result<ServerTls> {
                 data_folder::create_public(&files.chain, made.cert.pem().as_bytes())?;
             }
             if !config.acme.enabled {
-                // Remedy: [install a certificate](docs/start/certificates.md).
+                // Remedy: [install a certificate](docs/start/dns.md#certificates).
                 tracing::warn!(
                     certificate = %files.chain.display(),
                     "tls.certificate is not set: using a self-signed certificate"

@@ -24,7 +24,7 @@ const MARK: &str = "Past the limit: ";
 const INTRODUCTION: &str = "# Limits\n\nThe limits that a client or an operator can reach, and what happens then. A \
     name in lower case is a [setting](settings.md), shown with its default. A name in capitals is a constant, beside \
     which the source gives the reason. Where a limit lists several [replies](replies.md), each protocol gets its own.\n\n\
-    Memory and processor time are shared out by [the budget](budget.md).\n";
+    Memory and processor time are shared out by [the budget](../develop/architecture.md#the-budget).\n";
 
 /// A constant or setting whose comment has the mark.
 struct Limit {

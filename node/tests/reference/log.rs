@@ -33,7 +33,7 @@ const CALLS: [(&str, Level, &[&str]); 8] = [
 const RUNNER: &str = "storage/kv/src/shards/runner.rs";
 
 const INTRODUCTION: &str = "# Log lines\n\nAll lines of the levels `ERROR`, `WARN` and `INFO`. [Read the \
-    log](../operate/log.md) explains the format and the levels, and how to follow one message. The level \"exit\" \
+    log](../operate/monitoring.md#the-log) explains the format and the levels, and how to follow one message. The level \"exit\" \
     marks an error with which the server ends, and `…` a part of the message that varies.\n";
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]

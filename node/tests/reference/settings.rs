@@ -38,7 +38,7 @@ fn reference_page_of_settings_is_current() {
     let settings = catalogue::settings();
     let headings: BTreeSet<&str> = sections.iter().map(Section::name).collect();
     let mut page = "# Settings\n\nA node takes each setting from its file `/etc/sterna/sterna.toml`, else from \
-                    [the cluster](../operate/configuration.md), else its default. An unknown setting is an error, which \
+                    [the cluster](../operate/cluster.md#configuration), else its default. An unknown setting is an error, which \
                     `sterna check` finds. [`sterna.example.toml`](../../node/sterna.example.toml) has the same settings in \
                     the form of a file.\n\nThe column `changes` says `at once` if a change applies to running nodes, \
                     `restart` if it needs a restart, and `token` if only the admin token may make it in the cluster. \

@@ -1,6 +1,6 @@
 //! The webmail at `/mail/`. It is a JMAP client in the browser: its source is in `client`, and the bundle in `served` is
 //! part of the binary. This crate serves it under the policies that keep it apart from the console
-//! (`docs/develop/decisions/0046`), stores its preferences, and sends its requests to other sites.
+//! (`docs/develop/decisions.md#webmail`), stores its preferences, and sends its requests to other sites.
 //!
 //! Reading order: `problem`, `rate_limit`, `context`, `policy`, `files`, `languages`, `preferences`, `brand`, `session`,
 //! `page`, `remote`, `routes`.

@@ -11,7 +11,7 @@ pub(super) const ALLOWANCE_PERIOD: Duration = Duration::from_secs(24 * 60 * 60);
 /// Number by which the size of the cache on the disk is divided to get an account's daily allowance.
 ///
 /// Past the limit: what the account reads beyond that is [evicted
-/// first](docs/operate/bucket.md#the-cache-on-the-local-disk).
+/// first](docs/reference/rare-operations.md#reads-from-the-bucket).
 const DISK_CACHE_SHARES: u64 = 16;
 /// A period also ends when this many accounts have read, which limits the memory to a few megabytes.
 const CHARGED_ACCOUNTS: usize = 100_000;

@@ -1,6 +1,6 @@
 //! The objects that a restore has still to copy from the backup, while the service is open. Each has a key that
 //! begins with its shard. The key is cleared once the object is in the bucket, is lost, or is no longer needed
-//! (`docs/develop/decisions/0057`).
+//! (`docs/develop/decisions.md#restores`).
 
 use std::time::Duration;
 

@@ -1,4 +1,5 @@
-//! Takes the files and long texts out of a meeting, and puts them back (`docs/develop/decisions/0070`). This is all that
+//! Takes the files and long texts out of a meeting, and puts them back
+//! (`docs/develop/decisions.md#large-meetings`). This is all that
 //! the store knows of iCalendar: how a content line begins, and where it ends.
 
 use bytes::Bytes;

@@ -1,5 +1,5 @@
-//! The store of calendars and address books (`docs/develop/decisions/0045`). It knows octets, ids and times, and of
-//! formats only what `layout` needs.
+//! The store of calendars and address books (`docs/develop/decisions.md#calendars`). It knows octets, ids and
+//! times, and of formats only what `layout` needs.
 //!
 //! Reading order: `model` (what callers see), `records`, `compression`, `sealing` and `tables` (what is stored), `home` (an account in
 //! a transaction), `layout`, `shared_lines`, `store`;

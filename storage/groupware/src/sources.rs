@@ -1,4 +1,5 @@
-//! The messages that have changed an account's copy of a meeting (`docs/develop/decisions/0060`). They are a note among
+//! The messages that have changed an account's copy of a meeting (`docs/develop/decisions.md#invitations`). They
+//! are a note among
 //! its memories. A version belongs to a message by its time, which it keeps in the history, in a backup and in a merge.
 
 use std::time::Duration;

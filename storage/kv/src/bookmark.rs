@@ -1,5 +1,5 @@
 //! The bookmark of a database says which of its states the last backup has. Engines keep the list of the keys that
-//! were written since (`docs/develop/decisions/0044`).
+//! were written since (`docs/develop/decisions.md#backups`).
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};

@@ -1,4 +1,4 @@
-//! One read version for all transactions of a client's command (`docs/develop/decisions/0025`).
+//! One read version for all transactions of a client's command (`docs/develop/decisions.md#round-trips`).
 //!
 //! A command must see every commit that was acknowledged before it began. Any read version or commit that
 //! this node has requested since then includes those commits. A transaction of the command therefore reads at

@@ -5,7 +5,7 @@
 //! of migrations while an installation moves. Versionstamped keys are not listed.
 //!
 //! An engine's own journal has a second, short list with only the writes to the directory and the node list
-//! (`docs/develop/decisions/0058`).
+//! (`docs/develop/decisions.md#foundationdb`).
 
 use std::sync::Arc;
 

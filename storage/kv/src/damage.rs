@@ -11,7 +11,7 @@ pub(crate) const DAMAGED_TABLE: &str = "table is damaged";
 pub(crate) const DAMAGED_RECORD: &str = "damaged record";
 /// Part of the error for a sound file that this release cannot read.
 pub const OTHER_RELEASE: &str = "another release wrote";
-const ADVICE: &str = "Keep this data folder, and see docs/operate/damaged-files.md";
+const ADVICE: &str = "Keep this data folder, and see docs/operate/damage.md";
 const OUTDATED: &str = "is outdated or missing";
 
 /// Returns whether a store has refused to open because one of its files is damaged, missing or outdated.

@@ -1,5 +1,5 @@
 //! Counts data losses. After a loss, the store may have no record of ids that were already assigned, so each
-//! id allocator skips ahead for each before it assigns an id (`docs/develop/decisions/0015`). Each allocator
+//! id allocator skips ahead for each before it assigns an id (`docs/develop/decisions.md#skipped-ids`). Each allocator
 //! decides which of its ids to skip, and how many.
 
 use serde::{Deserialize, Serialize};

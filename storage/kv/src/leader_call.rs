@@ -1,4 +1,4 @@
-//! Runs the work of a command at the leader, in one call (`docs/develop/decisions/0025`).
+//! Runs the work of a command at the leader, in one call (`docs/develop/decisions.md#round-trips`).
 //!
 //! The reply has a read version, and the reads that the leader has made at it in the caller's place. The caller then
 //! runs its ordinary code, and its transactions find their answers in memory. Any other read goes to a voter.

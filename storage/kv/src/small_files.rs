@@ -59,8 +59,8 @@ pub fn ensure(path: &Path, expected: &[u8], adopt: impl FnOnce(File)) -> Option<
 /// Replaces a damaged file, and logs that.
 pub(crate) fn repair(path: &Path, content: &[u8], mode: u32, adopt: impl FnOnce(File)) -> io::Result<()> {
     replace(path, content, mode, adopt).map_err(|error| io::Error::new(ErrorKind::InvalidData, error))?;
-    // Meaning: a [small file](docs/operate/damaged-files.md#small-files) was damaged or missing, and was written
-    // again from its spare copy or from memory.
+    // Meaning: a [small file](docs/reference/rare-operations.md#small-files-and-their-spares) was damaged or
+    // missing, and was written again from its spare copy or from memory.
     // Remedy: check the disk. If you have changed the file yourself, delete its spare copy too.
     tracing::warn!(file = %path.display(), "damaged small file repaired");
     Ok(())

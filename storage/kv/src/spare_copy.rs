@@ -1,4 +1,4 @@
-//! Keeps a spare copy of a small file, and restores the file from it (`docs/develop/decisions/0053`).
+//! Keeps a spare copy of a small file, and restores the file from it (`docs/develop/decisions.md#spare-files`).
 //!
 //! The spare `NAME.spare` has a checksum. It counts only while its marker exists. The marker has the name under which
 //! all releases prepare the file's next version, so one that knows no spares removes it when it replaces the file.

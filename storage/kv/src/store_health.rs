@@ -171,7 +171,7 @@ impl StoreHealth {
         if state.damaged.insert(path.to_owned(), DamagedFile { fault, failures: (first, now) }).is_none() {
             // Meaning: a table or a file of the log differs from what was written. Reads of that part fail, or
             // go to another voter.
-            // Remedy: check the disk, and see [damaged files](docs/operate/damaged-files.md#while-the-server-runs).
+            // Remedy: check the disk, and see [damaged files](docs/operate/damage.md#while-the-server-runs).
             tracing::error!(file = %path.display(), finding, "damaged file in the data folder");
         }
     }

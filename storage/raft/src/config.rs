@@ -19,7 +19,7 @@ const RAFT_WAL_BATCH_ENTRIES: u64 = 16;
 /// Default size of the log kept for lagging voters, in octets.
 ///
 /// Past the limit: a voter that lags further receives a snapshot of the whole state, unless that state is
-/// [large](docs/operate/sizing.md#rebuilding-a-voter). Each voter needs this much disk per group.
+/// [large](docs/reference/rare-operations.md#rebuilding-a-voter). Each voter needs this much disk per group.
 const RAFT_LOG_RETENTION_OCTETS: u64 = 256 << 20;
 /// How long a commit waits for a leader and its majority. If the commit was already submitted when this
 /// timeout expires, it fails with `CommitUnknown`.

@@ -1,5 +1,5 @@
 //! A member whose files are damaged: it reads the damaged parts from other voters, and withdraws from the group
-//! before its folder is replaced (`docs/develop/decisions/0049`).
+//! before its folder is replaced (`docs/develop/decisions.md#damaged-replicas`).
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;

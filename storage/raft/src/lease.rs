@@ -1,5 +1,5 @@
 //! The time until which this member may confirm commits and reads as the leader. Another region may take over
-//! afterwards (`docs/develop/decisions/0030`).
+//! afterwards (`docs/develop/decisions.md#failover`).
 
 use std::time::Instant;
 

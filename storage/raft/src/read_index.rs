@@ -1,5 +1,5 @@
 //! Confirms a read index with one call instead of a round of heartbeats, wherever the leader and one other
-//! voter are a majority (`docs/develop/decisions/0008`).
+//! voter are a majority (`docs/develop/decisions.md#raft`).
 //!
 //! A voter stores a vote before it acts on it. So if a majority still has the leader's vote after a read
 //! began, no later leader was elected before that read. Clocks only decide which voter is asked.

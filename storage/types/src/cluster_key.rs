@@ -1,5 +1,5 @@
 //! The cluster key, together with the keys that rotations have replaced
-//! (`docs/develop/decisions/0029`).
+//! (`docs/develop/decisions.md#key-rotation`).
 
 use std::sync::{Arc, Mutex, PoisonError, RwLock};
 

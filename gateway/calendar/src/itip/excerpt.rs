@@ -1,5 +1,5 @@
-//! Applies an answer to single occurrences without parsing the others (`docs/develop/decisions/0063`). They are set
-//! aside as text, and put back unchanged.
+//! Applies an answer to single occurrences without parsing the others
+//! (`docs/develop/decisions.md#large-meetings`). They are set aside as text, and put back unchanged.
 
 use std::collections::BTreeSet;
 

@@ -1,5 +1,5 @@
 //! The organizer's server sends a note in place of a file or a long text that it has lost
-//! (`docs/develop/decisions/0070`). An attendee that still has the original keeps it.
+//! (`docs/develop/decisions.md#large-meetings`). An attendee that still has the original keeps it.
 
 use std::collections::BTreeSet;
 

@@ -1,5 +1,5 @@
 //! The built-in IANA database, and the system's, which replaces it if it is newer. This is the crate's only I/O and its
-//! only global state: see `docs/develop/decisions/0061`.
+//! only global state: see `docs/develop/decisions.md#time-zones`.
 
 use std::collections::BTreeMap;
 use std::fs::File;

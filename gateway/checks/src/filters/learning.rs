@@ -117,7 +117,7 @@ impl Lessons {
                 if let Err(error) = self.teach(account, &actions).await {
                     // Meaning: a filter was not trained with messages that a user has moved to or from Junk.
                     // Remedy: see `error`; check the filter's
-                    // [settings](docs/admin/external-filters.md#learning).
+                    // [settings](docs/admin/filters.md#learning).
                     tracing::warn!(%error, "cannot read moved messages, filters not trained");
                 }
             }
@@ -164,7 +164,7 @@ fn report(filter: &str, learned: std::result::Result<io::Result<()>, tokio::time
     match learned.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into())) {
         Ok(()) => tracing::debug!(filter, "filter trained with a moved message"),
         // Meaning: a filter was not trained with messages that a user has moved to or from Junk.
-        // Remedy: see `error`; check the filter's [settings](docs/admin/external-filters.md#learning).
+        // Remedy: see `error`; check the filter's [settings](docs/admin/filters.md#learning).
         Err(error) => tracing::warn!(filter, %error, "cannot train the filter"),
     }
 }

@@ -128,7 +128,7 @@ impl Filter {
                 let filter = self.protocol.name();
                 let id = request.id;
                 // Meaning: the message is refused, because `filter` cannot scan all of it.
-                // Remedy: [raise the filter's limits](docs/admin/external-filters.md#large-mail).
+                // Remedy: [raise the filter's limits](docs/admin/filters.md#large-mail).
                 tracing::warn!(filter, id, "message exceeds the limits of a filter");
                 ScanResult::TooLarge(limit)
             }

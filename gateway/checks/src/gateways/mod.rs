@@ -1,5 +1,5 @@
 //! Declared gateways: servers in front of this one that pass on the mail of others
-//! (`docs/develop/decisions/0069`).
+//! (`docs/develop/decisions.md#gateways`).
 //!
 //! Reading order: `config`, `passage` (follows a message back to its client), `received` and `results` (the fields
 //! that it reads).

@@ -1,4 +1,4 @@
-//! Signs of phishing in mail from other servers (docs/admin/phishing.md).
+//! Signs of phishing in mail from other servers (docs/admin/spam-filtering.md#phishing).
 //!
 //! Reading order: `lookalike` (compares names), `web_address`, `html_links` and `links` (the links of a message),
 //! `files` (its attachments), `display_name` (a colleague's name among other words), `role_names`, `firm_names`,

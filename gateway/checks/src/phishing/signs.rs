@@ -29,7 +29,7 @@ pub enum Origin {
 pub struct Sign {
     /// The recipient domain for which it counts; `None` for all.
     pub domain: Option<DomainId>,
-    /// Its code, as listed in docs/admin/phishing.md.
+    /// Its code, as listed in docs/admin/spam-filtering.md#phishing.
     pub code: String,
     /// What it adds to the spam score, in tenths.
     pub score_tenths: u32,

@@ -1,5 +1,5 @@
 //! The built-in spam filter: what it learns from users, and its advice on a message
-//! (`docs/develop/decisions/0033`).
+//! (`docs/develop/decisions.md#spam-filter`).
 //!
 //! Reading order for judging: `sender`, `list_entries`, `lists`, `reputation`, `advice`, `advisor`. For learning:
 //! `folder_names`, `folders`, `actions`, `reports`, `example`, `intake`, `mailboxes`, `training`, `imports`,

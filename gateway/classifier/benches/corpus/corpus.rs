@@ -1,4 +1,5 @@
-//! Reads public mail corpora, and learns from them. `docs/develop/benchmarks.md` says where they come from.
+//! Reads public mail corpora, and learns from them. `docs/develop/performance.md#running-the-benchmarks` says
+//! where they come from.
 
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::path::{Path, PathBuf};

@@ -1,6 +1,6 @@
 //! Trains the classifier and bogofilter on the older half of a public corpus, and tests both on the newer half.
 //! With two more corpora, it also tests across languages and with padding.
-//! Fails if the classifier misses a target. `docs/develop/benchmarks.md` says how to run it.
+//! Fails if the classifier misses a target. `docs/develop/performance.md#running-the-benchmarks` says how to run it.
 
 #![allow(clippy::print_stdout, reason = "a benchmark prints its results")]
 

@@ -48,7 +48,7 @@ pub async fn hold_overdue(queue: &Queue) -> Result<()> {
             if release.is_some_and(|release| !release.is_released && release.at <= now) {
                 queue.hold_overdue(id).await?;
                 // Meaning: its time had passed at a promotion.
-                // Remedy: [merge the old region](docs/operate/merge.md#what-a-merge-does-with-mail), or
+                // Remedy: [merge the old region](docs/reference/rare-operations.md#merge-of-mail), or
                 // release or cancel the message `id`.
                 tracing::warn!(%id, "scheduled message put on hold, the former primary region may have sent it");
             }

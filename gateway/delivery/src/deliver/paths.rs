@@ -1,6 +1,6 @@
 //! The table of the paths by which a message reaches a recipient. Each path states which right it needs to
 //! reach a restricted group, and what its recipients at other systems are counted against. The queue worker
-//! applies the table to every recipient; `docs/reference/paths.md` repeats it.
+//! applies the table to every recipient; `docs/reference/verdicts.md#paths-of-delivery` repeats it.
 
 use serde::{Deserialize, Serialize};
 

@@ -58,7 +58,7 @@ async fn sign_with(
         Ok(signer) => signer,
         Err(error) => {
             // Meaning: mail leaves without a signature.
-            // Remedy: [replace the key](docs/admin/dkim.md).
+            // Remedy: [replace the key](docs/admin/domains.md#dkim-keys).
             tracing::error!(%error, domain = %name, "invalid DKIM key, message not signed");
             return String::new();
         }
@@ -72,7 +72,7 @@ async fn sign_with(
     };
     fields.unwrap_or_else(|error| {
         // Meaning: mail leaves without a signature.
-        // Remedy: [replace the key](docs/admin/dkim.md).
+        // Remedy: [replace the key](docs/admin/domains.md#dkim-keys).
         tracing::error!(error, domain = %name, "DKIM signing failed, message not signed");
         String::new()
     })

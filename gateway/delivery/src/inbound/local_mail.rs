@@ -258,7 +258,8 @@ impl LocalSubmission {
             Ok(recipient) => to.admitted.push(recipient),
             Err(reply) if reply.code() == TRY_AGAIN.code() => return Err(reply),
             Err(reply) => {
-                // Meaning: the [user's own mailbox](docs/operate/sendmail.md#mail-that-cannot-be-delivered) gets the
+                // Meaning: the [user's own
+                // mailbox](docs/reference/rare-operations.md#undeliverable-mail-of-sendmail) gets the
                 // message in place of `to`.
                 // Remedy: correct the address. For `Relaying denied`, add the user to `sendmail.trusted_users`.
                 tracing::warn!(user = to.mail.user, to = ?target, %reply, "recipient of sendmail refused");

@@ -30,19 +30,19 @@ impl PendingMessage {
     ) -> Result<MilterOutcome, Reply> {
         let id = self.id.to_string();
         let filtered = session.message(&id, &mut self.octets, &mut self.memory).await;
-        // Meaning: what a [milter](docs/admin/external-filters.md#milters) has decided.
+        // Meaning: what a [milter](docs/admin/filters.md#milters) has decided.
         let filtered = filtered.inspect_err(|reply| tracing::info!(id, %reply, "refused by a milter"))?;
         for edit in &filtered.envelope {
             self.change_envelope(edit, resolver).await?;
         }
         if filtered.is_discarded || self.transaction.recipients.is_empty() {
-            // Meaning: what a [milter](docs/admin/external-filters.md#milters) has decided.
+            // Meaning: what a [milter](docs/admin/filters.md#milters) has decided.
             tracing::info!(id, "discarded by a milter");
             return Ok(MilterOutcome::Discarded);
         }
         Ok(match filtered.quarantine {
             Some(reason) => {
-                // Meaning: what a [milter](docs/admin/external-filters.md#milters) has decided.
+                // Meaning: what a [milter](docs/admin/filters.md#milters) has decided.
                 tracing::info!(id, reason, "quarantined by a milter");
                 MilterOutcome::Quarantined
             }

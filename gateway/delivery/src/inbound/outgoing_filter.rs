@@ -77,7 +77,7 @@ pub(super) async fn check_scans(
         && counts.iter().any(|count| *count >= OUTGOING_SPAM)
     {
         // Meaning: the filters found spam or malware in five of the account's messages within an hour.
-        // Remedy: see [what to do](docs/admin/external-filters.md#outgoing-mail).
+        // Remedy: see [what to do](docs/admin/filters.md#outgoing-mail).
         tracing::error!(account = %login, "account blocked from sending because of spam, queued mail put on hold");
         metrics::account_suspended();
         deliverer.drain().spawn(hold_mail_of(deliverer.clone(), account.id));

@@ -172,7 +172,7 @@ impl Worker {
                     // or forwards to an address that refuses it; or mail from outside cannot be delivered to
                     // the other server that has the recipient's mailbox.
                     // Remedy: see [undeliverable messages](docs/operate/regions.md#undeliverable-messages) or
-                    // [relay domains](docs/admin/relay-domains.md).
+                    // [relay domains](docs/admin/gateways.md#relay-domains).
                     tracing::error!(%id, "delivery failed and the DSN is suppressed, message put on hold")
                 }
             }

@@ -71,7 +71,7 @@ impl Worker {
         let is_first = waiting.iter().any(|at| envelope.recipients[*at].attempts == 0);
         if is_first && failure.status == RETURNED_STATUS {
             // Meaning: each of the two servers sends a recipient's mail to the other.
-            // Remedy: see [mail that comes back](docs/admin/moving-users.md#mail-that-comes-back).
+            // Remedy: see [mail that comes back](docs/reference/rare-moving.md#mail-that-comes-back).
             tracing::warn!(id = %entry.id, "relayed message has come back, waiting");
         }
         due.positions.retain(|at| !waiting.contains(at));

@@ -87,7 +87,7 @@ impl Authenticator {
             if !self.shared.directory.was_external_since(domain, created).await.map_err(unavailable)? {
                 return Ok(());
             }
-            // Meaning: see [removing a directory](docs/admin/external-logins.md#removing-a-directory).
+            // Meaning: see [removing a directory](docs/reference/rare-administration.md#removing-a-directory).
             tracing::info!(account = %account.address, "credential refused, its LDAP or SQL is no longer configured");
             return Err(LoginError::Unavailable);
         };

@@ -62,7 +62,7 @@ impl Authenticator {
         let earliest = (!has_password).then(|| created.plus(settings.confirmation_lifetime));
         let has_ended = |end: Timestamp| Some(end).max(earliest) <= Some(Timestamp::now());
         if answer == Answer::LostInLdap || end.is_some_and(has_ended) {
-            // Meaning: see [leavers of a directory](docs/admin/logins.md#leavers-of-a-directory).
+            // Meaning: see [leavers of a directory](docs/admin/directories.md#leavers-of-a-directory).
             tracing::info!(account = %account.address, "credential refused, no directory confirms its user");
             return Err(LoginError::Disabled);
         }

@@ -1,5 +1,5 @@
 //! Decides which password checks run first when more arrive than the node can hash
-//! (`docs/develop/decisions/0023`).
+//! (`docs/develop/decisions.md#logins`).
 
 use std::time::Instant;
 

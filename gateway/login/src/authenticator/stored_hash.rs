@@ -1,5 +1,5 @@
 //! Compares a password with the account's stored hash, unless another node has done so
-//! (`docs/develop/decisions/0058`).
+//! (`docs/develop/decisions.md#logins`).
 
 use super::{LoginAttempt, Shared};
 use crate::given_password::GivenPassword;

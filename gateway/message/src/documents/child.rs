@@ -12,13 +12,14 @@ use super::{format, sandbox, self_test};
 
 /// Maximum length of a message's text in the search index, in octets.
 ///
-/// Past the limit: the [search index](docs/operate/search.md) does not contain the message; SEARCH reads it
-/// each time.
+/// Past the limit: the [search index](docs/operate/bucket.md#the-search-index) does not contain the message;
+/// SEARCH reads it each time.
 pub const INDEXED_TEXT_OCTETS: usize = 1 << 20;
 /// Maximum size of an attachment from which text is extracted for the search index, in octets. Applies to
 /// PDF, office documents and RTF.
 ///
-/// Past the limit: the text of an attached [document](docs/operate/search.md#documents) is not found.
+/// Past the limit: the text of an attached
+/// [document](docs/reference/rare-operations.md#attached-documents-in-the-index) is not found.
 pub const DOCUMENT_OCTETS: u64 = 20 << 20;
 /// Memory limit of the process that reads a document, in octets. Long PDF files need about ten times their
 /// size.

@@ -1,5 +1,5 @@
 //! One budget for the memory and the processor time that users and senders can make a node spend (invariant
-//! I9, `docs/develop/decisions/0024`).
+//! I9, `docs/develop/decisions.md#budget`).
 //!
 //! Reading order:
 //!

@@ -1,4 +1,4 @@
-//! The job that moves a whole domain from another mail server (`docs/develop/decisions/0067`).
+//! The job that moves a whole domain from another mail server (`docs/develop/decisions.md#domain-moves`).
 //!
 //! Reading order: `thread`, `pattern` (of login names), `login` (at the old server), `holders` (of logins), `owner`
 //! (the rights of a move), `roster` (its accounts), `failure`, `access` (the login of one account), `passwords` (for

@@ -1,5 +1,5 @@
 //! The few routes of the API that the webmail's page may call, at paths of their own and only for its own account
-//! (`docs/develop/decisions/0073`). The page's policy lists these paths, so none of them may redirect.
+//! (`docs/develop/decisions.md#settings-pages`). The page's policy lists these paths, so none of them may redirect.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! Lets the spam filter learn from the mail that an import stores or moves (`docs/develop/decisions/0068`).
+//! Lets the spam filter learn from the mail that an import stores or moves (`docs/develop/decisions.md#spam-filter`).
 
 use sterna_storage_auxiliary::spam::Learner;
 use sterna_storage_directory::Account;

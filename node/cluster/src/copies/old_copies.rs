@@ -85,7 +85,7 @@ pub(crate) async fn set_aside_withdrawn(group: &Group) {
     let folder = ReplicaFolder::of(group.config());
     let old_copy = folder.old_copy();
     match tokio::task::spawn_blocking(move || folder.replace()).await.unwrap_or(Err(Error::Closed)) {
-        // Meaning: the node [rebuilds a damaged replica](docs/operate/damaged-files.md#while-the-server-runs).
+        // Meaning: the node [rebuilds a damaged replica](docs/operate/damage.md#while-the-server-runs).
         // Remedy: check the disk, and let the voters run.
         Ok(()) => tracing::warn!(folder = %old_copy.display(), "damaged replica moved aside"),
         // Meaning: the node goes on with its damaged replica, and tries again: once at once, then each hour.

@@ -1,6 +1,6 @@
 //! The copies that a standby keeps so that its region can take over: a copy of all metadata
-//! (`docs/develop/decisions/0020`), and a copy of the message bodies in a bucket of its own
-//! (`docs/develop/decisions/0021`).
+//! (`docs/develop/decisions.md#standby`), and a copy of the message bodies in a bucket of its own
+//! (`docs/develop/decisions.md#standby`).
 
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};

@@ -1,5 +1,5 @@
 //! Compares this node's replicas with those of the voters: at intervals, and at once if another node's rebuild, the
-//! end of a difference or the confirmation of a copy waits for it (`docs/develop/decisions/0050`).
+//! end of a difference or the confirmation of a copy waits for it (`docs/develop/decisions.md#replica-digests`).
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -77,8 +77,8 @@ impl Comparison {
                 group.forget_difference().await?;
                 // Meaning: the replica has differed from voters. After a recovery or a promotion, this only means
                 // that those voters are gone.
-                // Remedy: in that case, distrust the metadata if [the finding](docs/operate/replica-comparison.md) has
-                // called it wrong.
+                // Remedy: in that case, distrust the metadata if [the
+                // finding](docs/operate/damage.md#if-replicas-differ) has called it wrong.
                 tracing::warn!(group = group.name(), "the replica agrees with the present voters again");
             }
             Compared::AgreesToEnd | Compared::Differs => {}

@@ -1,4 +1,4 @@
-//! Repairs the small files outside the stores (`docs/develop/decisions/0053`). All functions block.
+//! Repairs the small files outside the stores (`docs/develop/decisions.md#spare-files`). All functions block.
 
 use std::fs;
 use std::path::Path;

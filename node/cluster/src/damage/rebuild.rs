@@ -1,4 +1,4 @@
-//! Decides whether a damaged replica may be replaced, and begins that (`docs/develop/decisions/0049`).
+//! Decides whether a damaged replica may be replaced, and begins that (`docs/develop/decisions.md#damaged-replicas`).
 //!
 //! The replica withdraws from its group, and the node restarts. On the way it moves the folder aside, and the next
 //! process treats that as an old copy.

@@ -109,7 +109,7 @@ impl Repair {
             present.insert(folder, format!("the replica is damaged, and is not rebuilt now: {reason}"));
             if self.obstacles.insert(group.name().to_owned(), reason.clone()).as_ref() != Some(&reason) {
                 // Meaning: the node keeps its files and its vote, and tries again when `reason` is over.
-                // Remedy: if that lasts, see [damaged files](docs/operate/damaged-files.md#while-the-server-runs).
+                // Remedy: if that lasts, see [damaged files](docs/operate/damage.md#while-the-server-runs).
                 tracing::warn!(group = group.name(), reason, "damaged replica is not rebuilt now");
             }
         }
@@ -125,7 +125,7 @@ fn describe(difference: &Difference) -> String {
         true => format!("the replica's content is wrong: it differs from that of {others}"),
         false => format!(
             "the replica's content differs from that of {others}, and no majority decides. Start or upgrade all \
-             voters, then see docs/operate/replica-comparison.md"
+             voters, then see docs/operate/damage.md#if-replicas-differ"
         ),
     }
 }

@@ -89,7 +89,7 @@ pub(crate) async fn keep_deposited(database: Database, secret: SecretFile, key: 
                 refusals = if was_open || has_written { 0 } else { refusals + 1 };
                 if refusals % CHECKS_PER_WARNING == 1 {
                     // Meaning: on FoundationDB, new nodes cannot join with this node's secret.
-                    // Remedy: give all nodes [the same secret](docs/operate/foundationdb.md#set-up).
+                    // Remedy: give all nodes [the same secret](docs/operate/engines.md#set-up).
                     tracing::warn!("this node's cluster.secret_file differs from the cluster's secret");
                 }
                 unrenewed = if value == last { unrenewed + 1 } else { 0 };

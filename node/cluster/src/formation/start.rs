@@ -57,7 +57,7 @@ pub async fn ensure_member(config: &Config, readiness: &Readiness) -> anyhow::Re
         if is_external { config.cluster.secret_file.is_some() } else { !config.cluster.voters.is_empty() };
     if has_left(&folder)? {
         if !joins_itself {
-            // Remedy: after a promotion, let it [return](docs/operate/merge.md#return-of-the-old-primary-region)
+            // Remedy: after a promotion, let it [return](docs/operate/failover.md#return-of-the-old-primary-region)
             // with its data. Otherwise [set its data folder aside](docs/operate/cluster.md#set-a-data-folder-aside),
             // and join again.
             bail!(

@@ -27,7 +27,7 @@ impl KeyFile {
         let adopt = tokio::task::spawn_blocking(move || {
             if key.adopt(&later, || save_checked(&path, &later))? {
                 let rotations = later.rotations();
-                // Remedy: [renew your copy of the key](docs/operate/key-rotation.md).
+                // Remedy: [renew your copy of the key](docs/operate/security.md#rotate-the-cluster-key).
                 tracing::warn!(rotations, "cluster key rotated: keep a new copy of `sterna cluster key`");
             }
             Ok(())

@@ -1,6 +1,6 @@
 //! `sterna cluster key rotate`: makes a new cluster key, brings it to the nodes, and wraps all stored keys with
 //! it. Replaced keys still decrypt, so an interruption at any step leaves everything readable, and a
-//! worker finishes the wrapping (`docs/develop/decisions/0029`).
+//! worker finishes the wrapping (`docs/develop/decisions.md#key-rotation`).
 
 use std::sync::Arc;
 use std::time::Duration;

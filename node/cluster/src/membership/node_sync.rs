@@ -98,7 +98,7 @@ impl NodeSync {
             tracing::info!(nodes, removed, "the node list has changed");
             if members.removed.contains(&self.node) {
                 // Remedy: after a promotion, let it
-                // [return](docs/operate/merge.md#return-of-the-old-primary-region) with its data. Otherwise
+                // [return](docs/operate/failover.md#return-of-the-old-primary-region) with its data. Otherwise
                 // [set its data folder aside](docs/operate/cluster.md#set-a-data-folder-aside), and join again.
                 tracing::error!("this node was removed from the cluster");
             }

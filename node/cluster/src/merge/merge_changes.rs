@@ -45,7 +45,8 @@ pub async fn prepare_merges(config: &Config, cluster: &ClusterNode, stores: &Sto
     match record_promotion(config, cluster, stores).await {
         Err(error) if !error.is_temporary() => {
             // Meaning: `error` says why. The node starts all the same.
-            // Remedy: repeat the changes that [the merge](docs/operate/merge.md#the-merge) reports.
+            // Remedy: repeat the changes that [the
+            // merge](docs/reference/rare-operations.md#merge-of-administrative-changes) reports.
             tracing::error!(%error, "cannot record the state at the promotion, a merge may only report changes");
             Ok(())
         }

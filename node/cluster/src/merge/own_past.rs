@@ -147,7 +147,7 @@ impl OwnPast {
         // Users read mail in every gap, and go on here. So flags neither need a confirmation nor outdate one.
         if lines.is_empty() && !merged.flags.is_empty() {
             // Meaning: both regions have changed the flags of some messages, which [have those of
-            // both](docs/operate/merge-users.md#older-messages) now.
+            // both](docs/reference/rare-operations.md#merge-of-changes-by-users) now.
             tracing::info!(accounts = merged.flags.len(), "older messages have other flags than in the gap");
         }
         if lines.is_empty() || self.reports.is_confirmed(&report).await? {
@@ -168,7 +168,7 @@ impl OwnPast {
             .publish(&UnfinishedMerge { report: Some(report.clone()), loses_mail, ..merge }, &lines)
             .await?;
         // Meaning: some changes of the former primary region are only in `report`.
-        // Remedy: read [the report](docs/operate/merge.md#confirm-the-report).
+        // Remedy: read [the report](docs/operate/failover.md#confirm-the-report).
         tracing::warn!(
             report,
             loses_mail,

@@ -1,4 +1,5 @@
-//! Changes the primary region while the nodes run (`docs/develop/decisions/0030`, `docs/develop/decisions/0031`).
+//! Changes the primary region while the nodes run (`docs/develop/decisions.md#failover`,
+//! `docs/develop/decisions.md#role-changes`).
 //! A node takes a new role by restarting, so each step is also the recovery from a crash at that step.
 //!
 //! Reading order: `calls` (between nodes), `bodies_home` (which bucket is in use), `observe` (follows the

@@ -123,7 +123,7 @@ impl ClusterNode {
     /// Waits until no lease of this node is valid, and makes the next start freeze the groups.
     async fn freeze(&self, promotion: &Promotion) -> Result<()> {
         // Meaning: a [failover](docs/operate/failover.md) or a promotion.
-        // Remedy: let the old region [return](docs/operate/merge.md#return-of-the-old-primary-region).
+        // Remedy: let the old region [return](docs/operate/failover.md#return-of-the-old-primary-region).
         tracing::warn!(epoch = promotion.epoch, coordinator = promotion.coordinator, "promoting this region");
         // The next start reads the topology from the tree's files.
         if let Some(group) = self.config_group()
@@ -259,7 +259,7 @@ impl ClusterNode {
             if !matches!(timeout(FENCE_TIMEOUT, fence).await, Ok(Ok(()))) {
                 // Meaning: the former primary region could start again as a second one.
                 // Remedy: keep its nodes off until they
-                // [return](docs/operate/merge.md#return-of-the-old-primary-region).
+                // [return](docs/operate/failover.md#return-of-the-old-primary-region).
                 tracing::warn!("cannot mark the lost nodes in their bucket: keep them switched off");
             }
         }
@@ -302,7 +302,7 @@ impl ClusterNode {
         let _observing = self.placement.observing.lock().await;
         self.folder.save_promotion(&finished)?;
         // Meaning: a [failover](docs/operate/failover.md) or a promotion.
-        // Remedy: let the old region [return](docs/operate/merge.md#return-of-the-old-primary-region).
+        // Remedy: let the old region [return](docs/operate/failover.md#return-of-the-old-primary-region).
         tracing::warn!(epoch = finished.epoch, "this region is the primary one now");
         self.placement.promotion.send_replace(Some(finished));
         Ok(())

@@ -183,7 +183,7 @@ impl ClusterNode {
     fn take_over(&self, epoch: u64, lag: Duration) {
         // Meaning: a [failover](docs/operate/failover.md) or a promotion. `lag_seconds` is the longest period
         // of mail that may be missing.
-        // Remedy: let the old region [return](docs/operate/merge.md#return-of-the-old-primary-region).
+        // Remedy: let the old region [return](docs/operate/failover.md#return-of-the-old-primary-region).
         tracing::warn!(lag_seconds = lag.as_secs(), "the primary region's lease has run out, taking over");
         self.join_promotion(epoch, self.identity.node.0, true);
     }

@@ -79,7 +79,7 @@ impl NodeConnection {
         let theirs = Hello::read(&octets).map_err(invalid)?;
         theirs.check_version().map_err(|reason| {
             // Meaning: the two releases cannot run side by side. `reason` names both releases.
-            // Remedy: [upgrade](docs/operate/upgrade.md#releases-side-by-side) the older node.
+            // Remedy: [upgrade](docs/reference/rare-operations.md#releases-side-by-side) the older node.
             tracing::warn!(node = %self.from.node, peer = %self.peer, reason, "incompatible protocol version");
             // The calling node shows this text. `reason` is worded from the called node's point of view, so
             // the text says which node is speaking.

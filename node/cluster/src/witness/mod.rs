@@ -1,5 +1,5 @@
 //! The witness: a small server at a third place that leases the primary role, and lets one standby take over
-//! once the lease has run out (`docs/develop/decisions/0030`). It stores no mail, and is no node of the cluster.
+//! once the lease has run out (`docs/develop/decisions.md#failover`). It stores no mail, and is no node of the cluster.
 //!
 //! Reading order: `protocol`, `ledger` (its decisions), `state_file`, `server`, `client`.
 

@@ -28,7 +28,7 @@ pub(super) fn decode(text: &[u8]) -> Result<BTreeMap<String, Promises>> {
     let mut all = BTreeMap::new();
     for (cluster, entry) in serde_json::from_slice::<BTreeMap<String, Value>>(text)? {
         if entry[CLUSTER].as_str().is_some_and(|stated| stated != cluster) {
-            return Err(Error::custom("a cluster's id is damaged: see docs/operate/damaged-files.md"));
+            return Err(Error::custom("a cluster's id is damaged: see docs/operate/damage.md"));
         }
         all.insert(cluster, checked_json::decode::<Promises>(&serde_json::to_vec(&entry)?)?);
     }

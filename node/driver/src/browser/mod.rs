@@ -1,4 +1,4 @@
-//! Sessions in browsers, for the console, the webmail and JMAP (`docs/develop/decisions/0046`).
+//! Sessions in browsers, for the console, the webmail and JMAP (`docs/develop/decisions.md#webmail`).
 //!
 //! Reading order: `secret` (cookies and CSRF tokens), `validity` (when a session holds, and when it opens mail),
 //! `sessions` (finds and ends the sessions of a request), `mail_login` (the requests of the webmail).

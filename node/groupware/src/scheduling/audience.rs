@@ -1,5 +1,5 @@
-//! The accounts that a meeting reaches through groups (`docs/develop/decisions/0064`). The record is a note of the
-//! organizer's account, which no client can read.
+//! The accounts that a meeting reaches through groups (`docs/develop/decisions.md#meeting-members`). The record is
+//! a note of the organizer's account, which no client can read.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

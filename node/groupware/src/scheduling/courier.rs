@@ -658,7 +658,7 @@ impl<'a> Courier<'a> {
         // Meaning: an invitation or answer of `account` is late, or has failed for one recipient. With `id`:
         // that message has not changed the calendar of `account` yet.
         // Remedy: nothing, unless it repeats. The organizer's copy has the
-        // [status](docs/admin/meetings.md#delivery-status).
+        // [status](docs/admin/calendars.md#delivery-status).
         warn!(account = %self.owner.id, %error, "cannot deliver a message about a meeting");
         if matches!(error, Error::Storage(error) if error.is_temporary()) {
             Attempt::Failed

@@ -1,5 +1,5 @@
 //! Applies an answer to single occurrences of a large meeting to an excerpt of the organizer's copy
-//! (`docs/develop/decisions/0063`).
+//! (`docs/develop/decisions.md#large-meetings`).
 
 use sterna_gateway_calendar::content::{self, Component};
 use sterna_gateway_calendar::itip::{self, Divided, SetAside, working_octets};

@@ -1,4 +1,5 @@
-//! Lets a colleague's calendar share the fate of the mail that announces a change (`docs/develop/decisions/0060`).
+//! Lets a colleague's calendar share the fate of the mail that announces a change
+//! (`docs/develop/decisions.md#invitations`).
 
 use std::collections::BTreeMap;
 

@@ -1,5 +1,5 @@
 //! The last step of an organizer's task: new members of the meeting's groups get it, and former ones lose it
-//! (`docs/develop/decisions/0064`).
+//! (`docs/develop/decisions.md#meeting-members`).
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,4 +1,5 @@
-//! The owner of an attendee's copy of a meeting (`docs/develop/decisions/0059`). The record is the `details` of the
+//! The owner of an attendee's copy of a meeting (`docs/develop/decisions.md#meeting-owners`). The record is the
+//! `details` of the
 //! account's memory of the UID, where no client can change it. Earlier releases keep it without reading it.
 
 use serde::{Deserialize, Serialize};

@@ -1,4 +1,5 @@
-//! Compares the future meetings of an account with the directory (`docs/develop/decisions/0064`). It adds a task for
+//! Compares the future meetings of an account with the directory (`docs/develop/decisions.md#meeting-members`). It
+//! adds a task for
 //! each meeting with a group that has changed, and frees the rooms of organizers that are gone for good.
 
 use std::collections::{BTreeMap, BTreeSet};

@@ -1,5 +1,5 @@
 //! The worker that visits the accounts of a company after a change of its addresses, and all accounts once a day
-//! (`docs/develop/decisions/0064`).
+//! (`docs/develop/decisions.md#meeting-members`).
 
 use std::collections::BTreeMap;
 use std::time::Duration;

@@ -12,7 +12,7 @@ use calamine::{
 /// Maximum size of the values of a workbook, and of its sheet as CSV, in octets.
 ///
 /// Past the limit: a workbook with more text is refused. A process with the limits of a
-/// [document](docs/operate/search.md#documents) reads it.
+/// [document](docs/reference/rare-operations.md#attached-documents-in-the-index) reads it.
 const WORKBOOK_TABLE_OCTETS: usize = 32 << 20;
 
 /// Spreadsheets keep 15 digits of a number. They write a longer one with an exponent.

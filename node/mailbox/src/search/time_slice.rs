@@ -11,8 +11,8 @@ use tokio::time::Instant;
 /// Time that reading one account's documents may take each day. Typical documents take some tens of
 /// milliseconds.
 ///
-/// Past the limit: the account's further [documents](docs/operate/search.md#documents) are indexed the next
-/// day.
+/// Past the limit: the account's further
+/// [documents](docs/reference/rare-operations.md#attached-documents-in-the-index) are indexed the next day.
 pub(super) const DAILY_DOCUMENTS_TIME: Duration = Duration::from_secs(15 * 60);
 
 /// The time that each account's documents have taken today on this node. Cheap to clone; clones share it.

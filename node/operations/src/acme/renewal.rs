@@ -115,7 +115,7 @@ impl Rounds {
             }
         } else if is_open {
             store.delete_certificate(CertificateId::of(names)).await?;
-            // Meaning: see [certificates by ACME](docs/start/certificates.md).
+            // Meaning: see [certificates by ACME](docs/start/dns.md#certificates).
             tracing::info!(?names, "certificate deleted: its name is no longer in use");
         }
         self.lease.release().await?;
@@ -226,7 +226,7 @@ impl Renewal {
         // that it cannot store.
         let failed = schedule::after_failure(before, None, self.store.now().await?);
         self.store.set_failed_order(id, failed).await?;
-        // Meaning: see [certificates by ACME](docs/start/certificates.md).
+        // Meaning: see [certificates by ACME](docs/start/dns.md#certificates).
         tracing::info!(?names, directory = %self.settings.directory, "ordering a certificate");
         self.states.begin(names, Timestamp::now());
         let pause = RequestedPause::default();

@@ -75,7 +75,7 @@ impl StoredCertificates {
         {
             self.orders.end(names);
             let days_left = expires.since(Timestamp::now()).as_secs() / 86_400;
-            // Meaning: see [certificates by ACME](docs/start/certificates.md).
+            // Meaning: see [certificates by ACME](docs/start/dns.md#certificates).
             tracing::info!(?names, days_left, "using a certificate from the authority");
         }
         Ok(changed)

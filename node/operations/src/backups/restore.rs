@@ -118,7 +118,7 @@ pub fn restore_worker(backups: BackupService) -> Worker {
         .with_backoff(BACKOFF)
         // Meaning: if this node cannot read the backup, the others copy its share, and its clients get temporary
         // errors for older mail.
-        // Remedy: see `error`; every node needs [access to the backup](docs/operate/early-service.md).
+        // Remedy: see `error`; every node needs [access to the backup](docs/operate/backup.md#serve-during-a-restore).
         .on_failure(FailureLog::Warn("cannot copy bodies from the backup that is being restored, will retry"))
 }
 

@@ -105,7 +105,7 @@ async fn run_one(manager: KeyManager, audit: Option<TraceStore>, id: DomainId) {
     };
     for KeyChange { domain, selector, old, new } in changes {
         let state = new.map_or("deleted", DkimState::name);
-        // Meaning: the server has created, activated, retired or deleted a [key](docs/admin/dkim.md).
+        // Meaning: the server has created, activated, retired or deleted a [key](docs/admin/domains.md#dkim-keys).
         tracing::info!(%domain, selector, state, "state of DKIM key changed");
         entry.objects = vec![domain.to_string()];
         entry.values.insert(selector, (old.map(|old| old.name().to_owned()), Some(state.to_owned())));

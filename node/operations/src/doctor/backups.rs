@@ -99,14 +99,16 @@ async fn judge_restore(backups: &BackupService) -> Result<Option<Finding>> {
                 text!("this node cannot read the backup that is being restored: {reason}", reason),
             )
             .with_values(["restoring"])
-            .with_cure(text!("give it access to the backup: see docs/operate/early-service.md"))
+            .with_cure(text!(
+                "give it access to the backup: see docs/operate/backup.md#serve-during-a-restore"
+            ))
         }
     }))
 }
 
 /// Returns a problem if the backups have damage that no administrator has accepted.
 async fn judge_damage(backups: &BackupService, state: &BackupState) -> Result<Option<Finding>> {
-    let cure = text!("run `sterna backup run`; if that does not help, see docs/operate/backup-faults.md");
+    let cure = text!("run `sterna backup run`; if that does not help, see docs/operate/backup.md#check");
     let count = backups.open_findings().await?;
     if count > 0 {
         let text = text!("damaged or missing objects in the backups: {count}", count);

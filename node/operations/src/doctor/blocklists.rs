@@ -41,7 +41,9 @@ pub(super) async fn check_networks(
             State::Optional,
             text!("not checked: none is configured"),
         );
-        return vec![finding.with_cure(text!("add lists to [[policy.dnsbl]]: see docs/admin/doctor.md"))];
+        return vec![
+            finding.with_cure(text!("add lists to [[policy.dnsbl]]: see docs/admin/console.md#doctor")),
+        ];
     }
     let mut findings = Vec::new();
     for network in networks {

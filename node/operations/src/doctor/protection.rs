@@ -65,7 +65,7 @@ async fn content(protection: Protection<'_>) -> Result<Finding> {
         return Ok(finding(State::Ok, text!("an external filter or a gateway judges the content of mail")));
     }
     if !policy.learns() {
-        let cure = text!("see docs/admin/external-filters.md and docs/admin/gateways.md");
+        let cure = text!("see docs/admin/filters.md#external-filters and docs/admin/gateways.md");
         return Ok(finding(State::Optional, text!("nothing judges the content of mail")).with_cure(cure));
     }
     let Some(domain) = untrained_domain(protection).await? else {
@@ -97,7 +97,7 @@ fn viruses(protection: Protection<'_>) -> Finding {
     match protection.policy.enabled && protection.filters.clamd.is_some() {
         true => finding(State::Ok, text!("ClamAV is configured")),
         false => finding(State::Optional, text!("this server scans no mail for viruses")).with_cure(text!(
-            "unless a gateway or a milter does that, add ClamAV: see docs/admin/external-filters.md"
+            "unless a gateway or a milter does that, add ClamAV: see docs/admin/filters.md#external-filters"
         )),
     }
 }

@@ -231,7 +231,7 @@ impl Doctor {
             .finish(&LastRun { started, started_in_store, node: self.node, domains, next_node })
             .await?;
         let Tally { problems, unknown, accepted, alerts } = self.tally().await?;
-        // Meaning: a [stored run](docs/admin/doctor.md#daily-run) of the checks.
+        // Meaning: a [stored run](docs/admin/console.md#daily-run) of the checks.
         tracing::info!(domains, problems, unknown, accepted, alerts, "doctor finished");
         Ok(())
     }
@@ -272,7 +272,7 @@ impl Doctor {
             let state = &one.state;
             let text = &one.text;
             let cure = &one.cure;
-            // Meaning: three runs of the [checks](docs/admin/doctor.md#daily-run) have had the same finding.
+            // Meaning: three runs of the [checks](docs/admin/console.md#daily-run) have had the same finding.
             // The fields `subject`, `check` and `text` describe it.
             // Remedy: do what `cure` says, or accept the finding by its `id`.
             tracing::warn!(id, subject, check, state, text, cure, "doctor finding persists");

@@ -148,7 +148,7 @@ impl TlsClient {
         finding(State::Problem, Text::verbatim(&reason).then(text!("calendar programs warn or cannot connect")))
             .with_error(&reason)
             .with_cure(text!(
-                "lead public.calendar_host to the calendar server's proxy, with a certificate for that name: see docs/admin/other-webmails.md"
+                "lead public.calendar_host to the calendar server's proxy, with a certificate for that name: see docs/reference/rare-administration.md#other-webmails"
             ))
     }
 

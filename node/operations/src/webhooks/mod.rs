@@ -1,4 +1,4 @@
-//! Creates and sends the events of webhooks (`docs/develop/decisions/0036`).
+//! Creates and sends the events of webhooks (`docs/develop/decisions.md#webhooks`).
 //!
 //! Reading order: `metrics`, `message` (body and signature), `service` (single requests), `owner` (whether a
 //! webhook may send), `events` (creates them), `worker` (backlogs).

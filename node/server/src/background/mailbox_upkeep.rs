@@ -191,7 +191,7 @@ async fn look_after(
 fn log_report(domain: &str, DomainReport { expired, failed, first_failure }: DomainReport) {
     if expired > 0 {
         // Meaning: once a day, [if the domain has a retention
-        // period](docs/admin/retention.md#junk-and-trash).
+        // period](docs/admin/retention.md#age-limits).
         tracing::info!(%domain, messages = expired, "old messages in Junk, Trash or folders with an age limit deleted");
     }
     if let Some((account, error)) = first_failure {

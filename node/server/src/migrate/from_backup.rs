@@ -205,7 +205,7 @@ fn load_key(config: &Config) -> anyhow::Result<ClusterKey> {
 fn advice(sound: Option<Timestamp>) -> String {
     let Some(at) = sound else {
         return "no backup has metadata that can be read completely: check the cluster key, then try \
-                --skip-unreadable, or restore single accounts (docs/operate/backup-faults.md)"
+                --skip-unreadable, or restore single accounts (docs/operate/backup.md)"
             .to_owned();
     };
     let Day { year, month, day } = Day::from_timestamp(at);
@@ -213,7 +213,7 @@ fn advice(sound: Option<Timestamp>) -> String {
     format!(
         "the metadata of this backup cannot be read: repeat the command with \
          --at {year}-{month:02}-{day:02}T{:02}:{:02}:{:02} for the nearest sound one, or try \
-         --skip-unreadable (docs/operate/backup-faults.md)",
+         --skip-unreadable (docs/operate/backup.md)",
         seconds / 3600,
         seconds / 60 % 60,
         seconds % 60

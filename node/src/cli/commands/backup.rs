@@ -270,7 +270,7 @@ fn report_restore(
     if !restored.is_counted {
         output.warn(
             "The backup target has not recorded this restore. Before you restore from it again, read \"Repeated \
-             restores\" in docs/operate/backup-faults.md.",
+             restores\" in docs/operate/backup.md.",
         )?;
     }
     if restored.uses_standby_bodies {
@@ -308,7 +308,7 @@ fn conclude(output: &Output, lost: &LostMail) -> anyhow::Result<()> {
     lost.first.iter().try_for_each(|line| output.warn(line))?;
     let text = format!(
         "{} messages and {} pieces of metadata cannot be read in the backup: see {} and \
-         docs/operate/backup-faults.md. All else is restored: start the server.",
+         docs/operate/backup.md. All else is restored: start the server.",
         lost.messages,
         lost.gaps,
         lost.file.display()
@@ -322,7 +322,7 @@ fn ensure_all_read(unreadable: u64) -> anyhow::Result<()> {
     anyhow::ensure!(
         unreadable == 0,
         "{unreadable} messages cannot be read in the backup. All else is restored. Try another backup with --at, and \
-         see docs/operate/backup-faults.md."
+         see docs/operate/backup.md."
     );
     Ok(())
 }
@@ -336,7 +336,7 @@ impl ApiCommands {
                 let state = &made.state;
                 if state != "good" {
                     self.output
-                        .warn(format!("This backup is {state}: see docs/operate/backup-faults.md."))?;
+                        .warn(format!("This backup is {state}: see docs/operate/backup.md."))?;
                 }
                 if !made.exact {
                     warn_of_inexact(&self.output, "this backup")?;

@@ -98,7 +98,8 @@ impl ApiCommands {
         while wait && repack.state == "running" {
             let reason = repack.waits_for;
             if let Some(reason) = reason.as_ref().filter(|_| reason != told && !self.output.json) {
-                self.output.say(format!("The repack waits ({reason}): see docs/operate/repacking.md."))?;
+                self.output
+                    .say(format!("The repack waits ({reason}): see docs/operate/bucket.md#repacking."))?;
             }
             told = reason;
             tokio::time::sleep(STATUS_INTERVAL).await;

@@ -131,7 +131,7 @@ impl ApiCommands {
         sources.retain(|source| source.interval_seconds.is_some());
         match &sources[..] {
             [source] => Ok(source.name.clone()),
-            [] => bail!("no LDAP source is configured: see docs/admin/directory-sync.md"),
+            [] => bail!("no LDAP source is configured: see docs/admin/directories.md#directory-sync"),
             _ => bail!("there are several LDAP sources: name one"),
         }
     }

@@ -97,7 +97,7 @@ impl ApiCommands {
         for address in keep_switches(&found, &mut files) {
             self.output.warn(format!(
                 "{address} was switched after the export, and stays where it is: see exported_on_old_server in \
-                 docs/admin/directory-files.md"
+                 docs/admin/directories.md#directory-files"
             ))?;
         }
         let removal = Removal { addresses: arguments.prune, accounts: arguments.prune_accounts };

@@ -190,7 +190,7 @@ impl Program {
         let Self { name, purpose, .. } = self;
         report.warn(format!(
             "{name} will not {purpose}: {reason}. The server accepts mail without it. To add it later, see \
-             docs/admin/external-filters.md"
+             docs/admin/filters.md#external-filters"
         ))
     }
 

@@ -1,5 +1,5 @@
 // @ts-check
-// Builds app.js and extras.js, which share their modules. docs/develop/decisions/0046 has the reasons.
+// Builds app.js and extras.js, which share their modules. docs/develop/decisions.md#webmail has the reasons.
 
 import { build, transform } from "esbuild";
 import { basename } from "node:path";

@@ -1,4 +1,4 @@
-//! The moves of domains from other mail servers (`docs/develop/decisions/0067`).
+//! The moves of domains from other mail servers (`docs/develop/decisions.md#domain-moves`).
 //!
 //! Reading order: `problem`, `job` (the move of a domain), `account` (that of one account), `summary`, `tables`,
 //! `store`.

@@ -1,4 +1,4 @@
-//! What the spam filter has learned, and the users' lists of senders (`docs/develop/decisions/0033`).
+//! What the spam filter has learned, and the users' lists of senders (`docs/develop/decisions.md#spam-filter`).
 //!
 //! Examples and tasks are in the mail database. What is needed to judge a message is in the directory's database,
 //! of which a backup region has a replica. Everything that is derived from mail is encrypted.

@@ -1,4 +1,4 @@
-//! Webhooks, and the events that wait for them (`docs/develop/decisions/0036`).
+//! Webhooks, and the events that wait for them (`docs/develop/decisions.md#webhooks`).
 //!
 //! Reading order: `crate::subscribers` (the stored webhooks), `tables`, `store` (creates, changes and lists
 //! webhooks), `backlog` (adds and removes events).

@@ -301,7 +301,7 @@ pub(crate) fn piece_count(sealed_octets: u64) -> u32 {
     sealed_octets.div_ceil(BODY_PIECE_OCTETS as u64) as u32
 }
 
-/// The account of a repacked segment (`docs/develop/decisions/0055`).
+/// The account of a repacked segment (`docs/develop/decisions.md#repacking`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct SegmentGroup {
     pub(crate) account: AccountId,

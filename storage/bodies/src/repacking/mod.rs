@@ -1,5 +1,5 @@
-//! Moves the older mail of an account into segments of its own (`docs/develop/decisions/0055`). The mail store chooses
-//! the bodies and their order.
+//! Moves the older mail of an account into segments of its own (`docs/develop/decisions.md#repacking`). The mail
+//! store chooses the bodies and their order.
 //!
 //! Reading order: `batch` (one new segment), `sources` (reads its bodies), `merge` (the second repack), `allowance`
 //! (when repacking has to wait, and when garbage collection has to).

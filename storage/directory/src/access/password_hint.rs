@@ -1,5 +1,5 @@
 //! Password hints: a few bits of a password's keyed hash. While a node is under attack, the hints determine
-//! the order in which queued login attempts are checked (`docs/develop/decisions/0023`).
+//! the order in which queued login attempts are checked (`docs/develop/decisions.md#logins`).
 
 use sterna_storage_types::Secret;
 

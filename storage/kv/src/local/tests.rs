@@ -366,7 +366,7 @@ async fn failed_read_is_suspect_until_checked() {
     let error = database.begin().get(b"k00000").await.expect_err("damaged");
     assert!(crate::damage::is_damaged_content(&error), "{error}");
     let error = error.to_string();
-    assert!(error.contains(&wal::segment::name(1)) && error.contains("damaged-files.md"), "{error}");
+    assert!(error.contains(&wal::segment::name(1)) && error.contains("damage.md"), "{error}");
     let health = engine.store().log.health().clone();
     assert!(health.has_unexplained_failure());
     std::fs::write(&path, sound).expect("writes");
@@ -402,7 +402,7 @@ async fn damaged_table_fails_only_commits_that_need_it() {
     let error = database.begin().get(b"a00000").await.expect_err("damaged");
     assert!(crate::damage::is_damaged_content(&error), "{error}");
     let error = error.to_string();
-    assert!(error.contains("tree/tables") && error.contains("damaged-files.md"), "{error}");
+    assert!(error.contains("tree/tables") && error.contains("damage.md"), "{error}");
     let mut tx = database.begin();
     tx.add("a00000", 1);
     assert!(matches!(tx.commit().await, Err(Error::Corrupt(_))), "applying it would abort the process");

@@ -1,5 +1,5 @@
 //! What a merge of a former primary region does with records other than mail. Each record is compared in three
-//! states: at the promotion, in the former region, and here (`docs/develop/decisions/0041`).
+//! states: at the promotion, in the former region, and here (`docs/develop/decisions.md#merge`).
 //!
 //! Reading order: [`facts`](crate::table::facts) and `compared_range` (what is compared), `pairs`,
 //! `baseline` (the state at the promotion), `position`

@@ -1,4 +1,4 @@
-//! Changes the engine of running nodes (`docs/develop/decisions/0028`).
+//! Changes the engine of running nodes (`docs/develop/decisions.md#migration`).
 //!
 //! `record` is the stored phase of a move, and `engine` obeys it. The copying is in `storage/transfer`.
 

@@ -1,4 +1,4 @@
-//! Background work: its workers, and the shards in which the live nodes share it (`docs/develop/decisions/0026`).
+//! Background work: its workers, and the shards in which the live nodes share it (`docs/develop/decisions.md#shards`).
 //!
 //! Reading order: `set` (shards and their owners), `duty` (kinds of work, and a worker's handle), `work` (a round),
 //! `worker` (when rounds run), `runner` (the loop), `sharing` (the leases of the nodes), `shard_key` and `reader` (a

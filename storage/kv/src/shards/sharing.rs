@@ -127,7 +127,8 @@ impl WorkSharing {
             Ok(())
         });
         store.await?;
-        // Meaning: the cluster has grown, and [divides its work](docs/operate/cluster.md#background-work) anew.
+        // Meaning: the cluster has grown, and [divides its
+        // work](docs/reference/rare-operations.md#background-work-in-a-cluster) anew.
         tracing::info!(accounts_per_block = 1_u64 << wanted, "background work divided into blocks");
         Ok(())
     }

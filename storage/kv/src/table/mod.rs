@@ -1,5 +1,5 @@
 //! Typed tables. Each kind of stored data is declared once with [`tables!`](crate::tables): its key, its value, its
-//! owner, and its fate in every operation (invariant I12, `docs/develop/decisions/0042`).
+//! owner, and its fate in every operation (invariant I12, `docs/develop/decisions.md#tables`).
 //!
 //! Reading order: `declaration` (the macros), `part` and `value` (what keys and values consist of), `fate` with
 //! [`facts`] and [`presets`], `schema` and `list` (tables without their types, for the operations), `prefix`, `row`

@@ -1,5 +1,5 @@
 //! The file `log.end`, which states how far the log was synced. The log's own files cannot show that their
-//! end is gone (`docs/develop/decisions/0047`).
+//! end is gone (`docs/develop/decisions.md#opening-stores`).
 //!
 //! The file is a lower bound. It is raised after each sync of the log and before the acknowledgement, without a
 //! sync of its own. It is lowered durably before the log is shortened. It lies beside the log's folder, so

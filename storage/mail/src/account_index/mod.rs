@@ -1,5 +1,6 @@
 //! The index of accounts, which sorts, filters, counts and searches them without reading all of them
-//! (`docs/develop/decisions/0035`). It is in the mail database, and is derived from the directory and the mail store.
+//! (`docs/develop/decisions.md#account-index`). It is in the mail database, and is derived from the directory and
+//! the mail store.
 //!
 //! Reading order: `model`, `words`, `keys`, `entry`, `store`, `refresh`, `build`, `worker`, `merge`, `list`, `consistency`.
 

@@ -1,6 +1,6 @@
 //! The steps in which an import follows its source, and what the account remembers for it. The import lists the
 //! source and compares it with the links. The store decides what each difference means, and applies it in one
-//! transaction with the records (`docs/develop/decisions/0066`).
+//! transaction with the records (`docs/develop/decisions.md#imports`).
 
 use serde::{Deserialize, Serialize};
 use sterna_storage_kv::record::Record;

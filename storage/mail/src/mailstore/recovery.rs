@@ -1,5 +1,5 @@
 //! Recovery after data loss: UIDs, MODSEQs, UIDVALIDITY and mailbox ids continue above all values that
-//! clients may have seen (`docs/develop/decisions/0015`). The store does not trust MODSEQs that clients
+//! clients may have seen (`docs/develop/decisions.md#skipped-ids`). The store does not trust MODSEQs that clients
 //! remember from before the loss.
 
 use bytes::Bytes;

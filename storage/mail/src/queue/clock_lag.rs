@@ -1,6 +1,6 @@
 //! Measures how far the store clock is behind the wall clock, so that scheduled mail is not put off by downtime. A
 //! wall clock that jumps, or that is wrong on one node of several, must not bring such mail forward
-//! (`docs/develop/decisions/0014`).
+//! (`docs/develop/decisions.md#store-clock`).
 
 use std::collections::VecDeque;
 use std::time::Duration;

@@ -1,5 +1,5 @@
 //! Delays the requests that only report a commit to a follower, so that the next entry can carry that report
-//! instead (`docs/develop/decisions/0008`). A follower that waits for the commit gets its notice at once.
+//! instead (`docs/develop/decisions.md#raft`). A follower that waits for the commit gets its notice at once.
 
 use std::collections::HashMap;
 use std::pin::pin;

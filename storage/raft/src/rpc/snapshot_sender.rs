@@ -79,7 +79,7 @@ impl Peer {
                 let part = part.map_err(|error| {
                     // Meaning: this node has a disk or network problem, or its replica differs from another voter's.
                     // Remedy: if it repeats, check the disk, and look for a
-                    // [difference](docs/operate/replica-comparison.md#if-replicas-differ).
+                    // [difference](docs/operate/damage.md#if-replicas-differ).
                     tracing::error!(%error, "cannot read the snapshot to send");
                     StreamingError::Unreachable(Unreachable::from_string(error))
                 })?;

@@ -306,7 +306,7 @@ impl<'a> CopiedObjects<'a> {
             }
             CopyOutcome::Damaged { octets, what, .. } => {
                 // Meaning: the backup has the readable bodies of `object`, and is `incomplete`.
-                // Remedy: see [a damaged original](docs/operate/backup-faults.md#a-damaged-original).
+                // Remedy: see [a damaged original](docs/reference/rare-operations.md#backups-of-damaged-bodies).
                 tracing::error!(object = %name.path(), %what, "damaged object found during a backup");
                 Findings::new(&self.db, Place::Bodies).report(&name.path(), &what).await;
                 Ok(Some(CopiedObject::damaged(octets)))

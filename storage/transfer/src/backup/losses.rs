@@ -1,5 +1,5 @@
 //! Counts an installation's data losses in its backup target. A restore resets the count in the metadata, so two
-//! restores would otherwise assign the same ids (`docs/develop/decisions/0015`).
+//! restores would otherwise assign the same ids (`docs/develop/decisions.md#skipped-ids`).
 
 use bytes::Bytes;
 use object_store::path::Path;

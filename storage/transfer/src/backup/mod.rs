@@ -3,7 +3,7 @@
 //! A backup consists of a snapshot of the metadata, and the body objects that this snapshot refers to. The
 //! metadata is cut into pieces. Each piece is named by a hash of its content, so that a backup writes only
 //! the pieces that have changed. Body objects are immutable, so each is copied only once. Most backups read only
-//! the keys that were written since the last one (`docs/develop/decisions/0044`).
+//! the keys that were written since the last one (`docs/develop/decisions.md#backups`).
 //!
 //! Reading order: `sealing` (encryption and names), `table` (pieces of sorted pairs), `records`, `moment`, `target`
 //! (layout of the bucket or folder), `beside_bodies` (a target without bodies),
@@ -11,7 +11,7 @@
 //! `metadata_reader` and `inventory` (the source), `unfinished`, `survey` and `known_objects` (what the target has),
 //! `run` (one backup) with `snapshot`, `metadata_copier`, `copy_window`, `recorded_copier`, `copied_objects`,
 //! `keep_rule`, `lacked_objects`, `domain_keys`, `keyless`, `blob_filter`, `needed`, `holds`, `expiry` and `marker_repair`;
-//! `tasks`, `backlog`, `sharing` and `task_worker` (other nodes take part: `docs/develop/decisions/0056`);
+//! `tasks`, `backlog`, `sharing` and `task_worker` (other nodes take part: `docs/develop/decisions.md#backups`);
 //! `findings`, `plan`, `verify`, `scrub` and `affected` (find damage);
 //! `engine`, `contents` and `newest_state` (open a backup like a database),
 //! `foreign_message`, `missing`, `copied_tables`, `restored_settings`, `damaged_bodies` and `restore` (accounts),

@@ -299,7 +299,7 @@ impl RecordedCopier {
             None => {
                 // Meaning: the object is damaged in the backup, and deleted, damaged or unreadable on the server.
                 // Remedy: run `sterna bodies verify`; see
-                // [repair](docs/operate/backup-faults.md#repair-a-damaged-backup).
+                // [repair](docs/operate/backup.md#repair-a-damaged-backup).
                 tracing::warn!(object = %name.path(), "cannot repair a backup object, no intact source");
                 Ok(None)
             }

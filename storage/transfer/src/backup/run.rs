@@ -310,7 +310,7 @@ async fn take_snapshot(
         if snapshot.gone.is_subset(&missing) || snapshots == BACKUP_SNAPSHOTS {
             if !is_exact {
                 // Meaning: the backup can lack mail that was moved or delivered while it ran.
-                // Remedy: see [inexact backups](docs/operate/backup.md#inexact-backups).
+                // Remedy: see [inexact backups](docs/reference/rare-operations.md#inexact-backups).
                 tracing::warn!("the backup could not read the metadata at one version");
             }
             for name in &snapshot.gone {

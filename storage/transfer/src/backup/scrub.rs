@@ -174,7 +174,7 @@ impl BackupScrub {
                 }
                 Ok(false) => {}
                 // Meaning: the scrub has found a damaged object in the backups, and cannot replace it.
-                // Remedy: see `error`, and [repair](docs/operate/backup-faults.md#repair-a-damaged-backup).
+                // Remedy: see `error`, and [repair](docs/operate/backup.md#repair-a-damaged-backup).
                 Err(error) => tracing::warn!(object = %path, %error, "cannot repair a backup object"),
             }
         }

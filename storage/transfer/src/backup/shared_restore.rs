@@ -153,7 +153,7 @@ impl SharedRestore {
         }
         let text = format!(
             "{path} is missing or unreadable in the backup, and the list of damage is full: complete the backup, or \
-             give up what it lacks (docs/operate/early-service.md)"
+             give up what it lacks (docs/operate/backup.md#serve-during-a-restore)"
         );
         Err(Error::Unavailable(text.into()))
     }

@@ -409,7 +409,7 @@ impl BackupTarget {
             Err(_) => return Err(error),
         };
         // Meaning: the restore loses nothing.
-        // Remedy: [repair the backup](docs/operate/backup-faults.md#repair-a-damaged-backup).
+        // Remedy: [repair the backup](docs/operate/backup.md#repair-a-damaged-backup).
         tracing::warn!(%error, "cannot read a backup object, using its spare");
         has_used_spare.store(true, Ordering::Relaxed);
         Ok(content)

@@ -1,5 +1,5 @@
 //! Checks all derived data against its sources, and repairs it after pairs were lost or replaced by older ones
-//! (`docs/develop/decisions/0042`). Each store has the knowledge in a module of this name; `run` has their order.
+//! (`docs/develop/decisions.md#tables`). Each store has the knowledge in a module of this name; `run` has their order.
 
 mod run;
 #[cfg(test)]

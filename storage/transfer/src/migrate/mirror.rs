@@ -1,5 +1,5 @@
 //! A copy of the directory and the node list on this node's disk. With it, a backup region knows its recipients
-//! while FoundationDB is unreachable (`docs/develop/decisions/0058`).
+//! while FoundationDB is unreachable (`docs/develop/decisions.md#foundationdb`).
 
 use std::time::Duration;
 

@@ -1,5 +1,5 @@
 //! Copies the metadata of a backup in parts, which the command of the restore and any number of assisting processes
-//! take from a list in the target (`docs/develop/decisions/0057`).
+//! take from a list in the target (`docs/develop/decisions.md#restores`).
 //!
 //! All of them write the same values, so two that copy the same part do no harm.
 

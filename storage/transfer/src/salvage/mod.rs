@@ -1,5 +1,5 @@
 //! `sterna salvage`: fills an empty database from what is left of a single server's store and from its backup,
-//! repairs it, and lists the losses (`docs/develop/decisions/0052`).
+//! repairs it, and lists the losses (`docs/develop/decisions.md#salvage`).
 //!
 //! Reading order: `tables` (what each table means here), `uid_ranges` and `tally` (collect losses), `copy` (fills
 //! the database), `losses` (the list), `reading` (the first step), `access` (locks accounts), `survey` (what the lost

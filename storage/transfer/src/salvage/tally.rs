@@ -11,7 +11,7 @@ use super::tables::{KnownTables, WHOLE_SERVER};
 use super::uid_ranges::UidRanges;
 use crate::consistency::{Finding, Lost, Subject};
 
-/// The kinds of losses, in the order of the list. `docs/operate/salvage.md` explains them.
+/// The kinds of losses, in the order of the list. `docs/operate/damage.md#salvage` explains them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum LossKind {

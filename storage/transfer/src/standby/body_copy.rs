@@ -479,7 +479,7 @@ impl BodyCopy {
             self.record(name, LOST).await?;
             // Meaning: the messages in `object` cannot be read, as after the promotion of a standby that lacked it.
             // The standby copies it if it returns.
-            // Remedy: [get it back](docs/operate/bucket.md#lost-objects-and-a-standby).
+            // Remedy: [get it back](docs/reference/rare-operations.md#lost-objects-and-a-standby).
             tracing::error!(object = %name.path(), "object lost in the primary region, copying goes on without it");
             *self.problem.lock() = None;
             self.queue.set_lost(name);
@@ -620,7 +620,7 @@ impl BodyCopy {
         }
         self.record(name, DAMAGED).await?;
         // Meaning: the standby has the readable bodies of `object`, and copies it again once it is repaired.
-        // Remedy: [get it back](docs/operate/bucket.md#lost-objects-and-a-standby).
+        // Remedy: [get it back](docs/reference/rare-operations.md#lost-objects-and-a-standby).
         tracing::error!(object = %name.path(), %what, "object damaged in the primary region, copying goes on");
         *self.problem.lock() = None;
         Ok(Attempt::Damaged)

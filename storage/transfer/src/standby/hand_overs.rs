@@ -1,5 +1,5 @@
 //! Tells a backup node when a message that it has handed over would survive the loss of the primary region
-//! (`docs/develop/decisions/0017`). The hand-over's transaction also writes a request to each standby. The
+//! (`docs/develop/decisions.md#backup-mx`). The hand-over's transaction also writes a request to each standby. The
 //! standby finds the request in its replica, and deletes it once it has the message for good.
 
 use std::collections::{BTreeSet, HashMap};

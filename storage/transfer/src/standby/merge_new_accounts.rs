@@ -1,6 +1,6 @@
 //! Copies the folders and settings of the accounts that a former primary region has created, once they are created
-//! here too (`docs/develop/decisions/0075`). They have other ids here, so no baseline applies. Each setting is added
-//! if it is missing, and then marked, so that a repeated merge undoes no later change.
+//! here too (`docs/develop/decisions.md#merge`). They have other ids here, so no baseline applies. Each setting is
+//! added if it is missing, and then marked, so that a repeated merge undoes no later change.
 
 use std::collections::{BTreeSet, HashSet};
 

@@ -1,5 +1,5 @@
 //! A standby keeps a copy of all message bodies in a bucket or folder in its own region. With this copy, the
-//! standby can take over without the primary region's bucket (`docs/develop/decisions/0021`).
+//! standby can take over without the primary region's bucket (`docs/develop/decisions.md#standby`).
 //!
 //! Reading order: `copy_queue` (the objects to copy, as found in the node's replica of the metadata),
 //! `outstanding` (keeps them across a restart), `other_standbys` (which objects in the bucket need no check),

@@ -1,4 +1,4 @@
-//! The list of losses that `sterna salvage` writes, and what each entry covers (`docs/operate/salvage.md`).
+//! The list of losses that `sterna salvage` writes, and what each entry covers (`docs/operate/damage.md#salvage`).
 
 use serde::Deserialize;
 

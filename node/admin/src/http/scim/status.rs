@@ -75,7 +75,7 @@ impl Endpoint {
             return Ok(());
         }
         let waiting = self.show_waiting(None).await?;
-        // Meaning: a provider has [suspended too many users](docs/admin/scim.md#too-many-suspensions).
+        // Meaning: a provider has [suspended too many users](docs/admin/directories.md#too-many-suspensions).
         // Remedy: check them on the page Directory.
         tracing::warn!(source = name, waiting, "SCIM suspensions wait for approval");
         let text = "too many users were suspended within an hour, so this one stays active until an administrator of \

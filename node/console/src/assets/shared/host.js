@@ -1,6 +1,6 @@
 // @ts-check
 // What the pages in this folder need from the application that shows them: the console, or the webmail, which bundles
-// them (docs/develop/decisions/0073). They import nothing else but `dom.js`, and use no type of the console.
+// them (docs/develop/decisions.md#settings-pages). They import nothing else but `dom.js`, and use no type of the console.
 
 /** @typedef {Node | string | number | false | null | undefined} Leaf */
 /** @typedef {Leaf | (Leaf | (Leaf | Leaf[])[])[]} Content */

@@ -1,4 +1,4 @@
-// The keywords of snoozed and muted mail (docs/reference/snooze-and-mute.md).
+// The keywords of snoozed and muted mail (docs/reference/protocols.md#snooze-and-mute).
 
 import { type Message, flagsOf } from "./message";
 

@@ -1,4 +1,4 @@
-// The view of a PDF. docs/develop/decisions/0071 explains where the file is read.
+// The view of a PDF. docs/develop/decisions.md#pdfs explains where the file is read.
 
 import { extraView } from "../ui";
 

@@ -1,5 +1,5 @@
 //! Reads what is left of a damaged store of the local engine, and says for each key whether a later write of it
-//! may be lost (`docs/develop/decisions/0052`). Changes none of the store's files.
+//! may be lost (`docs/develop/decisions.md#salvage`). Changes none of the store's files.
 //!
 //! Reading order: `blocks` (one table), `tables` (all of them), `gaps` (what is lost), `scratch` (the merged
 //! state), `remains` (adds the log and a backup).

@@ -1,5 +1,5 @@
-//! Common commands in one call to the leader (`docs/develop/decisions/0025`). The leader runs the same functions as
-//! any other node would.
+//! Common commands in one call to the leader (`docs/develop/decisions.md#round-trips`). The leader runs the same
+//! functions as any other node would.
 //!
 //! A change is one transaction. If it fails, changes nothing or needs a second transaction, the leader declines it,
 //! and the caller runs it in the general way. So each result is that of a commit, or rests on a confirmed version.

@@ -1,5 +1,5 @@
-//! Returns snoozed messages to INBOX (`docs/develop/decisions/0072`). A timer only says when to search a mailbox, so
-//! a surplus one does no harm, and two nodes may run the same.
+//! Returns snoozed messages to INBOX (`docs/develop/decisions.md#snooze`). A timer only says when to search a
+//! mailbox, so a surplus one does no harm, and two nodes may run the same.
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::sync::Arc;

@@ -1,5 +1,5 @@
 //! Answers whether mail asks for its user's attention: whether a conversation is muted, and whether INBOX has mail
-//! that deserves a notification (`docs/develop/decisions/0072`).
+//! that deserves a notification (`docs/develop/decisions.md#snooze`).
 
 use std::collections::HashSet;
 use std::time::Duration;

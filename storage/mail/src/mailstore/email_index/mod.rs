@@ -1,5 +1,5 @@
-//! The index of an account's Emails and Threads (`docs/develop/decisions/0032`). An Email is a message with all
-//! its copies in the account.
+//! The index of an account's Emails and Threads (`docs/develop/decisions.md#email-index`). An Email is a message
+//! with all its copies in the account.
 //!
 //! No commit to a mailbox writes the index. The index follows the change logs of the mailboxes: a reader first
 //! applies the changes that are missing, and a background worker keeps their number small.

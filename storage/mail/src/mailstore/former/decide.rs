@@ -1,4 +1,4 @@
-//! Decides what becomes of a message that both regions had at their separation (`docs/develop/decisions/0075`).
+//! Decides what becomes of a message that both regions had at their separation (`docs/develop/decisions.md#merge`).
 //!
 //! | here, the message | the merge |
 //! | --- | --- |

@@ -1,4 +1,4 @@
-//! The mail store's part in the merge of a former primary region (`docs/develop/decisions/0022` and `0075`). An argument
+//! The mail store's part in the merge of a former primary region (`docs/develop/decisions.md#merge`). An argument
 //! `former` is the mail store of that region or its database, which is only read.
 //!
 //! Reading order for new mail: `read` (all copies that a store retains), `origin` (which copies are new), `target` (their

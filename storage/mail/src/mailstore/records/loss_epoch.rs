@@ -1,4 +1,4 @@
-//! Loss epochs: the upper bits of a MODSEQ count data losses (`docs/develop/decisions/0015`).
+//! Loss epochs: the upper bits of a MODSEQ count data losses (`docs/develop/decisions.md#skipped-ids`).
 
 use sterna_storage_types::ModSeq;
 

@@ -1,5 +1,5 @@
-//! The stored form of snoozed mail (`docs/develop/decisions/0072`): keywords that state when a message returns, and
-//! the timers that are derived from them.
+//! The stored form of snoozed mail (`docs/develop/decisions.md#snooze`): keywords that state when a message
+//! returns, and the timers that are derived from them.
 
 use std::time::Duration;
 

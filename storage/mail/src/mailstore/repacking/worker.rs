@@ -68,7 +68,7 @@ impl MailStore {
             .in_background()
             .waiting_first()
             .with_backoff(BACKOFF)
-            // Meaning: [repacking](docs/operate/repacking.md) is late. All mail can be read.
+            // Meaning: [repacking](docs/operate/bucket.md#repacking) is late. All mail can be read.
             // Remedy: nothing, unless it repeats.
             .on_failure(FailureLog::Warn("cannot repack older mail, will retry"))
     }
@@ -93,7 +93,7 @@ impl Work for Repacker {
             self.complete = wanted;
             let bodies = std::mem::take(&mut self.moved_bodies);
             if bodies > 0 {
-                // Meaning: this node has finished its share of a [repack](docs/operate/repacking.md).
+                // Meaning: this node has finished its share of a [repack](docs/operate/bucket.md#repacking).
                 tracing::info!(bodies, "older mail repacked by account");
             }
             return Ok(Outcome::CAUGHT_UP);
@@ -163,7 +163,7 @@ impl Repacker {
         let hindrance = self.store.inner.bodies.repack_hindrance().await?;
         if let Some(new) = hindrance.filter(|_| hindrance != self.hindrance) {
             // Meaning: all mail can be read, but older mail stays scattered.
-            // Remedy: look up `reason` in [repacking](docs/operate/repacking.md#when-it-waits).
+            // Remedy: look up `reason` in [repacking](docs/reference/rare-operations.md#why-repacking-waits).
             tracing::warn!(reason = new.name(), "repacking of older mail waits");
         }
         self.hindrance = hindrance;

@@ -1,5 +1,5 @@
 //! Reads the headers that are packed in index parts, so that a list of header fields needs few requests to a bucket
-//! (`docs/develop/decisions/0054`). A header that is not found here is read from its body.
+//! (`docs/develop/decisions.md#search-index`). A header that is not found here is read from its body.
 
 use std::ops::Range;
 

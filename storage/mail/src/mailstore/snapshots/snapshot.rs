@@ -307,7 +307,7 @@ impl Snapshot {
 
     /// Returns the MODSEQ to use when a client asks for the changes after `since`. The result is `since`
     /// itself, or 0 if data was lost after `since`. After such a loss the client may have seen changes that
-    /// no longer exist (`docs/develop/decisions/0015`).
+    /// no longer exist (`docs/develop/decisions.md#skipped-ids`).
     pub fn certain(&self, since: ModSeq) -> ModSeq {
         reliable_since(since, self.highest_modseq)
     }

@@ -1,5 +1,5 @@
 //! Leads from a message to the calendars that it has changed or may change, so that they follow its recall and its
-//! release (`docs/develop/decisions/0060`).
+//! release (`docs/develop/decisions.md#invitations`).
 
 use std::time::Duration;
 

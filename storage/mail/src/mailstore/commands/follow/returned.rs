@@ -1,4 +1,5 @@
-//! Keeps the links in line with what a switch back changes at the source (`docs/develop/decisions/0067`). If a crash
+//! Keeps the links in line with what a switch back changes at the source
+//! (`docs/develop/decisions.md#domain-moves`). If a crash
 //! comes between a change and its link, the next import finds the message by its text.
 
 use sterna_storage_bodies::{BodyStore, Owner};
