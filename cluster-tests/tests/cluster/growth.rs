@@ -102,6 +102,7 @@ fn idle_voter_asks_leader_for_few_keys() {
     };
     let count = || {
         let (keys, commits) = (cluster.background_keys(), cluster.commits());
+        #[expect(clippy::disallowed_methods, reason = "the time in which the calls are counted")]
         std::thread::sleep(OBSERVED);
         (fewest(cluster.background_keys(), &keys), fewest(cluster.commits(), &commits))
     };

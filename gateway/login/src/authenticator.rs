@@ -830,7 +830,7 @@ mod tests {
                 "sessions" => fixture.directory.end_sessions(fixture.ann.id, None).await.expect("ended"),
                 _ => {}
             }
-            assert_eq!(shared.check(&attempt).await, Ok(VerifiedPassword::Own));
+            assert_eq!(shared.check(&attempt, &CancellationToken::new()).await, Ok(VerifiedPassword::Own));
             let account = shared.current_account(attempt.account).await.expect("exists");
             ended.push(matches!(check(&fixture.directory, &account).await, SessionValidity::Revoked));
         }

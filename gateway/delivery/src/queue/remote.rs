@@ -363,16 +363,14 @@ impl Worker {
         }
     }
 
-    /// Records the failure of a probe. Only a recipient's first failure is logged and counts as an attempt, since
-    /// probes are frequent.
+    /// Records the failure of a probe. Probes are frequent, so only a recipient's first failure is logged and counts
+    /// as an attempt. Returns those first failures, which are not recorded yet.
     fn record_probe(
         &self,
-        id: QueueId,
         envelope: &mut Envelope,
-        servers: &MailboxServers,
         positions: &[usize],
         failure: &RecipientFailure,
-    ) {
+    ) -> Vec<(usize, RecipientFailure)> {
         let mut first = Vec::new();
         for at in positions {
             let attempts = envelope.recipients[*at].attempts;
@@ -383,7 +381,7 @@ impl Worker {
                 envelope.recipients[*at].attempts = attempts;
             }
         }
-        self.record_failures(id, envelope, servers, first);
+        first
     }
 
     /// Records the results of a group. Returns its recipients if they wait for their destination.
@@ -398,7 +396,8 @@ impl Worker {
             // These recipients stay due, so that each later claim of the entry tries them.
             Err(Waiting { place, reason, was_tried }) => {
                 if was_tried {
-                    self.record_probe(id, envelope, servers, &tried.positions, &reason);
+                    let first = self.record_probe(envelope, &tried.positions, &reason);
+                    self.record_failures(id, envelope, servers, first);
                 }
                 let now = self.inner.parts.queue.now();
                 for at in &tried.positions {

@@ -420,7 +420,9 @@ impl BackupService {
             if let Some(other) = open_other_target(&config, target, self.0.cluster_key.clone()).await?
                 && !other.list().await?.is_empty()
             {
-                other.verify_of_other_region(&source, is_quick, rate, &mut report, progress).await?;
+                let own = report.objects;
+                let progress = |objects| progress(own + objects);
+                report.include(other.verify_of_other_region(&source, is_quick, rate, &progress).await?);
             }
             Ok::<(), Error>(())
         };

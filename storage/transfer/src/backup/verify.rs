@@ -157,29 +157,27 @@ impl BackupTarget {
         }
     }
 
-    /// Verifies the backups beside the other region's bodies, and adds the result to `report`. Records no damage,
-    /// because no backup of this region could repair it.
+    /// Verifies the backups beside the other region's bodies. Records no damage, because no backup of this region could
+    /// repair it.
     pub async fn verify_of_other_region(
         &self,
         source: &BackupSource,
         is_quick: bool,
         octets_per_second: Option<u64>,
-        report: &mut BackupVerification,
         progress: &(dyn Fn(u64) + Send + Sync),
-    ) -> Result<()> {
+    ) -> Result<BackupVerification> {
         let mut verifier =
             Verifier { is_quick, records_damage: false, ..Verifier::new(source, self, octets_per_second) };
-        let own_problems = report.problems.len();
+        let mut report = BackupVerification::default();
         loop {
             let Step { checked, is_last, backups, .. } = verifier.step(STEP_OCTETS).await?;
             checked.into_iter().for_each(|checked| report.add(checked));
             progress(report.objects);
             if is_last {
-                report.backups += backups;
-                for problem in &mut report.problems[own_problems..] {
+                for problem in &mut report.problems {
                     problem.what.insert_str(0, "in the other region's bucket: ");
                 }
-                return Ok(());
+                return Ok(BackupVerification { backups, ..report });
             }
         }
     }
@@ -202,6 +200,18 @@ impl BackupTarget {
 }
 
 impl BackupVerification {
+    /// Adds the result of another target.
+    pub fn include(&mut self, other: Self) {
+        self.backups += other.backups;
+        self.pieces += other.pieces;
+        self.objects += other.objects;
+        self.octets += other.octets;
+        self.missing_spares += other.missing_spares;
+        self.problem_count += other.problem_count;
+        self.problems.extend(other.problems);
+        self.problems.truncate(BACKUP_PROBLEMS_LISTED);
+    }
+
     fn add(&mut self, Checked { item, problem, lacks_spare }: Checked) {
         self.pieces += u64::from(item.is_piece);
         self.missing_spares += u64::from(lacks_spare);
