@@ -15,7 +15,7 @@ pub fn load() {
     let path = zone::system_path();
     match fault {
         None => tracing::debug!(%version, "time zones loaded"),
-        // Meaning: the system's database of [time zones](docs/operate/upgrade.md#time-zones) is damaged or
+        // Meaning: the system's database of [time zones](docs/start/installation.md#time-zones) is damaged or
         // unreadable. The node goes on with the rules of `version`.
         // Remedy: install the package `tzdata` again. The file is read again within a minute.
         Some(error) => tracing::warn!(path = %path.display(), %error, %version, "cannot load the time zones"),

@@ -1,4 +1,4 @@
-//! Checks the age of the rules of time zones (`docs/operate/upgrade.md#time-zones`).
+//! Checks the age of the rules of time zones (`docs/start/installation.md#time-zones`).
 
 use sterna_node_api::finding::{Finding, SERVER, State};
 use sterna_node_api::text;
@@ -30,7 +30,7 @@ fn judge(version: &str, year: i64, fault: Option<&str>, now: Timestamp) -> Findi
             finding(State::Optional, age.then(text!("events have wrong times where the rules have changed")))
         }
     };
-    found.with_cure(text!("install the newest package tzdata, or see docs/operate/upgrade.md#time-zones"))
+    found.with_cure(text!("install the newest package tzdata, or see docs/start/installation.md#time-zones"))
 }
 
 #[cfg(test)]

@@ -198,7 +198,7 @@ pub(super) fn advise_sendmail(report: &Report) -> io::Result<()> {
     }
     report.output.say(
         "\nThis machine has no sendmail, so the alerts of cron and other programs are lost. Install the package \
-         sterna-sendmail: see docs/operate/monitoring.md#mail-from-local-programs",
+         sterna-sendmail: see docs/start/installation.md#mail-from-local-programs",
     )
 }
 
