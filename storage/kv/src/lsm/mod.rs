@@ -2,7 +2,7 @@
 //! batches, which are applied to the tree.
 //!
 //! Reading order: [`write_batch`] (encoding of a log entry), `values` (encoding of values in the tree),
-//! [`store`] (applies entries), [`read`] with `value_cache` and `disk_waits` (reads at versions),
+//! [`store`] (applies entries), [`read`] with `value_cache`, `hot_keys` and `disk_waits` (reads at versions),
 //! [`commit_queue`] and [`resolver`] (turn queued transactions into a log entry), `conflict_window` with
 //! `written_keys` (finds conflicts), `flush` with `value_gc` (maintenance), `compaction` with
 //! `compaction_plan`, `reclaim`, [`rewrite`] and `interrupt`, [`workers`] (the maintenance threads), [`bulk_load`] (fills a
@@ -19,6 +19,7 @@ mod disk_waits;
 mod flush;
 #[cfg(any(test, fuzzing, feature = "testing"))]
 pub mod fuzzing;
+mod hot_keys;
 mod interrupt;
 mod key_journal;
 pub mod manifest;

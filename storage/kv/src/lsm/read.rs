@@ -18,6 +18,54 @@ use crate::wal::{Position, segment};
 /// a body are cleared at once. Callers clear larger ranges in several transactions.
 pub const CLEAR_RANGE_KEYS: usize = 16_384;
 
+/// Fills a chunk. It sets `more` at the first pair for which the chunk has no room.
+struct ChunkReader<'s> {
+    store: &'s LsmStore,
+    at: u64,
+    limit: ChunkLimit,
+    chunk: Chunk,
+    octets: usize,
+}
+
+impl ChunkReader<'_> {
+    fn add_range(&mut self, range: &KeyRange) -> Result<()> {
+        let mut pairs = self.store.pairs(self.at, range)?;
+        loop {
+            let next = if self.limit.reverse { pairs.next_back() } else { pairs.next() };
+            let Some(pair) = next else { return Ok(()) };
+            if self.is_full() {
+                self.chunk.more = true;
+                return Ok(());
+            }
+            let (key, stored) = pair.into_inner().map_err(|error| self.store.noted(error))?;
+            self.push(Bytes::copy_from_slice(&key), values::decode(&stored)?)?;
+        }
+    }
+
+    fn add_key(&mut self, key: Bytes) -> Result<()> {
+        let Some(stored) = self.store.stored(self.at, &key)? else { return Ok(()) };
+        if self.is_full() {
+            self.chunk.more = true;
+            return Ok(());
+        }
+        self.push(key, stored)
+    }
+
+    fn is_full(&self) -> bool {
+        self.chunk.pairs.len() >= self.limit.pairs || (self.octets >= self.limit.octets && self.octets > 0)
+    }
+
+    fn push(&mut self, key: Bytes, stored: StoredValue) -> Result<()> {
+        let value = match stored {
+            StoredValue::Inline(value) => value,
+            StoredValue::Place(place) => self.store.value_read_at(self.at, place)?,
+        };
+        self.octets += key.len() + value.len();
+        self.chunk.pairs.push((key, value));
+        Ok(())
+    }
+}
+
 impl LsmStore {
     /// Returns the value of a key at a version.
     pub fn get(&self, Version(at): Version, key: &[u8]) -> Result<Option<Bytes>> {
@@ -55,24 +103,20 @@ impl LsmStore {
     }
 
     fn read_chunk(&self, at: u64, range: &KeyRange, limit: ChunkLimit) -> Result<Chunk> {
-        let mut chunk = Chunk::default();
-        let mut octets = 0;
-        let mut pairs = self.pairs(at, range)?;
-        loop {
-            let next = if limit.reverse { pairs.next_back() } else { pairs.next() };
-            let Some(pair) = next else { return Ok(chunk) };
-            if chunk.pairs.len() >= limit.pairs || (octets >= limit.octets && octets > 0) {
-                chunk.more = true;
-                return Ok(chunk);
+        let mut reader = ChunkReader { store: self, at, limit, chunk: Chunk::default(), octets: 0 };
+        let mut rest = range.clone();
+        while let Some((before, key, after)) = self.hot_keys.split(&rest, limit.reverse) {
+            reader.add_range(&before)?;
+            if !reader.chunk.more {
+                reader.add_key(key)?;
             }
-            let (key, stored) = pair.into_inner().map_err(|error| self.noted(error))?;
-            let value = match values::decode(&stored)? {
-                StoredValue::Inline(value) => value,
-                StoredValue::Place(place) => self.value_read_at(at, place)?,
-            };
-            octets += key.len() + value.len();
-            chunk.pairs.push((Bytes::copy_from_slice(&key), value));
+            if reader.chunk.more {
+                return Ok(reader.chunk);
+            }
+            rest = after;
         }
+        reader.add_range(&rest)?;
+        Ok(reader.chunk)
     }
 
     /// Counts the keys in a range, up to `most`.

@@ -29,6 +29,7 @@ use sterna_storage_types::{Error, Result, Timestamp};
 
 use super::commit_queue::{Maintenance, WRITE_BATCH_OCTETS};
 use super::disk_waits::DiskWaits;
+use super::hot_keys::HotKeys;
 use super::interrupt::Interrupt;
 use super::key_journal::KeyJournal;
 use super::value_cache::ValueCache;
@@ -89,6 +90,7 @@ pub struct LsmStore {
     /// Called after an error that leaves the state on disk unknown.
     pub(crate) on_fatal: OnFatal,
     pub(super) cache: ValueCache,
+    pub(super) hot_keys: HotKeys,
     pub(super) disk_waits: DiskWaits,
     pub(super) interrupt: Interrupt,
     // Size at which a memtable is rotated, and the bounds of that size.
@@ -230,6 +232,7 @@ impl LsmStore {
             log,
             on_fatal,
             cache: ValueCache::new(),
+            hot_keys: HotKeys::new(),
             disk_waits: DiskWaits::default(),
             interrupt,
             memtable_octets: AtomicU64::new(0),
@@ -336,6 +339,7 @@ impl LsmStore {
             applied.sealed_term = applied.term;
             applied.unsealed_octets = 0;
             self.unsealed_deletions.store(0, Ordering::Relaxed);
+            self.hot_keys.clear();
         }
     }
 
@@ -514,7 +518,7 @@ impl LsmStore {
                 let place = ValuePointer { position, length: value.len() as u32, crc: crc32c::crc32c(value) };
                 self.tree.insert(values::pointer_index_key(position), &key[..], item_seqno(version));
                 let memtable = self.tree.insert(&key[..], place.encode(), item_seqno(version)).1;
-                self.cache.write(version, key, Some(value));
+                self.note_write(version, key, Some(value));
                 Ok(memtable)
             }
             WriteOp::Set(key, value, _) | WriteOp::SetInline(key, value) => {
@@ -540,16 +544,22 @@ impl LsmStore {
     /// Stores a value in the tree itself. Returns the memtable's size.
     fn set_inline(&self, version: u64, key: &[u8], value: &[u8]) -> u64 {
         let memtable = self.tree.insert(key, &values::inline(value)[..], item_seqno(version)).1;
-        self.cache.write(version, key, Some(value));
+        self.note_write(version, key, Some(value));
         memtable
     }
 
     /// Deletes a key. Returns the memtable's size.
     fn clear(&self, version: u64, key: &[u8]) -> u64 {
         let memtable = self.tree.remove(key, item_seqno(version)).1;
-        self.cache.write(version, key, None);
+        self.note_write(version, key, None);
         self.unsealed_deletions.fetch_add(1, Ordering::Relaxed);
         memtable
+    }
+
+    /// Follows each write to the tree. `value` is `None` for a deletion.
+    fn note_write(&self, version: u64, key: &[u8], value: Option<&[u8]>) {
+        self.cache.write(version, key, value);
+        self.hot_keys.count_write(key);
     }
 }
 

@@ -17,7 +17,7 @@ use super::compaction_plan::{Job, LAST_LEVEL, Method};
 use super::reclaim::{RECLAIM_DELAY, TOMBSTONES_MIN};
 use super::store::{EntryToApply, LsmStore};
 use super::write_batch::WriteBatchBuilder;
-use crate::engine::{Mutation, Version};
+use crate::engine::{ChunkLimit, Mutation, Version};
 use crate::range::KeyRange;
 use crate::wal::{self, Log, Position};
 
@@ -125,6 +125,48 @@ fn compaction_writes_less_than_five_times_the_flushes() {
     assert!((flushed / 2..5 * flushed).contains(&compacted), "{compacted} for {flushed}");
     assert_eq!(fixture.keys(), 9_600);
     assert!((0..9_600).step_by(7).all(|number| fixture.get(number) == Some(value(number))));
+}
+
+#[test]
+fn range_read_goes_around_rewritten_keys() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let fixture = Fixture::open(folder.path());
+    let name = |number: u8| Bytes::from(vec![b'k', number]);
+    fixture.apply(&(0..8).map(|number| Mutation::Set(name(number), value(0))).collect::<Vec<_>>());
+    for round in 1..=200 {
+        fixture.apply(&[0, 3, 4, 7].map(|number| Mutation::Set(name(number), value(round))));
+    }
+    let store = &fixture.store;
+    let earlier = store.latest_version();
+    fixture.apply(&[Mutation::Clear(name(4)), Mutation::Set(name(3), value(201))]);
+    *store.oldest_version.write() = earlier;
+
+    let mut hot = Vec::new();
+    let mut rest = KeyRange::prefix(b"k");
+    while let Some((_, key, after)) = store.hot_keys.split(&rest, false) {
+        hot.push(key);
+        rest = after;
+    }
+    assert_eq!(hot, [0, 3, 4, 7].map(name));
+
+    let read_all = || {
+        let mut chunks = Vec::new();
+        for (begin, end) in (0..9).flat_map(|begin| (0..9).map(move |end| (begin, end))) {
+            let range = KeyRange::new(name(begin), name(end));
+            for (pairs, reverse) in (1..9).flat_map(|pairs| [(pairs, false), (pairs, true)]) {
+                for at in [earlier, earlier + 1] {
+                    let limit = ChunkLimit { pairs, octets: 200, reverse };
+                    let chunk = store.range(Version(at), &range, limit).expect("reads");
+                    chunks.push((chunk.pairs, chunk.more));
+                }
+            }
+        }
+        chunks
+    };
+    let around = read_all();
+    store.rotate_now();
+    assert_eq!(store.hot_keys.split(&KeyRange::prefix(b"k"), false), None);
+    assert_eq!(around, read_all());
 }
 
 #[test]
