@@ -311,6 +311,24 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
+    async fn permit_of_earlier_settings_wakes_waiting_delivery() {
+        let shared = LimitedProviders::default();
+        let [old, new] = [(); 2].map(|()| {
+            let mut providers = Providers::new(2, Vec::new());
+            providers.share(shared.clone());
+            providers
+        });
+        let permit = || old.permit("mx1.big.example", Urgency::Bulk);
+        permit().expect("free").refused(&reply("421 4.7.0 Too many connections\r\n"));
+        tokio::time::advance(2 * PROVIDER_FIRST_PAUSE).await;
+        let running = permit().expect("the only connection");
+        let mut waiting = Box::pin(new.wait_for_permit("mx1.big.example", Urgency::Bulk));
+        assert!(waiting.as_mut().now_or_never().is_none());
+        drop(running);
+        assert!(waiting.await.is_ok());
+    }
+
+    #[tokio::test(start_paused = true)]
     async fn few_deliveries_wait_for_a_connection() {
         let providers = Providers::new(2, Vec::new());
         let wait = || Box::pin(providers.wait_for_permit("mx1.big.example", Urgency::Bulk));
