@@ -29,7 +29,10 @@ const PROVIDER_WAIT_TIMEOUT: Duration = Duration::from_secs(30);
 /// Providers that have asked for less mail; clones share them. This state is kept only in memory. After a restart,
 /// the next refusal from a provider rebuilds it.
 #[derive(Clone, Default)]
-pub struct LimitedProviders(Arc<Mutex<HashMap<String, Provider>>>);
+pub struct LimitedProviders {
+    limited: Arc<Mutex<HashMap<String, Provider>>>,
+    ended: Arc<Notify>,
+}
 
 /// Applies the settings to the limited providers.
 pub(super) struct Providers {
@@ -38,7 +41,7 @@ pub(super) struct Providers {
     connections: usize,
     rules: Vec<ReplyRule>,
     /// Signals the end of a delivery to a limited provider.
-    ended: Notify,
+    ended: Arc<Notify>,
 }
 
 struct Provider {
@@ -116,12 +119,13 @@ fn provider_of(host: &str) -> &str {
 
 impl Providers {
     pub(super) fn new(connections: usize, rules: Vec<ReplyRule>) -> Self {
-        Self { limited: Arc::default(), connections, rules, ended: Notify::new() }
+        Self { limited: Arc::default(), connections, rules, ended: Arc::default() }
     }
 
-    /// Uses `limited` in place of its own state.
-    pub(super) fn share(&mut self, limited: LimitedProviders) {
-        self.limited = limited.0;
+    /// Uses `shared` in place of its own state.
+    pub(super) fn share(&mut self, shared: LimitedProviders) {
+        self.limited = shared.limited;
+        self.ended = shared.ended;
     }
 
     /// Returns a permit to deliver to the provider that `host` belongs to.
