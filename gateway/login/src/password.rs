@@ -2,6 +2,7 @@
 //! threads with a bounded queue.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use argon2::password_hash::{Output, PasswordHash, PasswordHasher, SaltString};
 use argon2::{Algorithm, Argon2, Params, Version};
@@ -28,6 +29,8 @@ pub(super) const PASSWORD_OCTETS: usize = 1024;
 /// source before have a queue of their own; in the queue for all other clients, the [lowest-ranked
 /// attempt](docs/develop/decisions.md#logins) is refused.
 pub(super) const PASSWORD_CHECKS_WAITING: usize = 4096;
+/// How long a new password waits for its turn to be hashed.
+const NEW_PASSWORD_TIMEOUT: Duration = Duration::from_secs(60);
 /// Maximum memory that a stored hash may require, in KiB, so that an imported hash cannot exhaust the
 /// machine.
 ///
@@ -292,7 +295,9 @@ impl PasswordPool {
         priority: CheckPriority,
         work: impl FnOnce() -> T + Send + 'static,
     ) -> Result<T, PasswordError> {
-        self.run_admitted(self.admit(priority, None).await?, work).await
+        let turn = tokio::time::timeout(NEW_PASSWORD_TIMEOUT, self.admit(priority, None));
+        let admission = turn.await.map_err(|_| PasswordError::Busy)??;
+        self.run_admitted(admission, work).await
     }
 
     async fn run_admitted<T: Send + 'static>(
@@ -381,6 +386,13 @@ mod tests {
         assert!(!is_usable_hash(&of("m=65536,t=1000,p=1")));
         assert!(!is_usable_hash("$2b$12$abcdefghijklmnopqrstuv"));
         assert!(!is_usable_hash("plain"));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn new_password_waits_for_a_limited_time() {
+        let passwords = PasswordPool::new(HashCost { memory_kib: 64, passes: 1 }, 1).expect("valid costs");
+        let _held = passwords.admit(CheckPriority::High, None).await.expect("the only slot");
+        assert!(matches!(passwords.hash("correct horse").await, Err(PasswordError::Busy)));
     }
 
     #[tokio::test]
