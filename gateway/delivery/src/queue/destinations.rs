@@ -22,6 +22,8 @@ const DESTINATION_PROBE_INTERVAL: Duration = Duration::from_secs(30);
 const DESTINATION_BUSY_PAUSE: Duration = Duration::from_secs(5);
 /// Number of entries that are claimed together from the queue of a destination.
 const DESTINATION_CLAIMS: usize = 16;
+/// End of the reason of a delivery that waits without an attempt, but has the status of a failed probe.
+pub(super) const NOT_ANSWERED: &str = "has not answered for earlier messages";
 
 /// The first octet of the id of a queue.
 #[derive(Clone, Copy)]
@@ -248,7 +250,7 @@ impl Destinations {
                     return Some(busy());
                 }
                 if state.unanswered >= limits.unanswered && !state.may_probe(limits, now) {
-                    let text = format!("{name} has not answered for earlier messages");
+                    let text = format!("{name} {NOT_ANSWERED}");
                     return Some(waiting(id, "4.4.1", text));
                 }
             }

@@ -17,7 +17,7 @@ use sterna_storage_types::{Address, Error, QueueId, Result};
 use tokio::time::Instant;
 use tracing::Instrument;
 
-use super::destinations::{Waiting, Waits};
+use super::destinations::{NOT_ANSWERED, Waiting, Waits};
 use super::mailbox_servers::MailboxServers;
 use super::slots::Slot;
 use super::worker::Worker;
@@ -363,8 +363,8 @@ impl Worker {
         }
     }
 
-    /// Records the failure of a probe. Probes are frequent, so only a recipient's first failure is logged and counts
-    /// as an attempt. Returns those first failures, which are not recorded yet.
+    /// Records the failure of a probe. Probes are frequent, so only a recipient's first failure of this kind is
+    /// logged and counts as an attempt. Returns those first failures, which are not recorded yet.
     fn record_probe(
         &self,
         envelope: &mut Envelope,
@@ -373,8 +373,11 @@ impl Worker {
     ) -> Vec<(usize, RecipientFailure)> {
         let mut first = Vec::new();
         for at in positions {
-            let attempts = envelope.recipients[*at].attempts;
-            if attempts == 0 {
+            let recipient = &envelope.recipients[*at];
+            let attempts = recipient.attempts;
+            // The number of attempts includes a wait: see `note_reason`.
+            let last = recipient.last_failure.as_ref();
+            if last.is_none_or(|last| last.status != failure.status || last.text.ends_with(NOT_ANSWERED)) {
                 first.push((*at, failure.clone()));
             } else {
                 envelope.record_failure(*at, failure.clone(), self.inner.parts.queue.now());
