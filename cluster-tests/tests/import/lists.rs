@@ -88,4 +88,8 @@ fn aliases_are_imported_in_few_commits() {
     let again = feed(&server, &["alias", "import", "-"], map.as_bytes()).failed().all();
     assert!(again.contains("created: 1; already existing: 300; rejected: 1."), "{again}");
     assert!(server.cli(&["resolve", &address("a299")]).stdout.contains(&address("ann")));
+    for alias in ["a0", "a299", "late"].map(address) {
+        let audit = server.cli(&["audit", "--object", &alias, "--json"]).stdout;
+        assert!(audit.contains(&format!("targets of {alias}")) && audit.contains(&address("ann")), "{audit}");
+    }
 }
