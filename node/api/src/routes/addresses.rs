@@ -43,7 +43,7 @@ macro_rules! address_routes {
                 /// Errors: 413 if several aliases have more than 128 targets in all.
                 import_aliases() body(Vec<AliasView> as [AliasView])
                     -> Changed<ImportedAliasesView> = POST "/aliases/import"
-                    => mail::import::aliases, Admins, Always;
+                    => mail::import::aliases, Admins, Always, unrecorded;
 
                 /// Shows an alias.
                 alias(address: &Address) -> AliasView = GET "/aliases/{address}"

@@ -80,23 +80,21 @@ impl Target for Job {
             }
             return Ok(outcomes);
         }
-        let addresses: Vec<String> = aliases.iter().map(|alias| alias.address.to_string()).collect();
         let aliases: Vec<Alias> = aliases.into_iter().map(Alias::from).collect();
-        let created = self.state.administration.import_aliases(self.author.caller.actor(), aliases).await;
+        let created =
+            self.state.administration.import_aliases(self.author.caller.actor(), aliases.clone()).await;
         let mut made = Vec::new();
-        for (address, created) in addresses.into_iter().zip(created.map_err(failure)?) {
+        for (alias, created) in aliases.into_iter().zip(created.map_err(failure)?) {
             outcomes.push(match created.map_err(failure) {
                 Ok(()) => {
-                    made.push(address);
+                    made.push(alias);
                     Ok(true)
                 }
                 Err(error) if Refusal::is(&error, "exists") => Ok(false),
                 Err(error) => Err(error),
             });
         }
-        if !made.is_empty() {
-            self.record("Imports aliases", made).await;
-        }
+        self.author.record_aliases(&self.state, "POST /imports", &made).await;
         Ok(outcomes)
     }
 

@@ -9,7 +9,6 @@ use sterna_storage_directory::{AccountCreation, Alias};
 
 use crate::http::admission::admit_new;
 use crate::http::author::Author;
-use crate::http::caller::Caller;
 use crate::http::error::{ApiError, ApiResult};
 use crate::http::extract::ApiJson;
 use crate::http::reply::{AuditObjects, Naming};
@@ -63,21 +62,21 @@ pub(crate) async fn accounts(
 
 pub(crate) async fn aliases(
     state: Context,
-    caller: Caller,
+    author: Author,
     given: ApiJson<Vec<AliasView>>,
-) -> ApiResult<Naming<Json<WithPropagation<ImportedAliasesView>>>> {
+) -> ApiResult<Json<WithPropagation<ImportedAliasesView>>> {
     let aliases: Vec<Alias> = given.0.into_iter().map(Alias::from).collect();
-    let addresses: Vec<String> = aliases.iter().map(|alias| alias.address.to_string()).collect();
-    let outcomes = state.administration.import_aliases(caller.actor(), aliases).await?;
+    let outcomes = state.administration.import_aliases(author.caller.actor(), aliases.clone()).await?;
     let mut view = ImportedAliasesView::default();
     let mut made = Vec::new();
-    for (place, (address, outcome)) in addresses.into_iter().zip(outcomes).enumerate() {
+    for (place, (alias, outcome)) in aliases.into_iter().zip(outcomes).enumerate() {
         match outcome {
-            Ok(()) => made.push(address),
+            Ok(()) => made.push(alias),
             Err(error) => view.refused.push(refused(place, error.into())),
         }
     }
-    Ok(Naming(AuditObjects(made), state.changed(view).await))
+    author.record_aliases(&state, "POST /aliases/import", &made).await;
+    Ok(state.changed(view).await)
 }
 
 fn refused(place: usize, failure: ApiError) -> RefusedView {
