@@ -17,7 +17,7 @@ use sterna_gateway_smtp::codec::SmtpAddress;
 use sterna_storage_auxiliary::trace::{Term, TracedSteps};
 use sterna_storage_bodies::{BodyStore, Owner, StagedBody};
 use sterna_storage_directory::Directory;
-use sterna_storage_kv::Database;
+use sterna_storage_kv::{Database, Transaction};
 use sterna_storage_mail::mailstore::MailStore;
 use sterna_storage_mail::queue::{Entry, Queue, ScriptCount, SentRecipients};
 use sterna_storage_mail::submissions::NewSubmission;
@@ -318,7 +318,7 @@ impl Deliverer {
         let queued = queued_step(id, &envelope);
         let may_be_held = AtomicBool::new(false);
         let put = self.inner.database.run_once(queue_id::reservation(id), async |tx| {
-            BodyStore::read_records_ahead(tx, [staged.id]);
+            self.read_ahead(tx, &staged, &envelope, sent);
             if let Some(sent) = &sent {
                 sent.count_in(tx).await?;
             }
@@ -364,6 +364,24 @@ impl Deliverer {
             self.start_first_attempt(QueuedMessage { claim, envelope, octets, memory }).await;
         }
         Ok(())
+    }
+
+    /// Announces the usual reads of [`Self::commit_entry`].
+    fn read_ahead(
+        &self,
+        tx: &mut Transaction,
+        staged: &StagedBody,
+        envelope: &Envelope,
+        sent: Option<SentRecipients>,
+    ) {
+        BodyStore::read_records_ahead(tx, [staged.id]);
+        self.inner.queue.read_heartbeat_ahead(tx);
+        if let Some(sent) = sent {
+            sent.read_ahead(tx);
+        }
+        if let Some(count) = envelope.hourly {
+            count.read_ahead(tx);
+        }
     }
 
     /// Returns whether the run of the transaction that has committed is one that has not put the entry on hold.

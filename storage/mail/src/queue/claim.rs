@@ -222,6 +222,11 @@ impl Queue {
         Ok(claims)
     }
 
+    /// Announces the read of [`Queue::put_claimed`].
+    pub fn read_heartbeat_ahead(&self, tx: &mut Transaction) {
+        tx.read_ahead(|| [HEARTBEATS.key(self.inner.incarnation)]);
+    }
+
     /// Adds an entry as [`Queue::put`] does, but claimed by this node, for a caller that will process the
     /// entry immediately. The transaction may be retried: each attempt writes the same data. After the
     /// commit, [`Queue::initial_claim`] returns the claim.

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
-use sterna_storage_kv::{RangeOptions, Transaction};
+use sterna_storage_kv::{RangeOptions, Read, Transaction};
 use sterna_storage_types::{AccountId, OperationId, QueueId, Result, boxed};
 
 use super::entry::{self, EntryHeader, LIMITED_ENTRIES, LimitHold, QUEUE_ENTRIES};
@@ -71,21 +71,37 @@ pub struct ScriptCount<'a> {
 }
 
 impl HourlyCount {
-    /// Counts the recipients. Returns `false`, and counts none, if they exceed a limit.
-    async fn add(self, tx: &mut Transaction) -> Result<bool> {
+    /// Announces the reads of [`Queue::count_submitted`].
+    pub fn read_ahead(self, tx: &mut Transaction) {
+        tx.read_ahead(|| [Read::first(LIMITED_ENTRIES.of(self.account).range(), HOLD_BATCH)]);
+        for (limit, _) in self.limits() {
+            limit.counter.read_ahead(tx);
+        }
+    }
+
+    /// Returns each limit that has recipients, with their number.
+    fn limits(self) -> Vec<(RecipientLimit, u32)> {
         let limit = |kind, max| RecipientLimit { counter: RecipientCounter::Hourly(self.account, kind), max };
         let mut wanted = vec![
             (limit(OUTSIDERS, self.max), self.remote + self.hosted),
             (limit(COLLEAGUES, self.max.saturating_mul(HOURLY_COLLEAGUES_FACTOR)), self.colleagues),
         ];
         wanted.retain(|(_, recipients)| *recipients > 0);
-        for (limit, recipients) in &wanted {
-            if limit.left(tx).await? < u64::from(*recipients) {
+        wanted
+    }
+
+    /// Counts the recipients. Returns `false`, and counts none, if they exceed a limit.
+    async fn add(self, tx: &mut Transaction) -> Result<bool> {
+        let mut allowed = Vec::new();
+        for (limit, recipients) in self.limits() {
+            let allowance = limit.read(tx).await?;
+            if allowance.left < u64::from(recipients) {
                 return Ok(false);
             }
+            allowed.push((limit, allowance, recipients));
         }
-        for (limit, recipients) in &wanted {
-            limit.count_in(tx, *recipients).await?;
+        for (limit, allowance, recipients) in allowed {
+            limit.use_up(tx, allowance, recipients).await?;
         }
         Ok(true)
     }
@@ -207,6 +223,7 @@ impl Queue {
     /// Counts a submitted message. Returns `false`, and counts nothing, if it exceeds a limit, or if the account's mail
     /// is on hold already.
     pub async fn count_submitted(&self, tx: &mut Transaction, count: HourlyCount) -> Result<bool> {
+        count.read_ahead(tx);
         Ok(!has_hold(tx, count.account).await? && count.add(tx).await?)
     }
 

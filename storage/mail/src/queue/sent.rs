@@ -8,7 +8,7 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::table::{Counter, Fates, Prefix, Row, presets};
-use sterna_storage_kv::{KeyRange, Transaction, fates, tables};
+use sterna_storage_kv::{KeyRange, RangeOptions, Read, Transaction, fates, tables};
 use sterna_storage_types::{AccountId, Error, OperationId, QueueId, Result, Timestamp, boxed};
 
 use super::Queue;
@@ -196,6 +196,11 @@ impl RecipientCounter {
         }
     }
 
+    /// Announces the read of the period and its count.
+    pub(super) fn read_ahead(self, tx: &mut Transaction) {
+        tx.read_ahead(|| [Read::range(self.counts().range())]);
+    }
+
     fn is_hourly(self) -> bool {
         matches!(self, Self::Hourly(..))
     }
@@ -211,6 +216,11 @@ fn count_of(value: &[u8]) -> Result<i64> {
 
 #[boxed]
 impl SentRecipients {
+    /// Announces the read of [`Self::count_in`].
+    pub fn read_ahead(&self, tx: &mut Transaction) {
+        RecipientCounter::Sender(self.account).read_ahead(tx);
+    }
+
     /// Adds the recipients to the account's count. Fails with `OverQuota` if the daily limit would be
     /// exceeded.
     pub async fn count_in(&self, tx: &mut Transaction) -> Result<()> {
@@ -219,33 +229,51 @@ impl SentRecipients {
     }
 }
 
+/// The state of a limit, as a transaction has read it.
+pub(super) struct Allowance {
+    /// The key to which the current period's recipients are added, if a period has begun.
+    counter: Option<Bytes>,
+    /// How many more recipients the limit allows.
+    pub(super) left: u64,
+}
+
 #[boxed]
 impl RecipientLimit {
     /// Returns how many more recipients the limit allows in the current period.
     pub async fn left(&self, tx: &mut Transaction) -> Result<u64> {
-        Ok(self.read(tx).await?.1)
+        Ok(self.read(tx).await?.left)
     }
 
-    /// Returns the key to which the current period's recipients are added, if a period has begun, and how
-    /// many more recipients the limit allows.
-    async fn read(&self, tx: &mut Transaction) -> Result<(Option<Bytes>, u64)> {
+    /// Reads the period and its count together.
+    pub(super) async fn read(&self, tx: &mut Transaction) -> Result<Allowance> {
         let now = tx.now().await?;
-        let stored = self.counter.period().get_snapshot(tx).await?;
+        let pairs = tx.range(self.counter.counts().range(), RangeOptions::SNAPSHOT).collect().await?;
+        let value_of = |key: &Bytes| pairs.iter().find(|pair| pair.0 == *key).map(|pair| pair.1.clone());
+        let stored =
+            value_of(&self.counter.period().key()).map(|value| SentRecord::decode(&value)).transpose()?;
         let length = if self.counter.is_hourly() { HOUR } else { DAY };
         let known = stored.filter(|known| now.since(known.since) < length);
         let counter = known.as_ref().map(|known| self.counter.counts().and(known.since).key());
-        let counted = match &counter {
-            Some(counter) => tx.get_snapshot(counter).await?.map_or(Ok(0), |value| count_of(&value))?,
-            None => 0,
-        };
+        let counted = counter.as_ref().and_then(value_of).map_or(Ok(0), |value| count_of(&value))?;
         let sent = counted.saturating_add(known.map_or(0, |known| known.recipients.into()));
-        Ok((counter, u64::from(self.max).saturating_sub(sent.max(0).cast_unsigned())))
+        Ok(Allowance { counter, left: u64::from(self.max).saturating_sub(sent.max(0).cast_unsigned()) })
     }
 
     /// Adds recipients to the count. Fails with `OverQuota` if the limit is reached or would be exceeded.
     pub async fn count_in(&self, tx: &mut Transaction, recipients: u32) -> Result<()> {
+        let allowance = self.read(tx).await?;
+        self.use_up(tx, allowance, recipients).await
+    }
+
+    /// Like [`Self::count_in`], after this transaction has read the limit.
+    pub(super) async fn use_up(
+        &self,
+        tx: &mut Transaction,
+        allowance: Allowance,
+        recipients: u32,
+    ) -> Result<()> {
         let now = tx.now().await?;
-        let (counter, left) = self.read(tx).await?;
+        let Allowance { counter, left } = allowance;
         if u64::from(recipients.max(1)) > left {
             return Err(Error::OverQuota("the daily limit of external recipients is reached".into()));
         }
@@ -318,7 +346,7 @@ impl Queue {
             (RecipientCounter::Sender(limit.account), limit.submitted),
             (RecipientCounter::Scripts(limit.account), limit.of_scripts),
         ] {
-            if let (Some(key), _) = (RecipientLimit { counter, max: 0 }).read(tx).await? {
+            if let Some(key) = (RecipientLimit { counter, max: 0 }).read(tx).await?.counter {
                 tx.add(key, -i64::from(recipients));
             }
         }

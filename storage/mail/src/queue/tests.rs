@@ -8,17 +8,20 @@ use bytes::Bytes;
 use futures::FutureExt as _;
 use proptest::prelude::*;
 use sterna_storage_bodies::{BodyStore, BodyStoreConfig, Owner};
+use sterna_storage_kv::testing::distant::DistantEngine;
 use sterna_storage_kv::testing::faulty::{CommitFault, FaultyEngine};
 use sterna_storage_kv::testing::intercepted::InterceptedEngine;
 use sterna_storage_kv::{CommonFormat, Database, MemoryEngine, RangeOptions};
-use sterna_storage_types::{DomainId, Error, QueueId, Secret, Timestamp};
+use sterna_storage_types::{AccountId, DomainId, Error, QueueId, Secret, Timestamp};
 use tokio::time::Instant;
 
 use super::entry::Incarnation;
 use super::heartbeat::HEARTBEATS;
 use super::node_settings::NODE_SETTINGS;
 use super::store::QUEUE_LISTED_OCTETS;
-use super::{Claim, Counts, Entry, ListedEntry, NodeSettings, Queue, QueueConfig};
+use super::{
+    Claim, Counts, Entry, HourlyCount, ListedEntry, NodeSettings, Queue, QueueConfig, SentRecipients,
+};
 
 pub(super) struct Fixture {
     pub(super) db: Database,
@@ -63,6 +66,27 @@ impl Fixture {
         });
         put.await.expect("committed");
         entry
+    }
+}
+
+#[tokio::test]
+async fn limits_of_a_submission_take_one_read() {
+    let engine = DistantEngine::new();
+    let fixture = Fixture::over(Database::new(engine.clone())).await;
+    let queue = fixture.queue(false).await;
+    let account = AccountId(1);
+    let sent = SentRecipients { account, recipients: 1, max_per_day: 10 };
+    let hourly = HourlyCount { account, remote: 1, hosted: 0, colleagues: 1, max: 3 };
+    for is_admitted in [true, true, true, false] {
+        let mut tx = fixture.db.begin();
+        tx.now().await.expect("reads");
+        engine.take_round_trips();
+        sent.read_ahead(&mut tx);
+        hourly.read_ahead(&mut tx);
+        sent.count_in(&mut tx).await.expect("within the limit");
+        assert_eq!(queue.count_submitted(&mut tx, hourly).await.expect("counts"), is_admitted);
+        assert_eq!(engine.take_round_trips(), 2);
+        tx.commit().await.expect("commits");
     }
 }
 
