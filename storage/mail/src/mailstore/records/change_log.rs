@@ -31,6 +31,12 @@ pub(in crate::mailstore) fn range(mailbox: MailboxKey, since: ModSeq, until: Mod
     CHANGE_LOG.of(mailbox).between(ModSeq(since.0.saturating_add(1)), until)
 }
 
+/// Returns the keys of all changes after `since`.
+pub(in crate::mailstore) fn after(mailbox: MailboxKey, since: ModSeq) -> KeyRange {
+    let first = CHANGE_LOG.key(mailbox, ModSeq(since.0.saturating_add(1)), 0);
+    KeyRange::new(first, CHANGE_LOG.of(mailbox).range().end)
+}
+
 /// Size at which no more changes are added to one stored value of the change log, in octets. The value stays
 /// below `VALUE_OCTETS` even if its last change has the longest possible flags.
 const CHANGE_ENTRY_OCTETS: usize = 64 * 1024;

@@ -205,3 +205,16 @@ async fn delivery_sees_latest_commits_of_other_node() {
     other.rename_mailbox(ACCOUNT, &named("INBOX"), &named("Old")).await.expect("renames");
     assert_ne!(fixture.deliver("last").await.mailbox, fixture.inbox);
 }
+
+#[tokio::test]
+async fn commit_of_other_node_takes_one_read() {
+    let engine = sterna_storage_kv::testing::distant::DistantEngine::new();
+    let fixture = Fixture::over(Database::new(engine.clone()), config()).await;
+    let other = MailStore::new(Database::new(engine.clone()), fixture.bodies.clone(), config());
+    fixture.deliver("first").await;
+    let view = fixture.store.open(ACCOUNT, fixture.inbox).await.expect("opens");
+    other.deliver(delivery(fixture.message("text", Flags::default()).await)).await.expect("delivers");
+    engine.take_round_trips();
+    drop(view.catch_up_and_watch(true).await.expect("reads"));
+    assert_eq!((engine.take_round_trips(), view.snapshot().len()), (2, 2));
+}

@@ -179,6 +179,12 @@ impl SnapshotLoader {
     }
 }
 
+/// Announces the reads of [`read_changes`] and [`read_keywords`], so that they travel with that of the counters.
+pub(super) fn read_changes_ahead(tx: &mut Transaction, mailbox: MailboxKey, known: ModSeq) {
+    tx.read_ahead(|| [TRIMMED_THROUGH.key(mailbox), KEYWORD_TABLES.key(mailbox)]);
+    tx.read_ahead(|| [Read::range(change_log::after(mailbox, known))]);
+}
+
 /// Returns the changes after `known`, up to and including `until`. Returns `None` if the log does not reach
 /// back to `known`. Also `None` if the range is too large: more than `most` entries, or too many octets.
 pub(in crate::mailstore) async fn read_changes(
@@ -191,7 +197,9 @@ pub(in crate::mailstore) async fn read_changes(
     if known == until {
         return Ok(Some(Changes::new()));
     }
-    let range = change_log::range(mailbox, known, until);
+    // The range does not depend on `until`, so that it can be announced before the counters are known.
+    let range = change_log::after(mailbox, known);
+    let end = change_log::range(mailbox, known, until).end;
     tx.read_ahead(|| [Read::range(range.clone())]);
     if read_low_water(tx, mailbox).await? > known {
         return Ok(None);
@@ -201,6 +209,9 @@ pub(in crate::mailstore) async fn read_changes(
     let mut entries = 0;
     let mut octets = 0;
     while let Some((key, value)) = pairs.next().await? {
+        if key >= end {
+            break;
+        }
         (entries, octets) = (entries + 1, octets + value.len());
         if entries > most || octets > VIEW_CATCH_UP_OCTETS {
             return Ok(None);

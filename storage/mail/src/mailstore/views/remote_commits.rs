@@ -10,7 +10,6 @@ use tokio::sync::watch;
 use tokio::time::Instant;
 
 use super::view::View;
-use crate::mailstore::records::mailbox::MAILBOX_COUNTERS;
 
 /// While sessions wait for changes from other nodes, the store is checked at least this often, in case a
 /// watch does not fire.
@@ -85,14 +84,11 @@ async fn watch_remote_commits(view: Arc<View>) {
 /// Updates the view, then waits until the mailbox may have changed again. Returns whether the watch has ended the
 /// wait; `has_changed` is that result of the previous call, and `updated` the HIGHESTMODSEQ at which it began to wait.
 async fn update_and_wait(view: &View, has_changed: bool, updated: &mut Option<ModSeq>) -> Result<bool> {
-    let update = async {
-        let watch = view.db.begin().watch(&MAILBOX_COUNTERS.key(view.mailbox)).await?;
-        view.catch_up().await.map(|()| watch)
-    };
+    let is_updated = *updated != Some(view.snapshot().highest_modseq);
     // The future is boxed, because the task spends nearly all its time waiting.
-    let update = Box::pin(update);
+    let update = Box::pin(view.catch_up_and_watch(has_changed && !is_updated));
     // If a command has just updated the view, its version suffices: the feed reports each change after it.
-    let is_fresh = view.db.has_change_feed() && *updated != Some(view.snapshot().highest_modseq);
+    let is_fresh = view.db.has_change_feed() && is_updated;
     *updated = Some(view.snapshot().highest_modseq);
     let watch = match (is_fresh, has_changed) {
         (true, _) => view.db.optimistic(update).await?,

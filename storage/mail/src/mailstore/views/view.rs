@@ -7,14 +7,17 @@ use std::sync::{Arc, Weak};
 
 use arc_swap::ArcSwap;
 use parking_lot::Mutex;
-use sterna_storage_kv::Database;
+use sterna_storage_kv::{Database, Transaction, Watch};
 use sterna_storage_types::{AccountId, Error, MailboxId, MailboxKey, ModSeq, Result, boxed};
 use tokio::sync::watch;
 use tokio::time::Instant;
 
-use super::load::{VIEW_CATCH_UP_COMMITS, load, read_changes, read_counters, read_keywords};
+use super::load::{
+    VIEW_CATCH_UP_COMMITS, load, read_changes, read_changes_ahead, read_counters, read_keywords,
+};
 use super::own_seen::OwnSeen;
 use crate::mailstore::records::flag_ranges::KEYWORD_TABLES;
+use crate::mailstore::records::mailbox::MAILBOX_COUNTERS;
 use crate::mailstore::snapshots::commit_delta::CommitDelta;
 use crate::mailstore::snapshots::snapshot::Snapshot;
 use crate::mailstore::snapshots::update::{apply_commit, replay};
@@ -188,10 +191,28 @@ impl View {
     /// Reads the missing commits from the change log. If the change log does not reach back far enough, reads
     /// the whole mailbox.
     pub(in crate::mailstore) async fn catch_up(&self) -> Result<()> {
+        self.catch_up_in(&mut self.db.begin()).await
+    }
+
+    /// Like [`Self::catch_up`], and returns a watch for later commits. With `expects_changes`, the changes are
+    /// requested together with the counters.
+    pub(in crate::mailstore) async fn catch_up_and_watch(&self, expects_changes: bool) -> Result<Watch> {
+        let mut tx = self.db.begin();
+        if !self.has_snapshot() {
+            // A load has transactions of its own, and the watch must not begin at a later version.
+            tx.read_version().await?;
+        } else if expects_changes {
+            read_changes_ahead(&mut tx, self.mailbox, self.snapshot().highest_modseq);
+        }
+        self.catch_up_in(&mut tx).await?;
+        tx.watch(&MAILBOX_COUNTERS.key(self.mailbox)).await
+    }
+
+    async fn catch_up_in(&self, tx: &mut Transaction) -> Result<()> {
         let _turn = self.catching_up.lock().await;
         // Clear the flag before reading. If a commit is missed during the read, the flag is then set again.
         self.stale.store(false, Ordering::Release);
-        match self.read_missing().await {
+        match self.read_missing(tx).await {
             Ok(()) => Ok(()),
             Err(error) => {
                 self.stale.store(true, Ordering::Release);
@@ -203,12 +224,11 @@ impl View {
         }
     }
 
-    async fn read_missing(&self) -> Result<()> {
+    async fn read_missing(&self, tx: &mut Transaction) -> Result<()> {
         let mailbox = self.mailbox;
         let known = self.current.load().highest_modseq;
         if known > ModSeq(0) {
-            let mut tx = self.db.begin();
-            let counters = read_counters(&mut tx, self.mailbox).await?;
+            let counters = read_counters(tx, self.mailbox).await?;
             let newest = counters.highest_modseq;
             self.check_is_same(counters.uid_validity)?;
             if known >= newest {
@@ -217,9 +237,9 @@ impl View {
                 return Ok(());
             }
             tx.read_ahead(|| [KEYWORD_TABLES.key(mailbox)]);
-            let changes = read_changes(&mut tx, mailbox, known, newest, VIEW_CATCH_UP_COMMITS).await?;
+            let changes = read_changes(tx, mailbox, known, newest, VIEW_CATCH_UP_COMMITS).await?;
             if let Some(changes) = changes {
-                let keywords = Arc::new(read_keywords(&mut tx, self.mailbox).await?);
+                let keywords = Arc::new(read_keywords(tx, self.mailbox).await?);
                 let uid_next = counters.uid_next;
                 let follow = |current: &Snapshot| {
                     Arc::new(replay(current, &changes, Arc::clone(&keywords), uid_next, newest))
