@@ -4,6 +4,7 @@
 
 use std::time::Duration;
 
+use bytes::Bytes;
 use sterna_storage_kv::shards::{ShardKey, ShardSet};
 use sterna_storage_kv::table::{Counter, presets};
 use sterna_storage_kv::{Database, Transaction, tables};
@@ -41,6 +42,7 @@ impl SharedCounters {
     pub async fn add(&self, changes: &[(OperationId, i64)]) -> Result<Vec<i64>> {
         let add = async |tx: &mut Transaction| {
             let now = window(tx.now().await?);
+            tx.read_ahead(|| changes.iter().flat_map(|(id, _)| keys(now, *id)));
             let mut totals = Vec::with_capacity(changes.len());
             for (id, change) in changes {
                 SHARED_COUNTERS.at(now, *id).add(tx, *change);
@@ -55,6 +57,7 @@ impl SharedCounters {
     pub async fn total(&self, id: OperationId) -> Result<i64> {
         let mut tx = self.database.begin();
         let now = window(tx.now().await?);
+        tx.read_ahead(|| keys(now, id));
         read_total(&mut tx, now, id).await
     }
 
@@ -81,6 +84,11 @@ fn window(now: Timestamp) -> u32 {
     u32::try_from(now.as_millis() / WINDOW_MS).unwrap_or(0)
 }
 
+/// Returns the keys that [`read_total`] reads.
+fn keys(now: u32, id: OperationId) -> [Bytes; 2] {
+    [now, now.saturating_sub(1)].map(|window| SHARED_COUNTERS.key(window, id))
+}
+
 /// Returns the sum of the window `now` and the one before it.
 async fn read_total(tx: &mut Transaction, now: u32, id: OperationId) -> Result<i64> {
     let mut total = 0;
@@ -95,9 +103,21 @@ pub const COUNTER_LIFE: Duration = Duration::from_millis(2 * WINDOW_MS.cast_unsi
 
 #[cfg(test)]
 mod tests {
+    use sterna_storage_kv::testing::distant::DistantEngine;
     use sterna_storage_kv::{MemoryEngine, RangeOptions};
 
     use super::*;
+
+    #[tokio::test]
+    async fn many_counters_take_one_read_and_one_commit() {
+        let engine = DistantEngine::new();
+        let counters = SharedCounters::new(Database::new(engine.clone()));
+        let changes: Vec<_> = (0..50).map(|number| (OperationId([number; 16]), 1)).collect();
+        counters.add(&changes).await.expect("added");
+        engine.take_round_trips();
+        assert_eq!(counters.add(&changes).await.expect("added"), [2; 50]);
+        assert_eq!(engine.take_round_trips(), 4);
+    }
 
     #[tokio::test]
     async fn counters_of_all_nodes_expire_together() {
