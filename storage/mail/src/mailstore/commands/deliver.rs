@@ -15,7 +15,7 @@ use tokio::sync::{oneshot, watch};
 
 use crate::mailstore::delivery_batches::{DELIVERY_BATCH_OCTETS, LaneKey, PendingDelivery};
 use crate::mailstore::first_copy::FirstCopy;
-use crate::mailstore::quota::QuotaHeadroom;
+use crate::mailstore::quota::{QuotaHeadroom, USED_OCTETS};
 use crate::mailstore::records::invitation::INVITATION_NOTES;
 use crate::mailstore::records::mailbox::find_id;
 use crate::mailstore::records::message::{StoredMessage, encode_summary};
@@ -161,6 +161,8 @@ impl MailStore {
                 MailboxEdit::read_ahead(tx, mailbox);
                 tx.read_ahead(|| deliveries.iter().map(|delivery| idempotency::key(delivery.operation)));
                 tx.read_ahead(|| deliveries.iter().filter_map(fingerprint_of).map(idempotency::key));
+                let limited = deliveries.iter().find(|delivery| delivery.limits.account_octets.is_some());
+                tx.read_ahead(|| limited.map(|_| USED_OCTETS.key(account)));
                 read_recall_ahead(tx, self.inner.domains.get(&account), deliveries);
                 BodyStore::read_records_ahead(
                     tx,

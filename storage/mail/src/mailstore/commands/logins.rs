@@ -13,7 +13,7 @@ use sterna_storage_types::{AccountId, CompactSort, Credential, Error, Result, Ti
 use crate::mailstore::MailStore;
 use crate::mailstore::fates::OF_SESSIONS;
 use crate::mailstore::quota::ACTIVITY_MARKS;
-use crate::mailstore::records::mailbox::read_account;
+use crate::mailstore::records::mailbox::{MAIL_ACCOUNTS, read_account};
 
 tables! {
     /// The recent logins of an account.
@@ -91,6 +91,9 @@ impl MailStore {
     /// deleted accounts.
     pub async fn add_logins(&self, batch: &[(AccountId, LoginHistory)], now: Timestamp) -> Result<()> {
         let add = async |tx: &mut Transaction| {
+            tx.read_ahead(|| {
+                batch.iter().flat_map(|(id, _)| [MAIL_ACCOUNTS.key(*id), LOGIN_HISTORIES.key(*id)])
+            });
             for (account, new) in batch {
                 match read_account(tx, *account).await {
                     Err(Error::NotFound(_)) => continue,
