@@ -43,12 +43,13 @@ impl ChunkReader<'_> {
     }
 
     fn add_key(&mut self, key: Bytes) -> Result<()> {
-        let Some(stored) = self.store.stored(self.at, &key)? else { return Ok(()) };
+        // As in `add_range`, damage after the end of the chunk fails only the next chunk.
+        let Some(stored) = self.store.stored(self.at, &key).transpose() else { return Ok(()) };
         if self.is_full() {
             self.chunk.more = true;
             return Ok(());
         }
-        self.push(key, stored)
+        self.push(key, stored?)
     }
 
     fn is_full(&self) -> bool {
