@@ -6,6 +6,7 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use futures::{StreamExt, TryStreamExt};
 use parking_lot::Mutex;
 use sterna_storage_kv::engine::{Distance, TRANSACTION_LIFETIME};
+use sterna_storage_kv::testing::distant::DistantEngine;
 use sterna_storage_kv::testing::intercepted::{EngineCall, InterceptedEngine};
 use sterna_storage_types::{Error, ModSeq, OperationId};
 use tokio::time::Instant;
@@ -206,6 +207,31 @@ async fn waiting_stores_share_one_commit() {
         futures::join!(store(&[3], seen(), None), store(&[2], too_many, None), async move { drop(turn) });
     assert_eq!(stored.expect("stores").changed.len(), 1);
     assert!(matches!(refused, Err(Error::TooLarge(_))));
+    fixture.check().await;
+}
+
+#[tokio::test]
+async fn stores_of_other_node_share_one_commit_at_leader() {
+    let engine = DistantEngine::new();
+    let fixture = Fixture::over(Database::new(engine.clone()), config()).await;
+    fixture.append(fixture.inbox, 4, &Flags::default()).await;
+    let leader = MailStore::new(Database::new(engine.leader()), fixture.bodies.clone(), config());
+    leader.serve_calls();
+    let inbox = MailboxKey { account: ACCOUNT, mailbox: fixture.inbox };
+    let store = async |number: u32| {
+        let (set, change) = (uids(&[number]), FlagChange::Add(seen()));
+        fixture.store.store_flags(ACCOUNT, fixture.inbox, &set, &change, None).await.expect("stores").changed
+    };
+    let before = store(1).await[0].1;
+
+    // Each STORE then learns its result from the record of the shared commit.
+    engine.lose_replies();
+    let turn = leader.inner.locks.lock(inbox).await;
+    engine.leader().take();
+    let (second, third, fourth, ()) = futures::join!(store(2), store(3), store(4), async move { drop(turn) });
+    assert_eq!(engine.leader().take().commits, 1);
+    let expected = [1, 2, 3].map(|place: u32| vec![(uid(1 + place), ModSeq(before.0 + u64::from(place)))]);
+    assert_eq!([second, third, fourth], expected);
     fixture.check().await;
 }
 
