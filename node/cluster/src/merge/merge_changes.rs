@@ -141,7 +141,9 @@ impl ChangesMerge<'_> {
         let FormerChanges { config_db, mail_db, .. } = changes;
         let retention = RetentionMerge {
             stores,
-            former_directory: Directory::open(config_db.former.clone()).await?,
+            former_directory: Directory::open(config_db.former.clone())
+                .await?
+                .with_cluster_key(changes.former_key.clone()),
             // No body is read.
             former_mail: MailStore::new(
                 mail_db.former.clone(),
