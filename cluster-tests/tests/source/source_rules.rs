@@ -276,6 +276,11 @@ const WALL_CLOCK: &[(&str, &str)] = &[
     ("gateway/delivery/src/backup_mx/primary.rs", "the day in a return path"),
     ("node/server/src/background/mailbox_upkeep.rs", "the lag of the store's clock, to compare SAVEDATE"),
     ("gateway/delivery/src/reports/send.rs", "the date of a report"),
+    (
+        "storage/mail/src/mailstore/commands/follow/steps.rs",
+        "whether the INTERNALDATE of an imported file is in the future",
+    ),
+    ("node/operations/src/backups/service.rs", "when a verification has failed, for display"),
     ("node/operations/src/doctor/server.rs", "the age of queued messages"),
     ("node/operations/src/doctor/checker.rs", "certificates"),
     ("node/operations/src/doctor/machine.rs", "compares the clock with a time server"),
