@@ -37,12 +37,13 @@ fn common_commands_need_few_packets_and_syncs() {
     let append = format!("APPEND INBOX{literal}");
     let mut missed = Vec::new();
     // A read takes a call, and the leader's question to one voter. A write takes a call, an exchange with each
-    // follower, and a sync on each voter. A quorum has synced before the answer.
+    // follower, and a sync on each voter. A quorum has synced before the answer. No other entry follows soon
+    // enough here to carry the notice of the commit, so that takes a second exchange with each follower.
     for (command, least, most) in [
         ("SELECT INBOX", (2, 0), (4, 0)),
-        ("STORE # +FLAGS (\\Flagged)", (4, 2), (6, 3)),
-        ("MOVE 1 Done", (4, 2), (6, 3)),
-        (append.as_str(), (4, 2), (6, 3)),
+        ("STORE # +FLAGS (\\Flagged)", (4, 2), (10, 3)),
+        ("MOVE 1 Done", (4, 2), (10, 3)),
+        (append.as_str(), (4, 2), (10, 3)),
     ] {
         let is_within = |count: &&(u64, u64)| count.0 <= most.0 && count.1 <= most.1;
         let mut counts = Vec::new();
