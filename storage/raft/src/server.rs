@@ -107,20 +107,28 @@ impl GroupRegistry {
             | Request::Digest(_)
             | Request::Call(_)
             | Request::Commit(_) => &self.calls,
+            Request::Bundle(bundle) => {
+                return self.answer_bundle(from, &group, bundle).await.unwrap_or_else(Response::Failed);
+            }
             _ => return group.answer_member(from, envelope).await,
         };
-        let given = match &envelope.call {
-            Request::Range(_) | Request::Scan(_) => RANGE_CHUNK_OCTETS,
-            Request::Call(_) => REPLY_OCTETS,
-            Request::Read(batch) => {
-                batch.reads.iter().map(usual_answer_octets).sum::<usize>().min(READ_BATCH_OCTETS)
-            }
-            _ => 0,
-        };
-        match (permits.try_acquire(), self.room(given)) {
+        match (permits.try_acquire(), self.room(response_octets(&envelope.call))) {
             (Ok(_permit), Ok(_room)) => group.answer_remote(from, envelope.call).await,
             _ => Response::Failed(overloaded()),
         }
+    }
+
+    /// Fails only before any request has run: the caller then sends each of them again.
+    async fn answer_bundle(&self, from: NodeId, group: &Group, bundle: &[Bytes]) -> Result<Response> {
+        let calls = Request::unbundle(bundle)?;
+        let _permits = self.calls.try_acquire_many(calls.len() as u32).map_err(|_| overloaded())?;
+        let _room = self.room(calls.iter().map(response_octets).sum())?;
+        let mut running = Vec::with_capacity(calls.len());
+        for call in calls {
+            running.push(group.answer_remote(from, call));
+        }
+        let responses = futures::future::join_all(running).await;
+        Ok(Response::Bundle(responses.iter().map(Response::encode).collect()))
     }
 
     fn room(&self, octets: usize) -> Result<SemaphorePermit<'_>> {
@@ -138,6 +146,18 @@ impl GroupRegistry {
             return Err(Error::Invalid(format!("request from node {from} on the wrong channel").into()));
         }
         Ok(self.answer_envelope(from, envelope).await)
+    }
+}
+
+/// Returns the memory that is reserved for the response.
+fn response_octets(call: &Request) -> usize {
+    match call {
+        Request::Range(_) | Request::Scan(_) => RANGE_CHUNK_OCTETS,
+        Request::Call(_) => REPLY_OCTETS,
+        Request::Read(batch) => {
+            batch.reads.iter().map(usual_answer_octets).sum::<usize>().min(READ_BATCH_OCTETS)
+        }
+        _ => 0,
     }
 }
 
@@ -303,6 +323,7 @@ impl Group {
             Request::Manage(manage) => self.run_as_leader(manage).await,
             Request::Commit(commit) => self.commit_local(commit).await,
             Request::Call(call) => self.answer_call(call).await,
+            Request::Bundle(_) => Response::Failed(Error::Invalid("unexpected bundle".into())),
             Request::ReadVersion(())
             | Request::Get(_)
             | Request::Range(_)

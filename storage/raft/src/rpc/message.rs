@@ -20,6 +20,8 @@ use crate::type_config::{
 };
 
 const FORMAT: u8 = 1;
+/// Maximum requests in a bundle. Their responses together must fit into one call.
+pub(crate) const BUNDLE_REQUESTS: usize = 16;
 
 /// A request with its group and the incarnations of the sender's and the receiver's folders.
 #[derive(Debug)]
@@ -81,15 +83,52 @@ pub(crate) enum Request {
     Scan(ScanRequest),
     /// Runs the work of a command on the receiver. Sterna 1.1 answers `Invalid`.
     Call(Call),
+    /// Encoded requests of a [`BundleKind`], which the receiver runs concurrently. Sterna 1.1 answers `Invalid`.
+    Bundle(Vec<Bytes>),
 }
 
 wire_variants!(Request {
     0 => Append, 1 => Vote, 2 => PreVote, 3 => Lead, 4 => Part, 5 => Introduce, 6 => ReadIndex, 7 => ReadVersion,
     8 => Get, 9 => Range, 10 => Commit, 11 => Watch, 12 => Manage, 13 => Read, 14 => Changes,
     15 => ReadIndexWith, 16 => StoredVote, 17 => Digest, 20 => Scan, 30 => ChangesOf, 31 => Call,
+    40 => Bundle,
 });
 
+/// Requests that may share a bundle. Its response waits for the slowest of them, so they all wait for the same thing.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub(crate) enum BundleKind {
+    ReadAtVersion,
+    ReadAtNewVersion,
+    Commit,
+}
+
 impl Request {
+    /// Encodes the request for a bundle.
+    pub(crate) fn encode(&self) -> Bytes {
+        wire::encode(FORMAT, self)
+    }
+
+    /// Decodes the requests of a bundle.
+    pub(crate) fn unbundle(bundle: &[Bytes]) -> Result<Vec<Self>> {
+        let decode = |octets: &Bytes| {
+            let call: Self = wire::decode(FORMAT, octets).ok()?;
+            call.bundle_kind().map(|_| call)
+        };
+        let calls =
+            (bundle.len() <= BUNDLE_REQUESTS).then(|| bundle.iter().map(decode).collect::<Option<_>>());
+        calls.flatten().ok_or_else(|| Error::Invalid("invalid bundle of requests".into()))
+    }
+
+    /// Returns `None` if the request always travels alone.
+    pub(crate) fn bundle_kind(&self) -> Option<BundleKind> {
+        match self {
+            Self::Get(_) | Self::Read(ReadBatch { at: Some(_), .. }) => Some(BundleKind::ReadAtVersion),
+            Self::Read(_) => Some(BundleKind::ReadAtNewVersion),
+            Self::Commit(_) => Some(BundleKind::Commit),
+            _ => None,
+        }
+    }
+
     /// Returns whether the receiver may commit a transaction.
     pub(crate) fn commits(&self) -> bool {
         matches!(self, Self::Commit(_) | Self::Call(Call { commits: true, .. }))
@@ -144,12 +183,14 @@ pub(crate) enum Response {
     StoredVote(Option<StoredVote>),
     Digest(DigestReply),
     Called(CallReply),
+    /// Encoded responses, in the order of the requests.
+    Bundle(Vec<Bytes>),
 }
 
 wire_variants!(Response {
     0 => Appended, 1 => Balloted, 2 => Led, 3 => Received, 4 => Introduced, 5 => ReadIndex, 6 => Version, 7 => Value,
     8 => Chunk, 9 => Committed, 10 => Watched, 11 => Managed, 12 => NotLeader, 13 => Stranger, 14 => Failed,
-    15 => Answers, 16 => Changes, 17 => StoredVote, 18 => Digest, 31 => Called,
+    15 => Answers, 16 => Changes, 17 => StoredVote, 18 => Digest, 31 => Called, 40 => Bundle,
 });
 
 impl Response {

@@ -1,6 +1,7 @@
 //! Calls between members: messages, client, the sender of snapshots, the router that finds the leader, and the
 //! guard of a restarted voter's votes.
 
+mod bundler;
 pub(crate) mod client;
 pub(crate) mod coalescer;
 pub(crate) mod commit_notices;

@@ -8,7 +8,8 @@ use std::time::{Duration, Instant};
 use parking_lot::Mutex;
 use sterna_storage_types::{Backoff, Error, Result, boxed};
 
-use super::client::{GroupClient, Target};
+use super::bundler::Bundler;
+use super::client::GroupClient;
 use super::message::{Request, Response};
 use crate::transport::{CallError, CallTimeouts, NodeId};
 
@@ -33,6 +34,7 @@ pub(crate) trait LocalMember: Send + Sync {
 /// Routes requests to a group's voters.
 pub(crate) struct Router {
     pub(crate) exchange: Arc<GroupClient>,
+    bundler: Arc<Bundler>,
     /// This node's own replica, if it has one.
     local: OnceLock<Weak<dyn LocalMember>>,
     known: Mutex<RouterState>,
@@ -103,7 +105,12 @@ impl Router {
     /// Routes to these voters until `set_voters` replaces them.
     pub(crate) fn new(exchange: Arc<GroupClient>, voters: Vec<NodeId>) -> Self {
         let known = RouterState { voters, ..RouterState::default() };
-        Self { exchange, local: OnceLock::new(), known: Mutex::new(known) }
+        Self {
+            bundler: Bundler::new(exchange.clone()),
+            exchange,
+            local: OnceLock::new(),
+            known: Mutex::new(known),
+        }
     }
 
     /// Sets this node's own replica. It can be set only once.
@@ -230,7 +237,7 @@ impl Router {
                 let answered = tokio::time::timeout(timeouts.answer, member.answer(call.clone())).await;
                 answered.map_err(|_| CallError::NoResponse(to, "timeout".into()))
             }
-            None => self.exchange.call(Target::any_folder(to), call, timeouts).await,
+            None => self.bundler.call(to, call, timeouts).await,
         }
     }
 

@@ -171,6 +171,7 @@ fn call() -> impl Strategy<Value = Request> {
             limit
         })),
         commit().prop_map(Request::Commit),
+        proptest::collection::vec(octets(), 0..4).prop_map(Request::Bundle),
         (octets(), any::<bool>()).prop_map(|(request, commits)| Request::Call(Call { request, commits })),
         get().prop_map(Request::Watch),
         (any::<u64>(), proptest::collection::btree_set(any::<u32>(), 0..4))
@@ -227,6 +228,7 @@ fn answer() -> impl Strategy<Value = Response> {
         (octets(), any::<bool>(), any::<bool>()).prop_map(|(hash, is_outvoted, is_copy)| Response::Digest(
             DigestReply { hash, is_outvoted, is_copy }
         )),
+        proptest::collection::vec(octets(), 0..4).prop_map(Response::Bundle),
         Just(Response::Managed(())),
         any::<Option<u64>>().prop_map(Response::NotLeader),
         Just(Response::Stranger(())),

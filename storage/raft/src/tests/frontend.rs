@@ -5,8 +5,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use bytes::Bytes;
 use futures::FutureExt;
+use futures::future::join_all;
 use parking_lot::Mutex;
-use sterna_storage_kv::engine::{CallHandler, CallReply, Engine};
+use sterna_storage_kv::engine::{CallHandler, CallReply, CommitRequest, Committed, Engine, Mutation};
 use sterna_storage_kv::{Database, KeyRange, Watch};
 use sterna_storage_types::{Error, boxed};
 
@@ -20,8 +21,8 @@ const NODE: NodeId = NodeId(100);
 struct Recorder {
     transport: Arc<dyn Transport>,
     calls: Mutex<Vec<(NodeId, Channel)>>,
-    /// Whether `ChangesOf` gets the response of Sterna 1.1.
-    refuses_filters: AtomicBool,
+    /// Whether `ChangesOf` and `Bundle` get the response of Sterna 1.1.
+    is_old_voter: AtomicBool,
 }
 
 #[boxed]
@@ -34,8 +35,11 @@ impl Transport for Recorder {
         timeouts: CallTimeouts,
     ) -> Result<Bytes, CallError> {
         self.calls.lock().push((to, channel));
-        if self.refuses_filters.load(Ordering::Relaxed)
-            && matches!(GroupRequest::decode(&request).expect("decodes").call, Request::ChangesOf(_))
+        if self.is_old_voter.load(Ordering::Relaxed)
+            && matches!(
+                GroupRequest::decode(&request).expect("decodes").call,
+                Request::ChangesOf(_) | Request::Bundle(_)
+            )
         {
             return Ok(Response::Failed(Error::Invalid("unknown request".into())).encode());
         }
@@ -53,7 +57,7 @@ async fn frontend(cluster: &Cluster) -> (Database, Arc<Recorder>) {
     let recorder = Arc::new(Recorder {
         transport: cluster.net.of(NODE),
         calls: Mutex::default(),
-        refuses_filters: AtomicBool::new(false),
+        is_old_voter: AtomicBool::new(false),
     });
     let voters = cluster.groups.keys().copied().collect();
     let database =
@@ -161,6 +165,76 @@ async fn version_and_reads_take_one_call() {
     assert_eq!(recorder.called(Channel::Transactions).len(), 1);
 }
 
+const CONCURRENT: u64 = 50;
+
+/// Writes `value` to keys from 1 on, concurrently. The commits of even keys conflict.
+async fn commit_concurrently(
+    engine: &RemoteEngine,
+    leader: &Database,
+    value: &'static str,
+) -> Vec<Result<Committed, Error>> {
+    let at = leader.begin().read_version().await.expect("reads");
+    let mut tx = leader.begin();
+    tx.set("contended", value);
+    tx.commit().await.expect("commits");
+    let mut commits = Vec::new();
+    for number in 1..=CONCURRENT {
+        let read = if number.is_multiple_of(2) { Bytes::from("contended") } else { key(number) };
+        commits.push(engine.commit(CommitRequest {
+            read_version: Some(at),
+            read_conflicts: vec![KeyRange::key(&read)],
+            mutations: vec![Mutation::Set(key(number), value.into())],
+            ..CommitRequest::default()
+        }));
+    }
+    join_all(commits).await
+}
+
+/// Checks each outcome of [`commit_concurrently`], and reads its keys concurrently.
+async fn check_outcomes(engine: &RemoteEngine, outcomes: &[Result<Committed, Error>], value: &'static str) {
+    let at = engine.read_version().await.expect("reads");
+    let keys: Vec<_> = (1..=CONCURRENT).map(key).collect();
+    let reads: Vec<_> = keys.iter().map(|key| engine.get(at, key)).collect();
+    let values = join_all(reads).await;
+    for (outcomes, values) in outcomes.chunks(2).zip(values.chunks(2)) {
+        assert!(matches!(outcomes, [Ok(_), Err(Error::Conflict)]), "{outcomes:?}");
+        assert!(matches!(values, [Ok(Some(stored)), Ok(None)] if *stored == value), "{values:?}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn concurrent_requests_share_calls_and_keep_their_outcomes() {
+    let cluster = Cluster::of(1, 33).await;
+    let voter = cluster.leader().await;
+    let leader = cluster.database(voter);
+    let (_, recorder) = frontend(&cluster).await;
+    let engine = RemoteEngine::new("mail", NODE, vec![voter], recorder.clone(), cluster.life);
+    let calls = || recorder.called(Channel::Transactions).len() as u64;
+
+    let outcomes = commit_concurrently(&engine, &leader, "shared").await;
+    check_outcomes(&engine, &outcomes, "shared").await;
+    assert!(calls() < CONCURRENT, "{} calls for as many commits as reads", calls());
+
+    cluster.net.cut_way(NODE, voter);
+    let before = calls();
+    let heal = async {
+        wait_until(|| calls() > before + 3).await;
+        cluster.net.heal();
+    };
+    let (outcomes, ()) = futures::join!(commit_concurrently(&engine, &leader, "sent again"), heal);
+    check_outcomes(&engine, &outcomes, "sent again").await;
+
+    recorder.is_old_voter.store(true, Ordering::Relaxed);
+    let beside_old = RemoteEngine::new("mail", NODE, vec![voter], recorder.clone(), cluster.life);
+    let outcomes = commit_concurrently(&beside_old, &leader, "alone").await;
+    check_outcomes(&beside_old, &outcomes, "alone").await;
+    recorder.is_old_voter.store(false, Ordering::Relaxed);
+
+    cluster.net.cut_way(voter, NODE);
+    let outcomes = commit_concurrently(&engine, &leader, "unanswered").await;
+    assert!(outcomes.iter().all(|outcome| matches!(outcome, Err(Error::CommitUnknown))), "{outcomes:?}");
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn feed_waits_for_watched_keys() {
     let cluster = Cluster::of(1, 4).await;
@@ -224,7 +298,7 @@ async fn table_watch_reports_writes_of_other_nodes() {
 async fn feed_continues_if_voter_refuses_filter() {
     let cluster = Cluster::of(1, 5).await;
     let (database, recorder) = frontend(&cluster).await;
-    recorder.refuses_filters.store(true, Ordering::Relaxed);
+    recorder.is_old_voter.store(true, Ordering::Relaxed);
     let mut watches = watch(&database, 3).await;
     wait_until(|| recorder.called(Channel::Watches).len() > 1).await;
     for number in [2, 1] {
