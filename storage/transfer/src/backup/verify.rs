@@ -175,7 +175,7 @@ impl BackupTarget {
             progress(report.objects);
             if is_last {
                 for problem in &mut report.problems {
-                    problem.what.insert_str(0, "in the other region's bucket: ");
+                    problem.what = format!("in the other region's bucket: {}", problem.what);
                 }
                 return Ok(BackupVerification { backups, ..report });
             }
