@@ -22,6 +22,8 @@ use crate::type_config::{
 const FORMAT: u8 = 1;
 /// Maximum requests in a bundle. Their responses together must fit into one call.
 pub(crate) const BUNDLE_REQUESTS: usize = 16;
+/// Maximum reads of a request in a bundle. One task makes the reads of all, and each may wait for the disk.
+const BUNDLED_READS: usize = 32;
 
 /// A request with its group and the incarnations of the sender's and the receiver's folders.
 #[derive(Debug)]
@@ -122,6 +124,7 @@ impl Request {
     /// Returns `None` if the request always travels alone.
     pub(crate) fn bundle_kind(&self) -> Option<BundleKind> {
         match self {
+            Self::Read(batch) if batch.reads.len() > BUNDLED_READS => None,
             Self::Get(_) | Self::Read(ReadBatch { at: Some(_), .. }) => Some(BundleKind::ReadAtVersion),
             Self::Read(_) => Some(BundleKind::ReadAtNewVersion),
             Self::Commit(_) => Some(BundleKind::Commit),
