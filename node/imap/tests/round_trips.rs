@@ -126,6 +126,8 @@ async fn exceeding_one_call() -> Vec<String> {
     let commands = [
         ("SELECT INBOX", "5 EXISTS"),
         ("FETCH 2 BODY.PEEK[]", "Subject: trips"),
+        ("FETCH 1:5 (UID ENVELOPE BODYSTRUCTURE)", "* 5 FETCH"),
+        ("FETCH 1,3:4 (RFC822.SIZE BODY.PEEK[])", "* 4 FETCH"),
         ("STORE 2 +FLAGS (\\Seen $Work)", "* 2 FETCH"),
         ("STORE 2 +FLAGS (\\Seen $Work)", "* 2 FETCH"),
         ("COPY 2 Project", ""),

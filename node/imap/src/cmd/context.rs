@@ -6,7 +6,7 @@ use std::sync::Arc;
 use sterna_gateway_net::budget::Reservation;
 use sterna_node_mailbox::memory;
 use sterna_node_mailbox::message_loader::MessageLoader;
-use sterna_storage_mail::mailstore::{MessageEntry, Reading, Snapshot, UserView};
+use sterna_storage_mail::mailstore::{MessageEntry, Reading, Snapshot, UserView, WantedMessages};
 use sterna_storage_types::{AccountId, Error, MailboxId, MailboxKey, Uid, UidSet};
 
 use crate::codec::writer;
@@ -122,14 +122,14 @@ impl<'c> CommandContext<'c> {
         self.refresh_before(None).await
     }
 
-    /// Like [`Self::refresh_before_reading`], for a command that will read this message, and perhaps its body.
-    pub(super) async fn refresh_before(&mut self, message: Option<(Uid, bool)>) -> CommandResult<()> {
+    /// Like [`Self::refresh_before_reading`], for a command that will read these messages.
+    pub(super) async fn refresh_before(&mut self, wanted: Option<WantedMessages>) -> CommandResult<()> {
         let store = &self.imap.store;
         let selected = self.session.selected();
         let (key, view) = (selected.key(), selected.view.clone());
         let mut refreshed = Ok(());
         if store.gains_by_preparing() {
-            let reading = message.map(|(uid, with_body)| Reading::Message(key, uid, with_body));
+            let reading = wanted.map(|wanted| Reading::Messages(key, wanted));
             refreshed = store.prepare(reading.unwrap_or(Reading::Changes(key))).await;
         }
         if refreshed.is_ok() {

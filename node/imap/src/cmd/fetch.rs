@@ -4,11 +4,14 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use sterna_gateway_message::Summary;
-use sterna_node_mailbox::message_loader::{LoadedSummary, MessageLoader, MessageRecords, RequiredData};
+use sterna_node_mailbox::message_loader::{
+    LoadedSummary, MessageLoader, MessageRecords, RequiredData, batches,
+};
 use sterna_node_mailbox::object_id;
 use sterna_node_mailbox::pacer::Pacer;
 use sterna_storage_mail::mailstore::{
     Extent, FlagChange, MessageEntry, MessageMetadata, MessageReader, Rights, Snapshot, StoreFlags,
+    WantedMessages,
 };
 use sterna_storage_types::{Flags, ModSeq, SystemFlag, Uid, UidSet};
 
@@ -27,6 +30,8 @@ use crate::session::selected::{Expunges, open_fetch, write_flags};
 /// A FETCH keeps the text of at most this many sets of flags, each with at most [`CACHED_KEYWORDS`] keywords.
 const CACHED_FLAG_SETS: usize = 256;
 const CACHED_KEYWORDS: usize = 4;
+/// Maximum messages of a FETCH that come with its read version. More would seldom fit into the leader's reply.
+const PREPARED_MESSAGES: usize = 64;
 
 /// What a FETCH needs, derived once from its items.
 struct Plan {
@@ -113,8 +118,8 @@ pub(super) async fn run(context: &mut CommandContext<'_>, fetch: &Fetch) -> Comm
     if fetch.changed_since.is_some() || fetch.items.contains(&FetchItem::ModSeq) {
         context.enable_condstore();
     }
-    let message = only_message(context, fetch);
-    context.refresh_before(message).await?;
+    let wanted = wanted_messages(context, fetch);
+    context.refresh_before(wanted).await?;
     let mut uids = context.session.selected().resolve_set(&fetch.set, fetch.uid)?;
     let _held = context.hold_for(&uids).await?;
     if fetch.vanished {
@@ -158,16 +163,28 @@ pub(super) async fn run(context: &mut CommandContext<'_>, fetch: &Fetch) -> Comm
     }
 }
 
-/// Returns the only message that the command reads from the store, and whether it reads its body, if that saves
-/// round trips.
-fn only_message(context: &mut CommandContext<'_>, fetch: &Fetch) -> Option<(Uid, bool)> {
-    let is_in_view = |item: &FetchItem| matches!(item, FetchItem::Uid | FetchItem::Flags | FetchItem::ModSeq);
-    if !context.imap.store.gains_by_preparing() || fetch.items.iter().all(is_in_view) {
+/// Returns what the command reads of its first batch, if that saves round trips.
+fn wanted_messages(context: &mut CommandContext<'_>, fetch: &Fetch) -> Option<WantedMessages> {
+    if !context.imap.store.gains_by_preparing() || fetch.changed_since.is_some() || fetch.partial.is_some() {
+        return None;
+    }
+    let Plan { wanted, extent, .. } = Plan::new(fetch, context.session.enabled, true);
+    if wanted == RequiredData::default() {
         return None;
     }
     let uids = context.session.selected().resolve_set(&fetch.set, fetch.uid).ok()?;
-    let uid = uids.iter().next().filter(|_| uids.len() == 1)?;
-    Some((uid, fetch.items.iter().any(reads_octets)))
+    let known = &context.session.selected().client_view;
+    if known.messages_in(&uids).nth(PREPARED_MESSAGES).is_some() {
+        return None;
+    }
+    let batch = batches(known, &uids).into_iter().next()?;
+    let is_single = batch.uids.len() == 1;
+    Some(WantedMessages {
+        is_range: !is_single && !batch.is_scattered,
+        with_summaries: is_single || wanted.summaries || extent.is_some(),
+        with_bodies: extent.is_some(),
+        uids: batch.uids,
+    })
 }
 
 /// Reports which messages of the set were expunged since the given MODSEQ (RFC 7162 §3.2.6). Here `*` also

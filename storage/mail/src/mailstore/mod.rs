@@ -64,7 +64,7 @@ pub(crate) use activity::Activity;
 pub(crate) use all_tables::TABLES;
 pub use commands::acl::MailboxAcl;
 pub use commands::append::AppendUid;
-pub use commands::at_leader::{CALL_MESSAGE_OCTETS, NamedAppend, Reading};
+pub use commands::at_leader::{CALL_MESSAGE_OCTETS, NamedAppend, Reading, WantedMessages};
 pub use commands::changes::ChangedRange;
 pub use commands::collections::{AccountState, CollectionRights};
 pub use commands::copy_move::{CopyTarget, CopyUid};

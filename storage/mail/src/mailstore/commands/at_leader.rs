@@ -7,6 +7,7 @@
 use std::sync::{Arc, Weak};
 
 use bytes::Bytes;
+use futures::TryStreamExt as _;
 use serde::{Deserialize, Serialize};
 use sterna_storage_bodies::{BodyStore, PortableBody};
 use sterna_storage_kv::engine::{CallHandler, CallReply};
@@ -28,7 +29,7 @@ use crate::mailstore::snapshots::commit_delta::CommitDeltas;
 use crate::mailstore::store::Inner;
 use crate::mailstore::views::load::{VIEW_CATCH_UP_COMMITS, read_changes, read_counters, read_keywords};
 use crate::mailstore::write::message_cursor::MessageCursor;
-use crate::mailstore::{BodySource, MailStore, MailboxName, NewMessage, Quota};
+use crate::mailstore::{BodySource, MailStore, MailboxName, MessageMetadata, NewMessage, Quota};
 
 /// Maximum UIDs of a change that the leader makes for another node.
 const CALL_MESSAGES: u64 = 128;
@@ -40,12 +41,25 @@ pub const CALL_MESSAGE_OCTETS: u64 = 256 * 1024;
 pub enum Reading {
     /// The changes of an open mailbox.
     Changes(MailboxKey),
-    /// Those, and the records of a message. If the flag is set, also the place of its body.
-    Message(MailboxKey, Uid, bool),
+    /// Those, and some of its messages.
+    Messages(MailboxKey, WantedMessages),
     /// The mailbox with this name, in order to open it.
     Mailbox(AccountId, MailboxName),
     /// The names of an account's mailboxes. If the flag is set, also their counters.
     Mailboxes(AccountId, bool),
+}
+
+/// Messages of which a command reads the records.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct WantedMessages {
+    /// In ascending order.
+    pub uids: Vec<Uid>,
+    /// Whether it reads the range from the first to the last, instead of the key of each.
+    pub is_range: bool,
+    /// Whether it also reads their summaries or local headers.
+    pub with_summaries: bool,
+    /// Whether it also reads their bodies.
+    pub with_bodies: bool,
 }
 
 /// An APPEND of one message to a mailbox with a name.
@@ -168,7 +182,7 @@ impl MailStore {
     /// results. Fails only where the first of them would.
     pub async fn prepare(&self, reading: Reading) -> Result<()> {
         let open = match &reading {
-            Reading::Changes(mailbox) | Reading::Message(mailbox, ..) => Some(*mailbox),
+            Reading::Changes(mailbox) | Reading::Messages(mailbox, _) => Some(*mailbox),
             Reading::Mailbox(account, name) => {
                 let known = self.inner.opened.get(&(*account, name.clone()));
                 known.map(|mailbox| MailboxKey { account: *account, mailbox })
@@ -478,13 +492,7 @@ impl MailStore {
         }
         match &request.task {
             Task::Read(Reading::Changes(_)) => {}
-            Task::Read(Reading::Message(key, uid, with_body)) => {
-                let record = self.record_with_expunged(key.account, key.mailbox, *uid).await?;
-                self.summary_with_expunged(key.account, key.mailbox, *uid).await?;
-                if *with_body {
-                    BodyStore::read_place(&mut tx, record.body).await?;
-                }
-            }
+            Task::Read(Reading::Messages(key, wanted)) => self.read_wanted_messages(*key, wanted).await?,
             Task::Read(Reading::Mailbox(account, name)) => {
                 let mailbox =
                     MailboxKey { account: *account, mailbox: self.mailbox_id(*account, name).await? };
@@ -508,6 +516,34 @@ impl MailStore {
                 self.apply_action(&mut tx, mailbox, &change.action).await?;
             }
             Task::Change(..) => {}
+        }
+        Ok(())
+    }
+
+    #[boxed]
+    async fn read_wanted_messages(&self, key: MailboxKey, wanted: &WantedMessages) -> Result<()> {
+        let WantedMessages { uids, is_range, with_summaries, with_bodies } = wanted;
+        let (Some(&first), Some(&last)) = (uids.first(), uids.last()) else { return Ok(()) };
+        let mut records: Vec<MessageMetadata> = Vec::new();
+        if *is_range {
+            let all: Vec<_> = self.records(key.account, key.mailbox, first..=last).try_collect().await?;
+            records.extend(all.into_iter().filter(|(uid, _)| uids.contains(uid)).map(|(_, record)| record));
+            if *with_summaries {
+                let summaries = self.summaries_with_expunged(key.account, key.mailbox, first..=last);
+                summaries.try_collect::<Vec<_>>().await?;
+            }
+        } else {
+            let all = self.records_with_expunged(key, uids).await?;
+            records.extend(all.into_iter().flatten());
+            if *with_summaries {
+                self.each_summary_with_expunged(key, uids, |_, _| true).await?;
+            }
+        }
+        if *with_bodies {
+            let mut tx = self.inner.db.begin();
+            for record in records {
+                BodyStore::read_place(&mut tx, record.body).await?;
+            }
         }
         Ok(())
     }
