@@ -1,4 +1,4 @@
-//! What requests cost: calls to the leader on a voter, and keys that are read.
+//! What requests cost: calls to the leader on a voter, round trips on a node without a replica, and keys that are read.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -21,6 +21,7 @@ use sterna_gateway_smtp::Peer;
 use sterna_storage_bodies::{BodyStore, BodyStoreConfig};
 use sterna_storage_directory::{Account, Directory, NewAccount, NewDomain};
 use sterna_storage_kv::testing::counting::CountingEngine;
+use sterna_storage_kv::testing::distant::DistantEngine;
 use sterna_storage_kv::testing::voter::{LeaderCalls, VoterEngine};
 use sterna_storage_kv::{Database, MemoryEngine};
 use sterna_storage_mail::mailstore::{MailStore, MailStoreConfig, MailboxName, NewMessage, Quota};
@@ -140,6 +141,18 @@ async fn run(context: &JmapContext, account: &Arc<Account>, calls: Value) -> Val
     serde_json::from_slice(&text).expect("JSON")
 }
 
+/// Stages a message with this time of arrival.
+async fn new_message(context: &JmapContext, account: &Account, seconds: i64, text: &str) -> NewMessage {
+    let body = context.services.bodies.write(account.domain, text.as_bytes());
+    NewMessage {
+        body: body.await.expect("stages").into(),
+        local_header: Bytes::new(),
+        summary: Summary::from_message(text.as_bytes()).encode().expect("short"),
+        flags: Flags::default(),
+        internal_date: Timestamp::from_millis(seconds * 1_000),
+    }
+}
+
 /// An account on an engine that counts.
 struct Counted {
     engine: Arc<CountingEngine>,
@@ -174,14 +187,7 @@ impl Counted {
     async fn add_texts(&self, mailbox: &str, texts: Vec<(i64, String)>) {
         let mut messages = Vec::new();
         for (seconds, text) in texts {
-            let body = self.context.services.bodies.write(self.account.domain, text.as_bytes());
-            messages.push(NewMessage {
-                body: body.await.expect("stages").into(),
-                local_header: Bytes::new(),
-                summary: Summary::from_message(text.as_bytes()).encode().expect("short"),
-                flags: Flags::default(),
-                internal_date: Timestamp::from_millis(seconds * 1_000),
-            });
+            messages.push(new_message(&self.context, &self.account, seconds, &text).await);
         }
         let name: MailboxName = mailbox.parse().expect("a name");
         let mailbox = self.other.mailbox_id(self.account.id, &name).await.expect("exists");
@@ -219,6 +225,40 @@ async fn request_on_voter_takes_one_read_version() {
         assert_eq!(response["methodResponses"][1][0], "Mailbox/query", "{response}");
     }
     assert_eq!(LeaderCalls::median(runs), LeaderCalls { read_versions: 1, commits: 0 });
+}
+
+#[tokio::test]
+async fn request_without_replica_takes_few_round_trips() {
+    const EMAILS: usize = 30;
+    let folder = tempfile::tempdir().expect("a folder");
+    let engine = DistantEngine::new();
+    let context = &Box::pin(start(Database::new(engine.clone()), &folder)).await;
+    let account = Box::pin(new_account(context)).await;
+    let bodies = context.services.bodies.clone();
+    let leader = MailStore::new(Database::new(engine.leader()), bodies, MailStoreConfig::default());
+    leader.serve_calls();
+    let mut messages = Vec::new();
+    for number in 0..EMAILS {
+        let text = format!("Subject: {number}\r\n\r\n");
+        messages.push(new_message(context, &account, number as i64, &text).await);
+    }
+    let inbox = leader.mailbox_id(account.id, &MailboxName::inbox()).await.expect("exists");
+    leader.append(account.id, inbox, messages, Quota::default()).await.expect("commits");
+    let id = ids::account(account.id);
+    let query = json!([["Email/query", {"accountId": id}, "a"]]);
+    let all = Box::pin(run(context, &account, query)).await["methodResponses"][0][1]["ids"].take();
+    for (wanted, count, most) in [(json!([]), 0, 2), (all, EMAILS, 8)] {
+        let get = json!([["Email/get", {"accountId": id, "ids": wanted, "properties": ["subject"]}, "a"]]);
+        // A request that is held up asks for a second read version.
+        let mut runs = Vec::new();
+        for _ in 0..5 {
+            engine.take_round_trips();
+            let response = Box::pin(run(context, &account, get.clone())).await;
+            runs.push(engine.take_round_trips());
+            assert_eq!(length(&response["methodResponses"][0][1]["list"]), count, "{response}");
+        }
+        assert!(runs.iter().any(|trips| *trips <= most), "{runs:?} for {count} Emails");
+    }
 }
 
 #[tokio::test]

@@ -10,7 +10,7 @@ use sterna_node_mailbox::message_loader::{LoadedSummary, MessageLoader, MessageR
 use sterna_node_mailbox::read_ahead::ReadAhead;
 use sterna_storage_bodies::ReadMemory as _;
 use sterna_storage_mail::mailstore::{MessageMetadata, MessageReader};
-use sterna_storage_types::Result;
+use sterna_storage_types::{MailboxKey, Result};
 
 use super::messages::Messages;
 use super::properties::{EmailProperties, MessageView, PropertyArguments};
@@ -116,7 +116,9 @@ impl EmailWriter<'_, '_> {
         let mut memory = ReadAhead::new(self.request.context.mailboxes().budget);
         let mut kept_octets = 0;
         for step in emails.chunks(JMAP_PARALLEL_READS) {
-            let writes: Vec<_> = step.iter().map(|email| self.attempt(email, None, None)).collect();
+            let summaries = self.first_summaries(step).await?;
+            let writes: Vec<_> =
+                step.iter().zip(summaries).map(|(email, stored)| self.attempt(email, None, stored)).collect();
             for mut attempt in try_join_all(writes).await? {
                 if let Attempt::Unread(Some(summary)) = &attempt {
                     kept_octets += summary.len() as u64;
@@ -160,8 +162,21 @@ impl EmailWriter<'_, '_> {
         Ok(list)
     }
 
-    /// Writes an Email. `message` is the result of opening it, if that was done. `stored` is its summary
-    /// from an earlier attempt.
+    /// Reads the summaries together, if the first attempts need them.
+    async fn first_summaries(&self, emails: &[Email]) -> Result<Vec<Option<Bytes>>> {
+        if !self.properties.needs_summary() || self.properties.always_needs_octets() {
+            return Ok(vec![None; emails.len()]);
+        }
+        let account = self.request.id();
+        let places: Vec<_> = emails
+            .iter()
+            .map(|email| (MailboxKey { account, mailbox: email.record.mailbox }, email.record.uid))
+            .collect();
+        self.request.store().intact_summaries_with_expunged(&places).await
+    }
+
+    /// Writes an Email. `message` is the result of opening it, if that was done. `stored` is its summary,
+    /// if that was read already.
     pub(super) async fn attempt(
         &self,
         email: &Email,

@@ -42,6 +42,9 @@ impl PassedMail {
         if let Some(mail) = self.take(viewer) {
             return Ok(*mail);
         }
+        if viewer.is_owner() {
+            store.prepare_email_index(viewer.account).await?;
+        }
         Mail::of_folders(store, viewer, cache.read_for(store, viewer).await?).await
     }
 

@@ -47,6 +47,8 @@ pub enum Reading {
     Mailbox(AccountId, MailboxName),
     /// The names of an account's mailboxes. If the flag is set, also their counters.
     Mailboxes(AccountId, bool),
+    /// The owner's index of Emails, in order to open it. Has the account's revision at which the node last did so.
+    Emails(AccountId, Option<u64>),
 }
 
 /// Messages of which a command reads the records.
@@ -187,7 +189,7 @@ impl MailStore {
                 let known = self.inner.opened.get(&(*account, name.clone()));
                 known.map(|mailbox| MailboxKey { account: *account, mailbox })
             }
-            Reading::Mailboxes(..) => None,
+            Reading::Mailboxes(..) | Reading::Emails(..) => None,
         };
         let request = self.request(Task::Read(reading.clone()), open);
         let reply = self.inner.db.call_leader(leader_call::encode(&request)?, false).await?;
@@ -509,6 +511,11 @@ impl MailStore {
                         .collect();
                     self.statuses(&keys).await?;
                 }
+            }
+            Task::Read(Reading::Emails(account, revision)) => {
+                self.mailboxes_stamp(*account).await?;
+                self.accounts_granting_rights(*account).await?;
+                self.read_index_for_caller(*account, *revision).await?;
             }
             // The transaction is dropped. Most declined changes are those that change nothing.
             Task::Change(_, change) if !is_committed && matches!(change.action, Action::Store { .. }) => {

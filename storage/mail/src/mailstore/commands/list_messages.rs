@@ -100,6 +100,24 @@ impl MailStore {
         Ok(())
     }
 
+    /// Like [`Self::summary_with_expunged`] for messages of any mailboxes, in few round trips. Returns `None` for a
+    /// damaged summary too.
+    pub async fn intact_summaries_with_expunged(
+        &self,
+        places: &[(MailboxKey, Uid)],
+    ) -> Result<Vec<Option<Bytes>>> {
+        let mut tx = self.inner.db.begin();
+        tx.read_ahead(|| places.iter().map(|(mailbox, uid)| SUMMARIES.key(*mailbox, uid.get())));
+        let mut summaries = Vec::with_capacity(places.len());
+        for (mailbox, uid) in places {
+            summaries.push(match read_summary(&mut tx, *mailbox, *uid).await {
+                Err(Error::Corrupt(_)) => None,
+                summary => summary?,
+            });
+        }
+        Ok(summaries)
+    }
+
     /// Streams the metadata of the messages in a range of UIDs, ascending. Each page is read in a transaction
     /// of its own.
     pub fn records(
