@@ -9,6 +9,7 @@ use futures::{StreamExt as _, TryStreamExt as _, stream};
 use memchr::memmem;
 use sterna_storage_bodies::BODY_READ_AHEAD_OCTETS;
 use sterna_storage_bodies::BodyReader;
+use sterna_storage_kv::Read;
 use sterna_storage_types::{BodyId, Error, MailboxKey, Result, Uid, UidSet, boxed, spawn_blocking};
 
 use super::origins::read_origins;
@@ -65,8 +66,9 @@ impl MailStore {
     ) -> Result<IndexAnswer> {
         // One transaction reads both, because the origins are removed once a part covers their messages.
         let mut tx = self.inner.db.begin();
-        let parts = read_parts(&mut tx, INDEX_PARTS.of(mailbox).range(), true).await?;
+        tx.read_ahead(|| [Read::range(INDEX_PARTS.of(mailbox).range())]);
         let origins = read_origins(&mut tx, mailbox).await?;
+        let parts = read_parts(&mut tx, INDEX_PARTS.of(mailbox).range(), true).await?;
         drop(tx);
         self.schedule_after_search(mailbox, &parts, wanted).await;
         let mut answer = self.search_parts(parts, text_version, queries, wanted).await;

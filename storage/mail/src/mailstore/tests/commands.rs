@@ -236,6 +236,16 @@ async fn stores_of_other_node_share_one_commit_at_leader() {
 }
 
 #[tokio::test]
+async fn search_lists_its_index_in_one_read() {
+    let engine = DistantEngine::new();
+    let fixture = Fixture::over(Database::new(engine.clone()), config()).await;
+    let inbox = MailboxKey { account: ACCOUNT, mailbox: fixture.inbox };
+    engine.take_round_trips();
+    fixture.store.search_index(inbox, 1, &[], &uids(&[1])).await.expect("searches");
+    assert_eq!(engine.take_round_trips(), 2);
+}
+
+#[tokio::test]
 async fn expunged_message_stays_readable_while_retained() {
     let fixture = Fixture::new().await;
     fixture.append(fixture.inbox, 3, &deleted()).await;
