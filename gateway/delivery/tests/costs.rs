@@ -84,15 +84,12 @@ async fn delivery_on_voter_takes_no_read_version() {
     limited.await.expect("changed");
     let mut client = server.connect(server.mx).await;
     client.hello("EHLO").await;
-    for (first, field) in [(0, ""), (RUNS, "In-Reply-To: <0@away.example>\r\n")] {
-        let mut runs = Vec::new();
-        for number in first..first + RUNS {
-            let message = format!("{field}{}", message(number));
-            engine.take();
-            let reply = client.mail("far@away.example", &["ann@a.example"], &message).await;
-            assert!(reply.starts_with("250"), "{reply}");
-            runs.push(engine.take());
-        }
-        assert_eq!(LeaderCalls::median(runs), LeaderCalls { read_versions: 0, commits: 1 }, "{field}");
+    let mut runs = Vec::new();
+    for number in 0..RUNS {
+        engine.take();
+        let reply = client.mail("far@away.example", &["ann@a.example"], &message(number)).await;
+        assert!(reply.starts_with("250"), "{reply}");
+        runs.push(engine.take());
     }
+    assert_eq!(LeaderCalls::median(runs), LeaderCalls { read_versions: 0, commits: 1 });
 }

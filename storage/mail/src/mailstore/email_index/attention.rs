@@ -44,8 +44,7 @@ pub struct InboxPosition {
 #[boxed]
 impl MailStore {
     /// Returns the summaries of the messages with `$muted` in the Thread that a message with this summary would join.
-    /// It costs one read in an account without muted mail. That read needs no new version, so it may miss the account's
-    /// first muted message for a moment, if another node has muted it.
+    /// It costs one read in an account without muted mail.
     pub async fn muted_in_thread(&self, account: AccountId, summary: &[u8]) -> Result<Vec<Bytes>> {
         let muted =
             Flags { keywords: Keyword::MUTED.parse::<Keyword>().into_iter().collect(), ..Flags::default() };
@@ -53,12 +52,8 @@ impl MailStore {
         let [first, end] =
             [EmailKey::MIN, EmailKey::MAX].map(|key| listed(IndexId::owners(account), list, key).key());
         let one = RangeOptions { limit: Some(1), ..RangeOptions::SNAPSHOT };
-        let db = &self.inner.db;
-        let mut probe = db.begin();
-        match db.optimistic(probe.range(KeyRange::new(first, end), one).collect()).await {
-            Ok(pairs) if pairs.is_empty() => return Ok(Vec::new()),
-            Ok(_) | Err(Error::TooOld) => {}
-            Err(error) => return Err(error),
+        if self.inner.db.begin().range(KeyRange::new(first, end), one).collect().await?.is_empty() {
+            return Ok(Vec::new());
         }
         let describe = self.inner.config.describe_email;
         let Some(facts) = describe.and_then(|describe| describe(&unstored(account), &[], summary, None))
