@@ -17,6 +17,7 @@ use crate::mailstore::records::keywords::StoredFlags;
 use crate::mailstore::records::message::{MESSAGES, StoredMessage};
 use crate::mailstore::snapshots::commit_delta::CommitDeltas;
 use crate::mailstore::snapshots::own_seen::with_seen;
+use crate::mailstore::views::load::read_counters;
 use crate::mailstore::write::bulk_insert::BATCH_MESSAGES;
 use crate::mailstore::write::mailbox_edit::MailboxEdit;
 use crate::mailstore::write::message_cursor::MessageCursor;
@@ -173,6 +174,12 @@ impl MailStore {
         if store.uids.len() > SHORT_STORE_MESSAGES || !self.inner.locks.is_busy(mailbox) {
             return Ok(None);
         }
+        // For another node, the leader reads at a version that only a commit confirms.
+        if operation.is_none()
+            && let Some(unchanged) = self.store_without_effect(mailbox, store).await
+        {
+            return Ok(Some(unchanged));
+        }
         let (answer, result) = oneshot::channel();
         let waiting = WaitingStore {
             uids: store.uids.clone(),
@@ -189,6 +196,28 @@ impl MailStore {
             spawn_detached(async move { mail.commit_waiting_stores(mailbox).await });
         }
         result.await.map_err(|_| Error::CommitUnknown)?
+    }
+
+    /// Returns the result of a STORE that changes nothing. It precedes the commits in progress, so it need not wait
+    /// for them. Returns `None` in any other case, also after an error.
+    #[boxed]
+    async fn store_without_effect(
+        &self,
+        mailbox: MailboxKey,
+        store: StoreFlags<'_>,
+    ) -> Option<StoreFlagsResult> {
+        if self.inner.db.is_remote() {
+            return None;
+        }
+        let shown = self.inner.views.find(mailbox)?.snapshot().highest_modseq;
+        let mut tx = self.inner.db.begin();
+        // The caller reports flags from the view, which gets a commit a moment after the store.
+        if read_counters(&mut tx, mailbox).await.ok()?.highest_modseq != shown {
+            return None;
+        }
+        let cursor = MessageCursor::new(mailbox, store.uids, u32::MAX);
+        let ((stored, rest), deltas) = self.store_step(&mut tx, cursor, store).await.ok()?;
+        (rest.is_none() && deltas.is_empty()).then_some(stored)
     }
 
     /// Commits and answers the STOREs that wait for a mailbox.

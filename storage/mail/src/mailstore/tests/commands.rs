@@ -211,6 +211,28 @@ async fn waiting_stores_share_one_commit() {
 }
 
 #[tokio::test]
+async fn store_without_effect_waits_only_if_view_lags() {
+    let fixture = Fixture::new().await;
+    fixture.append(fixture.inbox, 1, &seen()).await;
+    let _view = fixture.store.open(ACCOUNT, fixture.inbox).await.expect("opens");
+    let add = async |store: &MailStore, flags: Flags| {
+        let (set, change) = (uids(&[1]), FlagChange::Add(flags));
+        store.store_flags(ACCOUNT, fixture.inbox, &set, &change, None).await.expect("stores").changed.len()
+    };
+    let turn = fixture.store.inner.locks.lock(MailboxKey { account: ACCOUNT, mailbox: fixture.inbox }).await;
+    let repeated = tokio::time::timeout(TRANSACTION_LIFETIME, add(&fixture.store, seen())).await;
+    assert_eq!(repeated.expect("needs no lock"), 0);
+
+    // A reply from the view would lack the keyword.
+    let other = fixture.other_node();
+    assert_eq!(add(&other, tagged("$Work")).await, 1);
+    let mut repeated = std::pin::pin!(add(&fixture.store, tagged("$Work")));
+    assert!(futures::poll!(&mut repeated).is_pending());
+    drop(turn);
+    assert_eq!(repeated.await, 0);
+}
+
+#[tokio::test]
 async fn stores_of_other_node_share_one_commit_at_leader() {
     let engine = DistantEngine::new();
     let fixture = Fixture::over(Database::new(engine.clone()), config()).await;
