@@ -177,6 +177,9 @@ impl Snapshot {
     /// Returns `newer`, plus the messages of `self` that have been expunged in the meantime. Used for
     /// commands during which EXPUNGE must not be sent.
     pub fn without_expunges(&self, newer: &Arc<Self>) -> Arc<Self> {
+        if self.shares_uids_by_chunk(newer) {
+            return Arc::clone(newer);
+        }
         let mut table = Arc::clone(&newer.table);
         let kept = self.kept_flags(newer, &mut table);
         if kept.is_empty() {
@@ -200,6 +203,14 @@ impl Snapshot {
         let mut merged = Self::clone(newer);
         merged.table = table;
         Arc::new(merged.with_chunks(chunks))
+    }
+
+    // Whether each chunk has the same UIDs in both snapshots, as after most changes of flags.
+    fn shares_uids_by_chunk(&self, other: &Self) -> bool {
+        let mut pairs = self.chunks.iter().zip(&other.chunks);
+        self.len() == other.len()
+            && self.chunks.len() == other.chunks.len()
+            && pairs.all(|(own, other)| Arc::ptr_eq(own, other) || own.columns().uids == other.columns().uids)
     }
 
     // For each message that is in `self` but not in `newer`, returns the id of its flag set in `table`.
