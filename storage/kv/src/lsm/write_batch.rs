@@ -241,6 +241,14 @@ mod tests {
         assert_eq!(second[0], WriteOp::SetInline(key, Bytes::from_static(b"value")));
     }
 
+    #[test]
+    fn short_batch_keeps_no_long_buffer() {
+        let mut builder = WriteBatchBuilder::new(&[], Version(1));
+        builder.push(&[Mutation::Set("key".into(), "value".into())], Version(1), false);
+        let buffer = builder.finish().try_into_mut().expect("the only reference");
+        assert!(buffer.capacity() <= 2 * buffer.len(), "{} octets", buffer.capacity());
+    }
+
     proptest! {
         #[test]
         fn arbitrary_log_entries_never_panic(octets in proptest::collection::vec(any::<u8>(), 0..300), formatted: bool) {
