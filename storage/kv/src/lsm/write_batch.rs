@@ -86,11 +86,12 @@ impl WriteBatchBuilder {
         self.transactions += 1;
     }
 
-    /// Returns the encoded batch.
+    /// Returns the encoded batch, in a buffer of at most twice its length: caches count only that length.
     pub fn finish(mut self) -> Bytes {
         let count = self.begin + 9..self.begin + 13;
         self.out[count].copy_from_slice(&self.transactions.to_le_bytes());
-        self.out.freeze()
+        let is_sparse = self.out.capacity() > 2 * self.out.len();
+        if is_sparse { Bytes::copy_from_slice(&self.out) } else { self.out.freeze() }
     }
 
     fn put(&mut self, mutation: &Mutation, version: Version, inline: bool) {
