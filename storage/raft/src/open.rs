@@ -35,7 +35,7 @@ use crate::storage::small_file;
 use crate::storage::snapshot::transfers::SnapshotTransfers;
 use crate::storage::snapshot_receiver::SnapshotReceiver;
 use crate::transport::Transport;
-use crate::voters::watch_membership;
+use crate::voters::{watch_membership, watch_roles};
 
 impl Group {
     /// Opens the folder. The node takes part in the group once the members contact it.
@@ -109,8 +109,7 @@ impl Group {
             sending,
             kept_octets: config.log_retention_octets,
         };
-        let mut tasks =
-            vec![tokio::spawn(watch_leadership(raft.clone(), state.clone())), tokio::spawn(tending.run())];
+        let mut tasks = vec![tokio::spawn(tending.run())];
         if has_restarted {
             let interval = config.timing.election_min / 2;
             tasks.push(tokio::spawn(vote_guard.clone().follow(exchange.clone(), raft.clone(), interval)));
@@ -155,9 +154,11 @@ impl Group {
 
     /// Starts the tasks that need the finished group.
     fn start_own_tasks(&self) {
+        let roles = watch_roles(&self.raft);
         let behind = [
+            tokio::spawn(watch_leadership(self.raft.clone(), self.state.clone(), roles.clone())),
             tokio::spawn(self.reception.discard_abandoned()),
-            tokio::spawn(watch_membership(self.this.clone())),
+            tokio::spawn(watch_membership(self.this.clone(), roles)),
             tokio::spawn(check_leader_health(self.this.clone())),
         ];
         self.tasks.lock().extend(behind);

@@ -3,14 +3,34 @@
 
 use std::sync::Weak;
 
+use openraft::Raft;
 use openraft::async_runtime::WatchReceiver;
 use openraft::metrics::RaftServerMetrics;
 use sterna_storage_types::spawn_blocking;
+use tokio::sync::watch;
 
 use crate::group::Group;
+use crate::group_loop::spawn;
 use crate::storage::replica_folder::ReplicaFolder;
+use crate::storage::state_machine::StateMachine;
 use crate::transport::NodeId;
 use crate::type_config::Types;
+
+/// Returns a receiver of the server metrics that only a change of vote, role, leader or membership wakes. It is
+/// closed when openraft stops. The filter runs in the caller's loop, so a request of the leader wakes no other task.
+pub(crate) fn watch_roles(raft: &Raft<Types, StateMachine>) -> watch::Receiver<RaftServerMetrics<Types>> {
+    let mut metrics = raft.server_metrics();
+    let (sender, roles) = watch::channel(without_contact(&metrics.borrow_watched()));
+    spawn(async move {
+        while metrics.changed().await.is_ok() {
+            let current = without_contact(&metrics.borrow_watched());
+            if *sender.borrow() != current {
+                sender.send_replace(current);
+            }
+        }
+    });
+    roles
+}
 
 /// Reports the current voters to the router and the remote engine. The task ends when the group does.
 ///
@@ -18,12 +38,13 @@ use crate::type_config::Types;
 /// (an outdated folder with the same node id). The new folder receives the group's log before it becomes a
 /// member, and at some point in that log the old copy may have been the only voter. If elections were already
 /// allowed, the node would elect itself as soon as it reached that point.
-pub(crate) async fn watch_membership(group: Weak<Group>) {
-    let Some(mut metrics) = group.upgrade().map(|group| group.raft.server_metrics()) else { return };
+pub(crate) async fn watch_membership(
+    group: Weak<Group>,
+    mut roles: watch::Receiver<RaftServerMetrics<Types>>,
+) {
     loop {
         let Some(here) = group.upgrade() else { return };
-        let seen = without_contact(&metrics.borrow_watched());
-        let members = seen.membership_config.clone();
+        let members = roles.borrow_and_update().membership_config.clone();
         if here.is_in(&members) && !here.is_absent() {
             here.raft.runtime_config().elect(true);
         }
@@ -44,10 +65,8 @@ pub(crate) async fn watch_membership(group: Weak<Group>) {
         if let Ok(Err(error)) = saved.await {
             tracing::debug!(%error, "cannot save whether this replica votes");
         }
-        while without_contact(&metrics.borrow_watched()) == seen {
-            if metrics.changed().await.is_err() {
-                return;
-            }
+        if roles.changed().await.is_err() {
+            return;
         }
     }
 }

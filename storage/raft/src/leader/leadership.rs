@@ -4,7 +4,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use openraft::async_runtime::WatchReceiver;
+use openraft::metrics::RaftServerMetrics;
 use openraft::{Raft, ReadPolicy, ServerState};
+use tokio::sync::watch;
 
 use crate::storage::event::Event;
 use crate::storage::state_machine::{ReplicaState, StateMachine};
@@ -15,14 +17,21 @@ const STEP: Duration = Duration::from_millis(20);
 
 /// Reports to the proposer when this node starts and stops leading, and ends all watches when the group
 /// stops. The task ends when the group does.
-pub(crate) async fn watch_leadership(raft: Raft<Types, StateMachine>, state: Arc<ReplicaState>) {
-    follow_on(&raft, &state).await;
+pub(crate) async fn watch_leadership(
+    raft: Raft<Types, StateMachine>,
+    state: Arc<ReplicaState>,
+    roles: watch::Receiver<RaftServerMetrics<Types>>,
+) {
+    follow_on(&raft, &state, roles).await;
     state.inbox.send_event(Event::Follow);
     state.end_watches();
 }
 
-async fn follow_on(raft: &Raft<Types, StateMachine>, state: &ReplicaState) {
-    let mut metrics = raft.server_metrics();
+async fn follow_on(
+    raft: &Raft<Types, StateMachine>,
+    state: &ReplicaState,
+    mut roles: watch::Receiver<RaftServerMetrics<Types>>,
+) {
     let mut told = None;
     loop {
         let leads = term_led(raft);
@@ -38,7 +47,7 @@ async fn follow_on(raft: &Raft<Types, StateMachine>, state: &ReplicaState) {
             }
             told = leads;
         }
-        if metrics.changed().await.is_err() {
+        if roles.changed().await.is_err() {
             return;
         }
     }

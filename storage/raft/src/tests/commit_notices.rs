@@ -8,6 +8,7 @@ use sterna_storage_kv::engine::{Engine, TRANSACTION_LIFETIME, Version};
 
 use super::{Cluster, counted, wait_until};
 use crate::Group;
+use crate::voters::watch_roles;
 
 /// Longer than any test.
 const NEVER: Duration = Duration::from_secs(3600);
@@ -77,6 +78,20 @@ async fn waiting_follower_gets_notice_at_once() {
         assert!(read.is_some(), "the follower must not lag");
     }
     assert_eq!(counted(&on_leader).await, 5);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn commits_wake_no_watcher_of_roles() {
+    let (cluster, [leader, follower, _]) = start(4, Duration::from_millis(10)).await;
+    let database = cluster.database(leader.config.node);
+    let version = add(&database).await;
+    wait_until(|| has(&follower, version)).await;
+    let roles = watch_roles(&follower.raft);
+    for _ in 0..3 {
+        let version = add(&database).await;
+        wait_until(|| has(&follower, version)).await;
+    }
+    assert!(!roles.has_changed().expect("the group runs"));
 }
 
 #[tokio::test(flavor = "multi_thread")]
