@@ -137,6 +137,8 @@ impl ReplicaState {
         self.end_watches();
     }
 
+    /// Publishes an applied entry. This happens before the entry's transactions return to their callers, so
+    /// that the callers can read their own writes.
     fn publish_progress(&self, id: LogId) {
         self.applied.lock().last = Some(id);
         let version = self.store().latest_version();
@@ -260,7 +262,6 @@ impl StateMachine {
             self.state.workers.load().signal.wake_flush();
         }
         self.state.changes.lock().push(ChangedKeys::of(&batch), Instant::now());
-        self.state.note_version();
         self.state.watches.batch_applied(&batch);
         if let Some(observer) = self.state.observer.get() {
             observer.applied(&batch);
@@ -270,15 +271,6 @@ impl StateMachine {
 
     fn meta(ending: &SnapshotTrailer) -> SnapshotMetaOf<Types> {
         SnapshotMeta { last_log_id: Some(ending.last), last_membership: ending.roster.members.clone() }
-    }
-}
-
-impl ReplicaState {
-    /// Publishes the latest version. This happens before the entry's transactions return to their callers, so
-    /// that the callers can read their own writes.
-    fn note_version(&self) {
-        let version = self.store().latest_version();
-        self.progress.send_modify(|progress| progress.version = version);
     }
 }
 
