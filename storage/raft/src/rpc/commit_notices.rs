@@ -2,12 +2,13 @@
 //! instead (`docs/develop/decisions.md#raft`). A follower that waits for the commit gets its notice at once.
 
 use std::collections::HashMap;
-use std::pin::pin;
+use std::pin::Pin;
 use std::time::Duration;
 
 use futures::stream::{self, BoxStream, Fuse, StreamExt};
 use parking_lot::Mutex;
 use tokio::sync::watch;
+use tokio::time::{Instant, Sleep};
 
 use crate::transport::NodeId;
 use crate::type_config::AppendRequest;
@@ -41,6 +42,8 @@ struct Requests {
     input: Fuse<BoxStream<'static, AppendRequest>>,
     awaited: watch::Receiver<u64>,
     delay: Duration,
+    /// Serves all requests. A new timer would wake the thread that waits for I/O; postponing one does not.
+    timer: Pin<Box<Sleep>>,
     /// The number of committed entries that the last request has reported.
     reported: u64,
 }
@@ -50,7 +53,7 @@ impl Requests {
     /// because that one starts at the same position and reports at least the same commit.
     async fn next(&mut self) -> Option<AppendRequest> {
         let mut request = self.input.next().await?;
-        let mut due = pin!(tokio::time::sleep(self.delay));
+        let due = Instant::now() + self.delay;
         let reported = self.reported;
         while request.entries.is_empty() {
             tokio::select! {
@@ -61,12 +64,17 @@ impl Requests {
                     None => break,
                 },
                 () = wait_above(&mut self.awaited, reported) => break,
-                () = &mut due => break,
+                () = wait_until(self.timer.as_mut(), due) => break,
             }
         }
         self.reported = request.leader_commit.map_or(0, |committed| committed.index + 1);
         Some(request)
     }
+}
+
+async fn wait_until(mut timer: Pin<&mut Sleep>, due: Instant) {
+    timer.as_mut().reset(due);
+    timer.await;
 }
 
 async fn wait_above(awaited: &mut watch::Receiver<u64>, reported: u64) {
@@ -83,7 +91,8 @@ pub(crate) fn merge_notices(
     if delay.is_zero() {
         return input;
     }
-    let requests = Requests { input: input.fuse(), awaited, delay, reported: 0 };
+    let timer = Box::pin(tokio::time::sleep(delay));
+    let requests = Requests { input: input.fuse(), awaited, delay, timer, reported: 0 };
     stream::unfold(requests, |mut requests| async move {
         let request = requests.next().await?;
         Some((request, requests))
