@@ -200,6 +200,7 @@ impl RpcServer {
             connected: self.connected.clone(),
             peers: self.parts.peers.clone(),
             answers: self.parts.answers.clone(),
+            task: task.clone(),
             turns: Default::default(),
             in_hand: Arc::default(),
             presence: Default::default(),

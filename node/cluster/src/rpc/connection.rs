@@ -12,7 +12,7 @@ use http_body_util::{BodyExt, Full, Limited};
 use hyper::body::{Body, Incoming};
 use hyper::{Request, Response, StatusCode};
 use parking_lot::Mutex;
-use sterna_storage_raft::{CALL_OCTETS, Channel, RequestHandler};
+use sterna_storage_raft::{CALL_OCTETS, Channel, RequestHandler, SharedTask};
 use tokio::sync::oneshot;
 
 use super::connected_nodes::{ConnectedNodes, ConnectionGuard};
@@ -45,6 +45,8 @@ pub(crate) struct NodeConnection {
     pub(crate) connected: ConnectedNodes,
     pub(crate) peers: NodeTable,
     pub(crate) answers: Arc<dyn RequestHandler>,
+    /// The task that runs this connection.
+    pub(crate) task: SharedTask,
     pub(crate) turns: CallOrder,
     pub(crate) in_hand: Arc<InFlight>,
     /// Marks the node as connected; set by the handshake.
@@ -160,8 +162,9 @@ impl NodeConnection {
         turn.comes().await;
         let answers = self.answers.clone();
         let from = self.from.node;
+        let (done, answered) = oneshot::channel();
         // A call that has begun is finished even if the caller disconnects.
-        let answering = tokio::spawn(async move {
+        let run = async move {
             let mut answering = answers.handle(from, lane, request);
             let first = futures::poll!(&mut answering);
             drop(turn);
@@ -170,9 +173,14 @@ impl NodeConnection {
                 Poll::Pending => answering.await,
             };
             drop(held);
-            octets
-        });
-        let Ok(octets) = answering.await else {
+            drop(done.send(octets));
+        };
+        match lane {
+            // Entries are only handed to the group's loop. Other calls may read the disk or compute for long.
+            Channel::Log => self.task.add(run),
+            _ => drop(tokio::spawn(run)),
+        }
+        let Ok(octets) = answered.await else {
             return Ok(answer(StatusCode::INTERNAL_SERVER_ERROR, "the handler failed"));
         };
         if octets.len() > CALL_OCTETS {

@@ -252,6 +252,13 @@ impl RequestHandler for Echo {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn calls_arrive_in_order() {
+    // The first channel's calls run in the connection's task, the second one's in tasks of their own.
+    for channel in [Channel::Log, Channel::Votes] {
+        Box::pin(check_order(channel)).await;
+    }
+}
+
+async fn check_order(channel: Channel) {
     let realm = TestPki::new().await;
     let scribe = Arc::new(RecordOrder::default());
     let node = realm.start(1, scribe.clone());
@@ -261,7 +268,7 @@ async fn calls_arrive_in_order() {
         let rest = if number.is_multiple_of(100) { 200_000 } else { 8 };
         let mut octets = number.to_be_bytes().to_vec();
         octets.resize(8 + rest, 0);
-        caller.call(NodeId(1), Channel::Log, octets.into(), TIMEOUT.into())
+        caller.call(NodeId(1), channel, octets.into(), TIMEOUT.into())
     };
     let mut answers: FuturesOrdered<_> = (0..10_000).map(request).collect();
     let mut expected = 0u64;
