@@ -9,7 +9,6 @@ use sterna_storage_kv::damage::OTHER_RELEASE;
 use sterna_storage_types::{Error, Result};
 
 /// Encodes a record.
-#[derive(Default)]
 pub(crate) struct Writer(BytesMut);
 
 /// Decodes a record.
@@ -44,6 +43,13 @@ pub(crate) fn decode<T: Wire>(format: u8, octets: &Bytes) -> Result<T> {
     let record = T::take(&mut input)?;
     input.end()?;
     Ok(record)
+}
+
+impl Default for Writer {
+    /// Has room for most requests and responses, so that the buffer seldom grows.
+    fn default() -> Self {
+        Self(BytesMut::with_capacity(512))
+    }
 }
 
 impl Writer {
@@ -86,7 +92,7 @@ impl Reader {
 
     fn fixed<const N: usize>(&mut self) -> Result<[u8; N]> {
         let head = *self.0.first_chunk().ok_or_else(ends_early)?;
-        self.0 = self.0.split_off(N);
+        bytes::Buf::advance(&mut self.0, N);
         Ok(head)
     }
 
