@@ -87,9 +87,11 @@ impl Links {
         if is_disguised(rest, host.as_str()) {
             found.add(LINK_DISGUISED, host.as_str());
         }
-        let of_site = self.hosts.iter().filter(|known| site(known.as_str()) == site(host.as_str())).count();
-        if self.hosts.len() < LINK_HOSTS && of_site < SITE_HOSTS && !self.hosts.contains(&host) {
-            self.hosts.push(host.clone());
+        if self.hosts.len() < LINK_HOSTS && !self.hosts.contains(&host) {
+            let own = site(host.as_str());
+            if self.hosts.iter().filter(|known| site(known.as_str()) == own).count() < SITE_HOSTS {
+                self.hosts.push(host.clone());
+            }
         }
         Some(host)
     }
@@ -108,6 +110,10 @@ fn is_disguised(rest: &str, host: &str) -> bool {
 
 /// Returns the host that the text of a link names, if the text is a web address or a host name.
 fn named_host(text: &str) -> Option<DomainName> {
+    // Such a text has no dot in any form, and most texts of links are like that.
+    if text.is_ascii() && !text.contains(['.', '%']) {
+        return None;
+    }
     let text = folded(text);
     let text = Some(text.trim()).filter(|text| !text.contains(char::is_whitespace))?;
     let (rest, is_address) = after_scheme(text).map_or((text, text.starts_with("www.")), |rest| (rest, true));

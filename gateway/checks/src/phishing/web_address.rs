@@ -1,6 +1,8 @@
 //! Reads the host to which a web address leads. Mail gateways and some sites wrap links in addresses of their own,
 //! which name the target. That counts only at their hosts: any other host may lead elsewhere than it says.
 
+use std::sync::LazyLock;
+
 use percent_encoding::percent_decode_str;
 use sterna_storage_types::DomainName;
 
@@ -65,6 +67,15 @@ const WRAPPERS: [(&str, &str, Target); 20] = [
     ("slack-redir.net", "/link", URL),
 ];
 
+/// [`WRAPPERS`], with an entry for each host.
+static WRAPPER_HOSTS: LazyLock<Vec<(&str, &str, Target)>> = LazyLock::new(|| {
+    let mut all = Vec::new();
+    for (hosts, path, target) in WRAPPERS {
+        all.extend(hosts.split_whitespace().map(|host| (host, path, target)));
+    }
+    all
+});
+
 /// Returns a web address without its scheme, or `None` if it has another scheme.
 pub(super) fn after_scheme(url: &str) -> Option<&str> {
     let (scheme, rest) = url.split_once(':')?;
@@ -101,9 +112,9 @@ fn unwrapped(host: &str, rest: &str) -> Option<String> {
     let local = rest[rest.find(['/', '\\', '?', '#'])?..].split('#').next()?;
     let (path, query) = local.split_once('?').unwrap_or((local, ""));
     let is_host = |known: &str| if known.starts_with('.') { host.ends_with(known) } else { host == known };
-    let (_, _, target) = WRAPPERS.iter().find(|(hosts, own_path, _)| {
-        (own_path.is_empty() || *own_path == path) && hosts.split_whitespace().any(is_host)
-    })?;
+    let (_, _, target) = WRAPPER_HOSTS
+        .iter()
+        .find(|&&(known, own_path, _)| (own_path.is_empty() || own_path == path) && is_host(known))?;
     let decoded = |text: &str| percent_decode_str(text).decode_utf8_lossy().into_owned();
     Some(match *target {
         Target::Parameter(names) => decoded(parameter(query, names)?),
