@@ -317,8 +317,9 @@ impl Consultation<'_> {
         if self.head.len() < LONG_MESSAGE_OCTETS {
             return std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| read(&self.head))).ok();
         }
-        // After a timeout the work may outlive the consultation, and must not keep the whole message alive.
-        let head = self.head.to_vec();
+        // After a timeout the work may outlive the consultation, and must not keep the rest of a long message alive.
+        let is_whole = self.head.len() < JUDGED_OCTETS;
+        let head = if is_whole { self.head.clone() } else { Bytes::copy_from_slice(&self.head) };
         budget::spawn_compute(move || read(&head)).await.ok()
     }
 }
