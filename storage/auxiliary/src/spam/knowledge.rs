@@ -63,9 +63,12 @@ impl Knowledge {
 
 #[boxed]
 impl SpamStore {
-    /// Reads an owner's knowledge from this node's replica, if it has one. That needs no other node.
+    /// Reads an owner's knowledge from this node's replica, if it has one. That needs no other node. Without a replica,
+    /// it reads at a recent version, which has this node's own changes.
     pub async fn knowledge(&self, owner: Owner) -> Result<Knowledge> {
-        match self.read_knowledge(&self.sealer.nearest(), owner).await {
+        let nearest = self.sealer.nearest();
+        match nearest.optimistic(self.read_knowledge(&nearest, owner)).await {
+            Err(Error::TooOld) => self.current_knowledge(owner).await,
             Err(_) if self.config.local_replica().is_some() => self.current_knowledge(owner).await,
             read => read,
         }
