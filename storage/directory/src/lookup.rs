@@ -5,17 +5,19 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use sterna_storage_kv::Database;
 use sterna_storage_kv::record::Record;
 use sterna_storage_types::{AccountId, Address, DomainId, DomainName, Error, Result, boxed};
 
 use super::model::{Account, AdminRole, Domain, MaybeStale, Settings};
 use super::records::{AccountRecord, AddressRecord, AdminRoleRecord, NameRecord, SettingsRecord};
 use super::store::Directory;
-use crate::caching::cache::CachedValue;
+use crate::caching::cache::{Cache, CachedValue};
 use crate::caching::source::{ReadSource, RemoteSource};
 use crate::records::CacheKey;
 use crate::tables::{
-    ACCOUNTS, ADDRESSES, ADMIN_ROLES, DOMAIN_ACCOUNTS, DOMAIN_NAMES, DOMAINS, SETTINGS, folded,
+    ACCOUNTS, ACTIVE_ACCOUNT_SCRIPTS, ADDRESSES, ADMIN_ROLES, DOMAIN_ACCOUNTS, DOMAIN_NAMES, DOMAINS,
+    SETTINGS, folded,
 };
 
 /// Roles that are read from the local replica.
@@ -28,6 +30,8 @@ pub(super) struct Lookup<'d> {
     pub(super) directory: &'d Directory,
     /// Whether the local replica was read.
     used_replica: AtomicBool,
+    /// Whether mail is about to be delivered to the accounts that are found.
+    pub(super) is_for_delivery: bool,
 }
 
 /// While the directory database is unavailable, these methods read the local replica. Because the replica may
@@ -131,7 +135,7 @@ impl Directory {
     }
 
     pub(super) fn lookup(&self) -> Lookup<'_> {
-        Lookup { directory: self, used_replica: AtomicBool::new(false) }
+        Lookup { directory: self, used_replica: AtomicBool::new(false), is_for_delivery: false }
     }
 }
 
@@ -293,6 +297,11 @@ impl Lookup<'_> {
     ) -> Result<Option<Arc<AddressRecord>>> {
         let at = ADDRESSES.key(domain, &local_part);
         let read = async |source: ReadSource| {
+            if self.is_for_delivery
+                && let ReadSource::Database(database) = &source
+            {
+                return read_recipient(database, &self.directory.shared.cache, &at).await;
+            }
             let Some(value) = source.value(&at).await? else { return Ok(CachedValue::Nothing) };
             Ok(CachedValue::Address(Arc::new(AddressRecord::decode(&value)?)))
         };
@@ -344,6 +353,31 @@ impl Lookup<'_> {
             _ => Ok(None),
         }
     }
+}
+
+/// Reads the address record at this key. If it names an account, also caches what a delivery looks up next: the account,
+/// and that it has no active script. Each of these lookups would otherwise need a read version of its own.
+#[boxed]
+async fn read_recipient(database: &Database, cache: &Cache, key: &[u8]) -> Result<CachedValue> {
+    let before = cache.generation();
+    let mut tx = database.begin();
+    let Some(value) = tx.get_snapshot(key).await? else { return Ok(CachedValue::Nothing) };
+    let record = AddressRecord::decode(&value)?;
+    if let AddressRecord::Account(id) = record {
+        let id = AccountId(id);
+        let keys = [ACCOUNTS.key(id), ACTIVE_ACCOUNT_SCRIPTS.key(id)];
+        // Errors are left to the lookups that need these values.
+        let values = tx.get_many(&keys, true).await.unwrap_or_default();
+        if let [Some(account), script] = values.as_slice()
+            && let Ok(account) = AccountRecord::decode(account)
+        {
+            cache.keep(before, CacheKey::Account(id), CachedValue::Account(Arc::new(account.into())));
+            if script.is_none() {
+                cache.keep(before, CacheKey::Script(id), CachedValue::Nothing);
+            }
+        }
+    }
+    Ok(CachedValue::Address(Arc::new(record)))
 }
 
 /// Error for a query that the local replica cannot answer reliably.

@@ -128,11 +128,13 @@ impl Directory {
     /// Like [`Self::resolve`], for an address that an author has named, or that gets an answer. A deleted domain may have
     /// moved to another provider, so it is not local here. What only leads to one of its former users must not follow.
     pub async fn resolve_addressed(&self, address: &Address) -> Result<Resolution> {
-        let lookup = self.lookup();
-        match lookup.domain(address.domain()).await?.is_some_and(|domain| domain.deletion.is_some()) {
-            true => Ok(Resolution::NotLocal { is_current: lookup.knows_all_addresses() }),
-            false => self.resolve(address).await,
+        let mut lookup = self.lookup();
+        if lookup.domain(address.domain()).await?.is_some_and(|domain| domain.deletion.is_some()) {
+            return Ok(Resolution::NotLocal { is_current: lookup.knows_all_addresses() });
         }
+        lookup.is_for_delivery = true;
+        let found = lookup.resolve(address).await?;
+        lookup.judge(found)
     }
 
     /// Like [`Self::resolve`], but does not look into local domains other than `domains`. Also returns

@@ -156,13 +156,23 @@ impl Cache {
     where
         F: Future<Output = Result<CachedValue>>,
     {
-        let before = *self.generation.read();
+        let before = self.generation();
         let found = read().await?;
+        self.keep(before, key, found.clone());
+        Ok(found)
+    }
+
+    /// Returns the number of invalidations so far. Call it before a read for [`Self::keep`] begins.
+    pub(crate) fn generation(&self) -> u64 {
+        *self.generation.read()
+    }
+
+    /// Caches a value, unless entries were dropped since the generation `before`.
+    pub(crate) fn keep(&self, before: u64, key: CacheKey, found: CachedValue) {
         let generation = self.generation.read();
         if *generation == before {
-            self.table.insert(key, found.clone());
+            self.table.insert(key, found);
         }
-        Ok(found)
     }
 
     /// Drops the entries that a change affects.

@@ -1,5 +1,7 @@
 //! Mail filter scripts.
 
+use sterna_storage_kv::Database;
+use sterna_storage_kv::testing::distant::DistantEngine;
 use sterna_storage_types::Error;
 
 use super::fixture::*;
@@ -30,6 +32,32 @@ async fn active_script_follows_changes() {
     directory.delete_script(ann, "b").await.expect("deleted");
     assert_eq!(directory.active_script(ann).await.expect("reads"), None);
     assert!(matches!(directory.activate_script(ann, Some("b")).await, Err(Error::NotFound(_))));
+}
+
+/// The paused clock keeps the second node from reading the change log in between.
+#[tokio::test(start_paused = true)]
+async fn recipient_is_read_with_account_and_missing_script() {
+    let engine = DistantEngine::new();
+    let first = Directory::open(Database::new(engine.clone())).await.expect("opens");
+    first.create_domain(NewDomain::named(name("a.example"))).await.expect("created");
+    let ann = account(&first, "ann@a.example").await.id;
+    let bob = account(&first, "bob@a.example").await.id;
+    first.put_script(bob, &script("a", "stop;")).await.expect("stored");
+    first.activate_script(bob, Some("a")).await.expect("activated");
+
+    let second = Directory::open(Database::new(engine.clone())).await.expect("opens");
+    second.resolve_addressed(&address("bob@a.example")).await.expect("resolves");
+    assert!(second.active_script(bob).await.expect("reads").is_some());
+    tokio::task::yield_now().await;
+    engine.take_round_trips();
+    second.resolve_addressed(&address("ann@a.example")).await.expect("resolves");
+    assert_eq!(second.active_script(ann).await.expect("reads"), None);
+    // Two for the address with its read version, and one for the rest.
+    assert_eq!(engine.take_round_trips(), 3);
+
+    second.put_script(ann, &script("a", "stop;")).await.expect("stored");
+    second.activate_script(ann, Some("a")).await.expect("activated");
+    assert!(second.active_script(ann).await.expect("reads").is_some());
 }
 
 #[tokio::test]
