@@ -17,7 +17,7 @@ use super::flag_changes::WaitingStores;
 use super::locks::MailboxLocks;
 use super::quota::{DOMAIN_USAGES, QuotaHeadroom, USED_OCTETS, domain_octets};
 use super::recent_marks::RecentMarks;
-use super::records::mailbox::read_account;
+use super::records::mailbox::{MAILBOX_NAMES, find_id, read_account};
 use super::views::cache::ViewCache;
 use super::views::load;
 use super::views::view::View;
@@ -204,7 +204,19 @@ impl MailStore {
     /// Like [`Self::check_quota`], for the check at RCPT, which is out of date anyway when the message arrives.
     /// An account that is far from its limits needs no new read version. A refusal always rests on one.
     pub async fn precheck_quota(&self, account: AccountId, octets: u64, limits: Quota) -> Result<()> {
-        let with_margin = self.check_quota(account, octets.saturating_add(QUOTA_MARGIN_OCTETS), limits);
+        let with_margin = async {
+            let mut tx = self.inner.db.begin();
+            // The account's record has to be read, and the delivery's lookup of INBOX can travel with it.
+            let inbox = (!self.inner.domains.contains_key(&account)).then(MailboxName::inbox);
+            tx.read_ahead(|| inbox.iter().map(|name| MAILBOX_NAMES.key(account, name)));
+            self.check_quota_in(&mut tx, account, octets.saturating_add(QUOTA_MARGIN_OCTETS), limits).await?;
+            if let Some(name) = &inbox
+                && let Ok(Some(found)) = find_id(&mut tx, account, name).await
+            {
+                self.inner.inboxes.insert(account, found);
+            }
+            Ok::<(), Error>(())
+        };
         match self.inner.db.optimistic(with_margin).await {
             Err(Error::OverQuota(_) | Error::NotFound(_) | Error::TooOld) => {
                 self.check_quota(account, octets, limits).await
@@ -215,16 +227,25 @@ impl MailStore {
 
     /// Returns `OverQuota` if adding `octets` would exceed a limit.
     pub async fn check_quota(&self, account: AccountId, octets: u64, limits: Quota) -> Result<()> {
-        let mut tx = self.inner.db.begin();
+        self.check_quota_in(&mut self.inner.db.begin(), account, octets, limits).await
+    }
+
+    async fn check_quota_in(
+        &self,
+        tx: &mut Transaction,
+        account: AccountId,
+        octets: u64,
+        limits: Quota,
+    ) -> Result<()> {
         tx.read_ahead(|| limits.account_octets.map(|_| USED_OCTETS.key(account)));
         let domain = match self.inner.domains.get(&account) {
             Some(known) if limits.domain_octets.is_none() => known,
             known => {
                 tx.read_ahead(|| known.map(|domain| Read::range(DOMAIN_USAGES.of(domain).range())));
-                self.domain(&mut tx, account).await?
+                self.domain(tx, account).await?
             }
         };
-        QuotaHeadroom::read(&mut tx, account, domain, limits).await?.reserve(octets)
+        QuotaHeadroom::read(tx, account, domain, limits).await?.reserve(octets)
     }
 
     /// Returns the account's domain. Fails with `NotFound` if the account is missing or closed. The commit

@@ -258,6 +258,17 @@ async fn stores_of_other_node_share_one_commit_at_leader() {
 }
 
 #[tokio::test]
+async fn first_check_of_quota_finds_inbox_in_same_read() {
+    let engine = DistantEngine::new();
+    let fixture = Fixture::over(Database::new(engine.clone()), config()).await;
+    let other = MailStore::new(Database::new(engine.clone()), fixture.bodies.clone(), config());
+    engine.take_round_trips();
+    other.precheck_quota(ACCOUNT, 1, Quota::default()).await.expect("fits");
+    assert_eq!(engine.take_round_trips(), 2);
+    assert_eq!(other.inner.inboxes.get(&ACCOUNT), Some(fixture.inbox));
+}
+
+#[tokio::test]
 async fn search_lists_its_index_in_one_read() {
     let engine = DistantEngine::new();
     let fixture = Fixture::over(Database::new(engine.clone()), config()).await;
