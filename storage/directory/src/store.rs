@@ -346,7 +346,7 @@ impl Directory {
         limit: usize,
         read: impl AsyncFn(&mut Transaction, &[u8], &[u8]) -> Result<Option<(String, T)>>,
     ) -> Result<Page<T>> {
-        self.page_with_addresses(range, limit, |_| 0, read).await
+        self.page_with_addresses(range, limit, PageItems::counted_by(|_| 0), read).await
     }
 
     /// Like [`Self::page`], for items that hold lists of addresses. The page also ends once its items have
@@ -355,7 +355,7 @@ impl Directory {
         &self,
         range: KeyRange,
         limit: usize,
-        count_addresses: fn(&T) -> usize,
+        items: PageItems<T>,
         read: impl AsyncFn(&mut Transaction, &[u8], &[u8]) -> Result<Option<(String, T)>>,
     ) -> Result<Page<T>> {
         let mut addresses = 0;
@@ -368,17 +368,34 @@ impl Directory {
             // own transaction.
             let mut tx = self.shared.database.begin();
             let Some(pairs) = pager.next_in(&mut tx).await? else { return Ok(page) };
+            // One more item decides whether another page follows.
+            let wanted = limit + 1 - page.items.len();
+            tx.read_ahead(|| pairs.iter().filter_map(|(_, value)| (items.record_key)(value)).take(wanted));
             for (key, value) in &pairs {
                 let Some((cursor, item)) = read(&mut tx, key, value).await? else { continue };
                 if page.items.len() == limit || addresses >= PAGE_ADDRESSES {
                     page.next = last;
                     return Ok(page);
                 }
-                addresses += count_addresses(&item);
+                addresses += (items.count_addresses)(&item);
                 page.items.push(item);
                 last = Some(cursor);
             }
         }
+    }
+}
+
+/// Describes the items of a page.
+pub(super) struct PageItems<T> {
+    pub(super) count_addresses: fn(&T) -> usize,
+    /// Returns the key that is read for a value of the range, so that the reads of a page travel together.
+    pub(super) record_key: fn(&[u8]) -> Option<Bytes>,
+}
+
+impl<T> PageItems<T> {
+    /// Describes items without an announced read.
+    pub(super) fn counted_by(count_addresses: fn(&T) -> usize) -> Self {
+        Self { count_addresses, record_key: |_| None }
     }
 }
 

@@ -3,7 +3,7 @@
 use sterna_storage_kv::database::TransactionFn;
 use sterna_storage_kv::reseal::reseal;
 use sterna_storage_kv::table::Counter;
-use sterna_storage_kv::{Database, PageOptions, Transaction};
+use sterna_storage_kv::{Database, PageOptions, Read, Transaction};
 use sterna_storage_mail::mailstore::MailStore;
 use sterna_storage_types::{AccountId, ClusterKey, Error, Result, Timestamp, boxed};
 
@@ -60,6 +60,19 @@ impl GroupwareStore {
     pub async fn is_used(&self, account: AccountId) -> Result<bool> {
         let first = PageOptions::pairs(1);
         Ok(!self.begin().page(&COLLECTIONS.of(account).range(), first).await?.pairs.is_empty())
+    }
+
+    /// Returns the accounts that have no collection. They are read together, in one transaction.
+    pub async fn unused_among(&self, accounts: &[AccountId]) -> Result<Vec<AccountId>> {
+        let mut tx = self.begin();
+        tx.read_ahead(|| accounts.iter().map(|account| Read::first(COLLECTIONS.of(*account).range(), 1)));
+        let mut unused = Vec::new();
+        for account in accounts {
+            if tx.page(&COLLECTIONS.of(*account).range(), PageOptions::pairs(1)).await?.pairs.is_empty() {
+                unused.push(*account);
+            }
+        }
+        Ok(unused)
     }
 
     /// Returns whether anything was ever stored for the account.

@@ -106,8 +106,10 @@ impl Upkeep {
     async fn sweep(&mut self, owned: ShardSet) -> Result<()> {
         let begun = Instant::now();
         let page = self.service.directory.accounts_of_shards(owned, self.sweep_from.clone()).await?;
+        let ids: Vec<AccountId> = page.accounts.iter().map(|(account, _)| account.id).collect();
+        let unused = unused_among(&self.service, &ids).await;
         for (account, domain) in &page.accounts {
-            if self.service.keep_up(account, domain).await {
+            if !unused.contains(&account.id) && self.service.keep_up(account, domain).await {
                 self.want(domain.id);
             }
         }
@@ -129,9 +131,11 @@ impl Visit {
             return Ok(());
         };
         let page = service.directory.accounts(&domain.name, self.after.as_deref(), VISITED_ADDRESSES).await?;
+        let ids: Vec<AccountId> = page.items.iter().map(|account| account.id).collect();
+        let unused = unused_among(service, &ids).await;
         let mut has_failed = false;
         for account in &page.items {
-            has_failed |= service.keep_up(account, &domain).await;
+            has_failed |= !unused.contains(&account.id) && service.keep_up(account, &domain).await;
         }
         self.is_wanted = has_failed || (self.is_wanted && self.after.is_some());
         self.after = page.next;
@@ -139,6 +143,11 @@ impl Visit {
         self.due = Instant::now() + least.max(begun.elapsed() * PAUSE_FACTOR);
         Ok(())
     }
+}
+
+/// Returns the accounts that need no examination. After a failure each account is examined, and meets its own error.
+async fn unused_among(service: &Groupware, accounts: &[AccountId]) -> Vec<AccountId> {
+    service.store.unused_among(accounts).await.unwrap_or_default()
 }
 
 #[boxed]

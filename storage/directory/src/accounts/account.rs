@@ -16,7 +16,7 @@ use crate::domains::domain::{check_not_deleted, domain_in};
 use crate::model::{Account, DetailsChange, Domain, Page, PasswordOrigin, PauseScope, ScramKeys};
 use crate::records::{AccountRecord, AddressRecord, CacheKey};
 use crate::referrers;
-use crate::store::{DIRECTORY_IDS_TAKEN, DIRECTORY_PAGE_ITEMS, Directory, encode_bounded};
+use crate::store::{DIRECTORY_IDS_TAKEN, DIRECTORY_PAGE_ITEMS, Directory, PageItems, encode_bounded};
 use crate::tables::{
     ACCOUNTS, ADDRESSES, BROWSER_SESSIONS, DOMAIN_ACCOUNTS, DOMAINS, HELD_ACCOUNTS, UNFINISHED_RESTORES,
     UNTOLD_ACCOUNTS, address_of, folded,
@@ -323,8 +323,14 @@ impl Directory {
         limit: usize,
     ) -> Result<Page<Arc<Account>>> {
         let id = domain_in(&mut self.shared.database.begin(), domain).await?;
-        let forward = |account: &Arc<Account>| account.forward.len();
-        self.page_with_addresses(ADDRESSES.of(id).after(after), limit, forward, async |tx, entry, value| {
+        let items = PageItems {
+            count_addresses: |account: &Arc<Account>| account.forward.len(),
+            record_key: |value| match AddressRecord::decode(value) {
+                Ok(AddressRecord::Account(id)) => Some(ACCOUNTS.key(AccountId(id))),
+                _ => None,
+            },
+        };
+        self.page_with_addresses(ADDRESSES.of(id).after(after), limit, items, async |tx, entry, value| {
             let AddressRecord::Account(id) = AddressRecord::decode(value)? else { return Ok(None) };
             let value = tx.get_snapshot(&ACCOUNTS.key(AccountId(id))).await?;
             let Some(value) = value else { return Ok(None) };

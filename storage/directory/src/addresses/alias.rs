@@ -14,7 +14,7 @@ use crate::groups::group::contains;
 use crate::model::{Alias, Page};
 use crate::records::{AddressRecord, CacheKey};
 use crate::revision::Precondition;
-use crate::store::{Directory, encode_bounded};
+use crate::store::{Directory, PageItems, encode_bounded};
 use crate::tables::{ADDRESSES, address_of, folded};
 
 #[boxed]
@@ -108,8 +108,8 @@ impl Directory {
         limit: usize,
     ) -> Result<Page<Alias>> {
         let id = domain_in(&mut self.shared.database.begin(), domain).await?;
-        let targets = |alias: &Alias| alias.targets.len();
-        self.page_with_addresses(ADDRESSES.of(id).after(after), limit, targets, async |_, entry, value| {
+        let items = PageItems::counted_by(|alias: &Alias| alias.targets.len());
+        self.page_with_addresses(ADDRESSES.of(id).after(after), limit, items, async |_, entry, value| {
             let Some(alias) = AddressRecord::decode(value)?.into_alias() else { return Ok(None) };
             Ok(Some((ADDRESSES.parse(entry)?.1, alias)))
         })

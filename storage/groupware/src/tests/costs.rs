@@ -69,3 +69,20 @@ async fn view_of_week_takes_few_round_trips() {
     // The home takes two, since it goes through the leader. The index, the records and the octets take one each.
     assert_eq!(engine.take_round_trips(), 5);
 }
+
+#[tokio::test]
+async fn page_of_unused_accounts_takes_few_round_trips() {
+    let engine = DistantEngine::new();
+    let region = Region::on(Database::new(engine.clone())).await;
+    let mut unused = Vec::new();
+    for number in 10..40 {
+        unused.push(region.account(&format!("user{number}@a.example")).await);
+    }
+    engine.take_round_trips();
+    let page = region.directory.accounts(&"a.example".parse().unwrap(), None, 100).await.unwrap();
+    let ids: Vec<_> = page.items.iter().map(|account| account.id).collect();
+    assert_eq!(ids[0], region.ann);
+    assert_eq!(region.store.unused_among(&ids).await.unwrap(), unused);
+    let round_trips = engine.take_round_trips();
+    assert!(round_trips < 10, "{round_trips} round trips");
+}
