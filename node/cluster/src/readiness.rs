@@ -13,7 +13,7 @@ use sterna_storage_kv::{CommitActivity, Database};
 use sterna_storage_types::boxed;
 use tokio::sync::watch;
 
-/// How often a node checks whether commits complete, and whether its Raft groups can be read.
+/// How often a node checks whether commits complete, and the state of its Raft groups.
 pub const STORES_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// How long a node may go without a completed commit and still be ready. The time is longer than a leader
 /// election takes, and longer than [`COMMIT_PROBE_DELAY`].

@@ -39,6 +39,15 @@ impl Group {
         if self.is_closed.load(Ordering::Acquire) { Err(Error::Closed) } else { Ok(()) }
     }
 
+    /// Returns when this node last got a read version, which proves that it reached a leader with a quorum.
+    pub fn confirmed_at(&self) -> Option<tokio::time::Instant> {
+        *self.confirmed_at.lock()
+    }
+
+    fn note_confirmation(&self) {
+        *self.confirmed_at.lock() = Some(tokio::time::Instant::now());
+    }
+
     /// Returns whether this member lagged recently. If so, reads go to other voters.
     pub(super) fn lags(&self) -> bool {
         self.redirect_until.lock().is_some_and(|until| until > Instant::now())
@@ -208,6 +217,9 @@ impl Group {
             }
             let next = next?;
             let reached = self.wait_applied(|progress| progress.next >= next).await;
+            if reached.is_some() {
+                self.note_confirmation();
+            }
             Ok(reached.map(|progress| Version(progress.version)))
         })
     }
@@ -223,7 +235,9 @@ impl Engine for Group {
         {
             return Ok(version);
         }
-        self.remote.read_version().await
+        let version = self.remote.read_version().await?;
+        self.note_confirmation();
+        Ok(version)
     }
 
     async fn get(&self, at: Version, key: &[u8]) -> Result<Option<Bytes>> {
@@ -255,7 +269,11 @@ impl Engine for Group {
         {
             return Ok(answers);
         }
-        self.remote.read(at, reads).await
+        let answers = self.remote.read(at, reads).await?;
+        if at.is_none() {
+            self.note_confirmation();
+        }
+        Ok(answers)
     }
 
     fn distance(&self) -> Distance {

@@ -76,6 +76,8 @@ pub struct Group {
     pub(super) redirect_until: Mutex<Option<Instant>>,
     /// When a leader's last request arrived; at first, when the group was opened.
     pub(super) leader_heard: tokio::sync::watch::Sender<tokio::time::Instant>,
+    /// When this node last got a read version.
+    pub(super) confirmed_at: Mutex<Option<tokio::time::Instant>>,
     pub(super) lease: Mutex<Option<Lease>>,
     pub(super) is_closed: AtomicBool,
     /// Held during a membership change.

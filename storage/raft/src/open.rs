@@ -136,6 +136,7 @@ impl Group {
             disk_silent_since: Mutex::default(),
             redirect_until: Mutex::default(),
             leader_heard: tokio::sync::watch::Sender::new(tokio::time::Instant::now()),
+            confirmed_at: Mutex::default(),
             lease: Mutex::default(),
             is_closed: AtomicBool::new(false),
             scans: Arc::default(),

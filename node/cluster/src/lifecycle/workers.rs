@@ -7,8 +7,8 @@ use std::time::Duration;
 use futures::future::join_all;
 use sterna_storage_kv::Lease;
 use sterna_storage_kv::shards::{FailureLog, Outcome, Worker};
-use sterna_storage_raft::Role;
 use sterna_storage_raft::cluster::FRONTENDS_LEASE;
+use sterna_storage_raft::{Group, Role};
 use sterna_storage_transfer::standby;
 use tokio::sync::watch;
 use tokio::time::Instant;
@@ -25,12 +25,15 @@ use crate::membership::renewal::Renewal;
 use crate::node::ClusterNode;
 use crate::node_table::NodeList;
 use crate::pki::certificate::certificate_lifetime;
-use crate::readiness::{ClusterHealth, STORES_ANSWER_TIMEOUT, STORES_CHECK_INTERVAL};
+use crate::readiness::{ClusterHealth, STORES_ANSWER_TIMEOUT};
 
 /// How often the leader compares the current Raft voters with the setting `cluster.voters`.
 const VOTERS_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// How often the leader looks for frontends that do not answer.
 const FRONTENDS_CHECK_INTERVAL: Duration = Duration::from_secs(10);
+/// The readiness check reads a group only if nothing else has for this long. The directory is read each second, so
+/// that read serves both.
+const CONFIRMATION_TTL: Duration = Duration::from_millis(1100);
 
 impl ClusterNode {
     /// Returns the workers for the node's certificate, the generation of its data, and the node list.
@@ -173,11 +176,14 @@ impl ClusterNode {
                 ..ClusterHealth::default()
             };
             let groups = self.serving_groups();
-            let checks: Vec<_> = groups.iter().map(is_available).collect();
+            let checks: Vec<_> = groups.iter().map(check_group).collect();
             let answers = join_all(checks).await;
-            for (group, has_answered) in groups.into_iter().zip(answers) {
+            let mut next_check = Instant::now() + CONFIRMATION_TTL;
+            for (group, available_until) in groups.into_iter().zip(answers) {
                 health.disk_silence = health.disk_silence.max(group.disk_silence());
-                if !has_answered {
+                if let Some(until) = available_until {
+                    next_check = next_check.min(until);
+                } else {
                     if group.name() == CONFIG_GROUP {
                         self.peers.mark_incomplete();
                     }
@@ -188,7 +194,15 @@ impl ClusterNode {
                 }
             }
             self.readiness.set_cluster_health(health);
-            tokio::time::sleep(STORES_CHECK_INTERVAL).await;
+            tokio::time::sleep_until(next_check).await;
         }
+    }
+}
+
+/// Returns the time until which the group counts as available, or `None` if it cannot be read.
+async fn check_group(group: &Arc<Group>) -> Option<Instant> {
+    match group.confirmed_at().map(|at| at + CONFIRMATION_TTL) {
+        Some(until) if until > Instant::now() => Some(until),
+        _ => is_available(group).await.then(|| Instant::now() + CONFIRMATION_TTL),
     }
 }

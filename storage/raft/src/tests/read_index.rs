@@ -1,6 +1,6 @@
 //! The calls that a read version takes, and which votes confirm a leader.
 
-use sterna_storage_kv::Engine;
+use sterna_storage_kv::{Engine, Read};
 
 use super::{Cluster, count_surely, counted};
 use crate::rpc::message::StoredVote;
@@ -79,4 +79,16 @@ async fn read_after_watch_takes_no_call() {
     watch.await.expect("completes");
     cluster.net.cut_off(node, &cluster.others(node));
     assert_eq!(database.after_watch(counted(&database)).await, 2);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn only_new_read_version_counts_as_confirmation() {
+    let cluster = Cluster::of(3, 7).await;
+    let (_, follower) = cluster.stop_timers().await;
+    let begun = tokio::time::Instant::now();
+    let at = follower.read_version().await.expect("a version");
+    let confirmed = follower.confirmed_at();
+    assert!(confirmed >= Some(begun));
+    follower.read(Some(at), &[Read::Key("count".into())]).await.expect("reads");
+    assert_eq!(follower.confirmed_at(), confirmed);
 }
