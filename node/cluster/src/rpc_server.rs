@@ -336,4 +336,27 @@ mod tests {
             }
         }
     }
+
+    #[tokio::test(start_paused = true)]
+    async fn idle_connection_needs_pings_of_one_side() {
+        const PINGS: u32 = 30;
+        let (client, server) = tokio::io::duplex(1 << 20);
+        let writes = Arc::new(AtomicUsize::new(0));
+        let counter = writes.clone();
+        let client = InspectWriter::new(client, move |_: &[u8]| {
+            counter.fetch_add(1, Ordering::Relaxed);
+        });
+        let mut serving = Box::pin(
+            builder(SharedTask::spawn()).serve_connection(TokioIo::new(server), service_fn(count_frames)),
+        );
+        let sender = start_http(client, &SharedTask::spawn()).await.expect("connects");
+        let served = tokio::time::timeout(PING_INTERVAL * PINGS + PING_INTERVAL / 4, &mut serving).await;
+        assert!(served.is_err() && !sender.is_closed());
+        // The preface, the settings, and the answers to the server's pings.
+        let written = writes.load(Ordering::Relaxed) as u32;
+        assert!((PINGS..PINGS + 8).contains(&written), "{written} writes");
+        // The server's end stays open, but is no longer polled.
+        tokio::time::sleep(PING_INTERVAL + PING_TIMEOUT).await;
+        assert!(sender.is_closed());
+    }
 }

@@ -26,6 +26,7 @@ use super::connection::{CALLS_IN_FLIGHT, HELLO_OCTETS};
 use super::handshake::{self, Hello, error_chain};
 use super::late_writer::LateWriter;
 use super::reach::{CONNECT_TIMEOUT, connect_any};
+use super::silence_limit::SilenceLimit;
 use crate::node_table::NodeTable;
 use crate::pki::certificate::CertificateInfo;
 use crate::pki::credentials::CurrentCertificate;
@@ -39,7 +40,7 @@ pub(crate) const CONNECTION_WINDOW_OCTETS: u32 = 16 << 20;
 /// Largest HTTP/2 frame in octets. Each frame is written on its own, and a call of several frames is copied once
 /// more. A ping waits for at most one frame.
 pub(crate) const FRAME_OCTETS: u32 = 128 << 10;
-/// Interval of HTTP/2 pings between nodes.
+/// Interval of HTTP/2 pings between nodes. The calling node sends them only while it has calls in flight.
 pub(crate) const PING_INTERVAL: Duration = Duration::from_secs(2);
 /// Timeout for the response to a ping. It is longer than a full socket buffer takes to drain on a slow link.
 pub(crate) const PING_TIMEOUT: Duration = Duration::from_secs(5);
@@ -237,13 +238,12 @@ pub(crate) async fn start_http<S>(stream: S, task: &SharedTask) -> Result<Sender
 where
     S: AsyncRead + AsyncWrite + Send + Unpin + 'static,
 {
-    let stream = LateWriter::new(stream, task.clone());
+    let stream = LateWriter::new(SilenceLimit::new(stream, PING_TIMEOUT, PING_INTERVAL), task.clone());
     let mut builder = Builder::new(TaskExecutor(task.clone()));
     builder
         .timer(TokioTimer::new())
         .keep_alive_interval(PING_INTERVAL)
         .keep_alive_timeout(PING_TIMEOUT)
-        .keep_alive_while_idle(true)
         // Many calls may be cancelled at once, and their responses arrive afterwards. These late responses
         // must not close the connection.
         .max_concurrent_reset_streams(CALLS_IN_FLIGHT)

@@ -9,4 +9,5 @@ pub(crate) mod handshake;
 mod late_writer;
 pub(crate) mod pending;
 pub(crate) mod reach;
+mod silence_limit;
 pub(crate) mod single_request;
