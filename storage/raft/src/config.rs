@@ -75,7 +75,7 @@ pub struct ElectionTiming {
 impl Default for ElectionTiming {
     fn default() -> Self {
         Self {
-            heartbeat: Duration::from_millis(300),
+            heartbeat: Duration::from_millis(150),
             election_min: Duration::from_millis(700),
             election_max: Duration::from_millis(1000),
         }

@@ -8,7 +8,7 @@ use tokio::time::{Instant, timeout_at};
 
 use super::group::Group;
 
-/// The leader does not reach a member that has received nothing for this long. Heartbeats are 300 ms apart.
+/// The leader does not reach a member that has received nothing for this long. Heartbeats are 150 ms apart.
 const SILENCE_LIMIT: Duration = Duration::from_secs(5);
 
 #[boxed]

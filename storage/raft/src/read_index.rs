@@ -23,8 +23,6 @@ use crate::type_config::{StoredMembers, Types, Vote};
 
 /// For this long, the leader asks only the voter that answered first. Then it asks all of them again.
 const PARTNER_TIME: Duration = Duration::from_secs(1);
-/// How long the leader waits for that voter before it confirms a read by a round of heartbeats.
-const PARTNER_TIMEOUT: Duration = Duration::from_millis(150);
 
 /// The state of a leader at one moment.
 struct Leading {
@@ -134,7 +132,7 @@ impl Group {
         let mut calls = FuturesUnordered::new();
         for target in leading.partners() {
             if partner.is_none_or(|node| node == target.node) {
-                calls.push(self.route.exchange.call(target, &request, PARTNER_TIMEOUT));
+                calls.push(self.route.exchange.call(target, &request, self.config.timing.heartbeat));
             }
         }
         while let Some(response) = calls.next().await {
