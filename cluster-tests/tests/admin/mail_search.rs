@@ -333,6 +333,8 @@ fn administrator_recalls_by_link_in_own_domains() {
 
     token.ok("POST", &format!("/accounts/{bob}/rename"), &json!({ "address": "bob@other.test" }));
     assert_eq!(listed(&legal, &of_legal), ["ann Drafts draft", "ann INBOX first"]);
+    let archive = legal.send("GET", &format!("{of_legal}/export"), "").1;
+    assert!(archive.contains(r#"{"exported":2,"failed":1}"#), "{archive}");
     assert_eq!(
         legal.ok("POST", &format!("{of_legal}/hold"), &json!({ "name": "one" }))["held"],
         json!([ann])

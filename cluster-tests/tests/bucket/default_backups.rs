@@ -131,7 +131,8 @@ fn default_backup_restores_mail_and_lasts_seven_days() {
     }
     server.cli(&["backup", "restore", "--account", &address("ann")]);
     assert_eq!(mail::count(&server, "ann"), 1);
-    server.cli(&["backup", "verify"]);
+    let verified = server.cli(&["backup", "verify"]).stderr;
+    assert!(verified.contains("sterna bodies verify"), "{verified}");
 
     let made = times(&server).0.pop().expect("a backup");
     clock.set(5 * DAY_SECONDS);

@@ -85,6 +85,9 @@ fn aliases_are_imported_in_few_commits() {
     assert!(syncs < 150, "{syncs} syncs");
 
     map.push_str(&line("late"));
+    let preview = feed(&server, &["alias", "import", "-", "--dry-run"], map.as_bytes()).failed().all();
+    assert!(preview.contains("Valid aliases: 301; already existing: 300; rejected: 1."), "{preview}");
+    assert!(preview.contains("line 1: "), "{preview}");
     let again = feed(&server, &["alias", "import", "-"], map.as_bytes()).failed().all();
     assert!(again.contains("created: 1; already existing: 300; rejected: 1."), "{again}");
     assert!(server.cli(&["resolve", &address("a299")]).stdout.contains(&address("ann")));

@@ -228,6 +228,26 @@ fn count(seen: &Seen, what: &str) -> usize {
 }
 
 #[tokio::test]
+async fn timeout_is_retried_if_host_has_answered_meanwhile() {
+    let port = free_port().await;
+    let (outbound, _zone) = outbound(port, &[]).await;
+    let silent = tokio::net::TcpListener::bind(at(2, port)).await.expect("a free port");
+    let recovery = async {
+        let connection = silent.accept().await.expect("a connection");
+        drop(silent);
+        let seen = server(at(2, port), Answers::default()).await;
+        assert_eq!(run(&outbound, &["late@[127.0.1.2]"]).await, ["[127.0.1.2]"]);
+        tokio::time::pause();
+        tokio::time::advance(Duration::from_secs(6 * 60)).await;
+        tokio::time::resume();
+        (connection, seen)
+    };
+    let (early, (_connection, seen)) = futures::join!(run(&outbound, &["early@[127.0.1.2]"]), recovery);
+    assert_eq!(early, ["[127.0.1.2]"]);
+    assert_eq!(count(&seen, "early@"), 1);
+}
+
+#[tokio::test]
 async fn unreachable_mx_falls_back_to_second() {
     let port = free_port().await;
     let (outbound, _zone) =

@@ -22,6 +22,19 @@ async fn hold_stops_deletion_that_has_begun() {
 }
 
 #[tokio::test]
+async fn held_account_stays_with_its_customer() {
+    let server = Server::with_roles().await;
+    server.ok(Method::PUT, HOLD, json!({ "reason": "case 17" })).await;
+    server.ok(Method::POST, "/accounts/user@a.example/rename", json!({ "address": "new@a.example" })).await;
+    let path = "/accounts/new@a.example/rename";
+    let away = json!({ "address": "new@b.example" });
+    let (status, answer) = server.call(Method::POST, path, away.clone()).await;
+    assert!(status == 400 && answer.to_string().contains("legal hold"), "{answer}");
+    server.ok(Method::DELETE, "/accounts/new@a.example/hold", Value::Null).await;
+    server.ok(Method::POST, path, away).await;
+}
+
+#[tokio::test]
 async fn only_server_administrators_see_holds_in_audit() {
     let server = Server::with_roles().await;
     server.ok(Method::PUT, HOLD, json!({ "reason": "case 17" })).await;
