@@ -55,6 +55,14 @@ pub(super) enum ConnectionError {
 }
 
 impl ConnectionError {
+    pub(super) fn is_timeout(&self) -> bool {
+        match self {
+            Self::Connect(error) | Self::Io(error) => error.kind() == io::ErrorKind::TimedOut,
+            Self::TooSlow(_) => true,
+            _ => false,
+        }
+    }
+
     /// Returns whether the error shows that the server offers no TLS or has no valid certificate. A lost
     /// connection does not show that.
     pub(super) fn shows_lack_of_tls(&self) -> bool {

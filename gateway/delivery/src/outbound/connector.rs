@@ -27,7 +27,8 @@ pub(super) struct Connector {
 }
 
 impl Connector {
-    /// Connects to one address of a host. A failure puts the address in backoff.
+    /// Connects to one address of a host. A failure puts the address in backoff, except a timeout while the address
+    /// has answered another connection.
     pub(super) async fn connect(
         &self,
         rule: &RouteRule,
@@ -46,6 +47,7 @@ impl Connector {
         let helo_name = rule.config.helo_name.as_ref().map_or(self.helo_name.as_str(), DomainName::as_str);
         let options =
             ConnectOptions { host, address, helo_name, rule, sender: request.sender_key(), tls, login: None };
+        let begun = Instant::now();
         let connected = match &rule.login {
             Some(login) => self.connect_with_login(options, login).await,
             None => self.connect_with_fallback(options).await,
@@ -57,6 +59,7 @@ impl Connector {
                     self.hosts.tls_succeeded(address);
                 }
             }
+            Err(error) if error.is_timeout() && self.hosts.has_answered_since(address, begun) => {}
             Err(ConnectionError::Connect(_) | ConnectionError::Io(_) | ConnectionError::Closed) => {
                 self.hosts.record_failure(address, Instant::now());
             }
@@ -132,11 +135,14 @@ impl Connector {
     async fn open(&self, options: ConnectOptions<'_>) -> Result<ClientConnection, ConnectionError> {
         let hosts = &self.hosts;
         let address = options.address;
+        let begun = Instant::now();
         let mut opening = std::pin::pin!(ClientConnection::open(options));
         if let Ok(opened) = tokio::time::timeout(self.greeting_timeout, &mut opening).await {
             return opened;
         }
-        hosts.record_failure(address, Instant::now());
+        if !hosts.has_answered_since(address, begun) {
+            hosts.record_failure(address, Instant::now());
+        }
         match hosts.try_wait_for_slow_host(address) {
             Some(_permit) => opening.await,
             None => Err(ConnectionError::Io(std::io::ErrorKind::TimedOut.into())),

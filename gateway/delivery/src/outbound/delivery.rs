@@ -207,9 +207,20 @@ impl<'r> DestinationAttempt<'r> {
             self.results.fail_pending(&RecipientFailure::temporary("4.4.1", text, None));
             return Next::UncountedAddress;
         }
+        let mut may_repeat = true;
         loop {
+            let begun = Instant::now();
             let connected =
                 self.time.run(self.servers.connector.connect(&self.rule, host, address, self.request)).await;
+            // The host has recovered while this connection waited, so its timeout says nothing about the host.
+            if may_repeat
+                && connected.as_ref().is_err_and(ConnectionError::is_timeout)
+                && self.servers.connector.hosts.has_answered_since(address, begun)
+            {
+                may_repeat = false;
+                self.time = self.servers.slow.start(self.request.content.octets());
+                continue;
+            }
             self.observe(host, address, |attempted| attempted.observe(&connected));
             let sent = match connected {
                 Ok(connection) => self.transact(connection, &label, &mut untried).await,

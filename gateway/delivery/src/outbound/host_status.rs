@@ -37,6 +37,8 @@ pub(super) struct HostStatus {
     down: Mutex<HashMap<SocketAddr, HostBackoff>>,
     /// Slow addresses for which one delivery is currently still waiting.
     silent: Mutex<HashSet<SocketAddr>>,
+    /// When a connection to each address has last become ready.
+    answered: Cache<SocketAddr, Instant>,
     no_tls: Cache<SocketAddr, ()>,
     /// Addresses with which a TLS handshake has recently succeeded.
     with_tls: Cache<SocketAddr, ()>,
@@ -70,6 +72,7 @@ impl HostStatus {
         Self {
             down: Mutex::default(),
             silent: Mutex::default(),
+            answered: Cache::builder().max_capacity(hosts).time_to_live(HOST_MAX_BACKOFF).build(),
             no_tls: Cache::builder().max_capacity(hosts).time_to_live(TLS_FAILURE_TTL).build(),
             with_tls: Cache::builder().max_capacity(hosts).time_to_live(TLS_SUCCESS_TTL).build(),
             incomplete_attempts: Cache::builder()
@@ -135,7 +138,13 @@ impl HostStatus {
     }
 
     pub(super) fn record_success(&self, address: SocketAddr) {
+        self.answered.insert(address, Instant::now());
         self.down.lock().remove(&address);
+    }
+
+    /// Returns whether a connection to this address has become ready after `begun`.
+    pub(super) fn has_answered_since(&self, address: SocketAddr, begun: Instant) -> bool {
+        self.answered.get(&address).is_some_and(|answered| answered > begun)
     }
 
     pub(super) fn is_without_tls(&self, address: SocketAddr) -> bool {

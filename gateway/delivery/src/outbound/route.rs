@@ -91,6 +91,14 @@ impl Router {
         }
     }
 
+    /// Returns the name of a destination for people.
+    pub(crate) fn name(&self, destination: &Destination) -> String {
+        match (destination, &self.rule(destination).config.relay) {
+            (Destination::Relay(_), Some(relay)) => format!("relay host {}", relay.host),
+            _ => destination.to_string(),
+        }
+    }
+
     /// Returns whether a destination accepts a From outside this system's domains.
     pub(crate) fn takes_foreign_authors(&self, destination: &Destination) -> bool {
         self.rule(destination).config.relay.as_ref().is_none_or(|relay| relay.takes_foreign_authors)

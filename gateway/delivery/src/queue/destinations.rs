@@ -231,8 +231,8 @@ impl Destinations {
         request: &DeliveryRequest,
         wake: Option<Wake>,
     ) -> Result<DeliveryResult, Waiting> {
-        let name = request.destination.to_string();
-        let id = QueueKind::Destination.id(&name);
+        let name = outbound.router().name(&request.destination);
+        let id = QueueKind::Destination.id(&request.destination.to_string());
         let limits = Limits::of(outbound);
         let has_turn = wake == Some(Wake::Turn(id));
         let is_requested = request.retry_requested.is_some();
