@@ -335,8 +335,7 @@ impl ApiCommands {
                 self.output.value(&made)?;
                 let state = &made.state;
                 if state != "good" {
-                    self.output
-                        .warn(format!("This backup is {state}: see docs/operate/backup.md."))?;
+                    self.output.warn(format!("This backup is {state}: see docs/operate/backup.md."))?;
                 }
                 if !made.exact {
                     warn_of_inexact(&self.output, "this backup")?;
@@ -385,6 +384,11 @@ impl ApiCommands {
     async fn verify_backups(&self, query: &VerifyBackupsQuery) -> anyhow::Result<()> {
         let report = self.follow(&requests::verify_backups(query), "objects").await?;
         self.output.value(&report)?;
+        if report.objects == 0 {
+            self.output.warn(
+                "No mail was checked: these backups have no copies of bodies. Run `sterna bodies verify`.",
+            )?;
+        }
         let missing = report.missing_spares;
         if missing > 0 {
             self.output.warn(format!(

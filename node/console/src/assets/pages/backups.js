@@ -115,7 +115,7 @@ function askToRun(mayBeNewTarget) {
 
 function verify() {
   const option = checkbox(t('Quickly: only check that the mail is there, without reading it'), 'quick', false);
-  askToVerify(t('Reads all backups, and compares them with their checksums.'), option, async (query, signal, report) => {
+  askToVerify(t('Reads all backups, and compares them with their checksums. Backups without a target have no copies of mail, so no mail is checked there.'), option, async (query, signal, report) => {
     const { backups, objects, octets, problem_count: count, problems } = await follow('POST /backups/verify', { query, signal }, report);
     return {
       figures: [[t('Backups'), number(backups)], [t('Objects'), `${number(objects)} (${size(octets)})`]],
