@@ -39,7 +39,10 @@ impl ApiError {
     }
 
     pub(super) fn not_found(what: impl std::fmt::Display) -> Self {
-        Self::new(StatusCode::NOT_FOUND, "not_found", format!("{what} not found"))
+        let what = what.to_string();
+        let has_article = matches!(what.split(' ').next(), Some("a" | "an" | "the" | "this"));
+        let text = if has_article { format!("{what} was not found") } else { format!("{what} not found") };
+        Self::new(StatusCode::NOT_FOUND, "not_found", text)
     }
 
     pub(super) fn unauthorized() -> Self {

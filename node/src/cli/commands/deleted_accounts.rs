@@ -117,10 +117,12 @@ impl ApiCommands {
         consent: &Consent,
     ) -> anyhow::Result<()> {
         consent.require(&format!("the mail of the deleted account {address}"))?;
-        self.change(
-            &requests::purge_account(address, id),
-            &format!("The deleted account {address} is purged. `sterna account remains {address}` shows when the last of it is gone."),
-        )
-        .await
+        let purged = self.client.send(&requests::purge_account(address, id)).await?;
+        // The report is only for administrators of the server.
+        let advice = match self.client.send(&requests::remains(address)).await {
+            Ok(_) => format!(" `sterna account remains {address}` shows when the last of it is gone."),
+            Err(_) => String::new(),
+        };
+        self.changed(&format!("The deleted account {address} is purged.{advice}"), &purged)
     }
 }

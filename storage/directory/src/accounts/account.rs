@@ -440,8 +440,9 @@ pub(crate) async fn check_exists(tx: &mut Transaction, account: AccountId) -> Re
 
 /// Returns the error for an attempt to delete an account that is under a legal hold.
 pub fn held_error(address: &Address) -> Error {
-    let text =
-        format!("{address} is under a legal hold: an administrator of the server must release it first");
+    let text = format!(
+        "{address} is under a legal hold: an administrator of the server or the role legal must release it first"
+    );
     Error::Invalid(text.into())
 }
 
