@@ -131,7 +131,8 @@ pub struct SearchExportQuery {
 pub struct SearchExportView {
     /// Number of messages in the archive.
     pub exported: u64,
-    /// Number of messages that only the manifests list, with an error.
+    /// Number of messages that are not in the archive. The manifests list them with an error, unless their account has
+    /// left the caller's domains.
     pub failed: u64,
 }
 

@@ -105,6 +105,12 @@ impl Administration {
             // In LDAP or SQL, the address decides whose password applies.
             self.check_login_change(actor, &account).await?;
             if new.domain() != account.address.domain() {
+                // Another customer would see the hold, and the first one would lose the mail that it keeps.
+                if let Some(to) = self.directory.domain(new.domain()).await?
+                    && self.directory.separates(account.domain, to.id)
+                {
+                    self.check_not_held(&account).await?;
+                }
                 self.check_move_loss(actor, &account, new.domain()).await?;
                 self.check_domain_quota(account.id, new.domain()).await?;
                 lost = self.places_lost_by_move(&account, new.domain()).await?;

@@ -216,7 +216,10 @@ impl ApiCommands {
             &format!("Messages exported: {}; not exported: {}.", totals.exported, totals.failed),
             &totals,
         )?;
-        ensure!(totals.failed == 0, "some messages are gone or damaged: the manifests list them");
+        ensure!(
+            totals.failed == 0,
+            "some messages are gone or damaged: the manifests list them, except those of accounts that have left your domains"
+        );
         Ok(())
     }
 }

@@ -119,6 +119,7 @@ async fn next_piece(export: Option<Export>) -> io::Result<Option<(Vec<u8>, Optio
         let Some(rows) =
             Box::pin(results.next(state, caller, PAGE_RESULTS)).await.map_err(io::Error::other)?
         else {
+            export.totals.failed += export.results.foreign;
             let mut end =
                 tar_file(&format!("{}/totals.json", export.root), &serde_json::to_vec(&export.totals)?);
             end.extend([0; 2 * BLOCK_OCTETS]);

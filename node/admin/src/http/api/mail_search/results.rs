@@ -43,11 +43,18 @@ pub(super) struct Results {
     id: QueueId,
     list: ResultList,
     after: Option<(MailboxKey, Uid)>,
+    /// Results so far whose accounts have left the caller's domains.
+    pub(super) foreign: u64,
 }
 
 impl Results {
     pub(super) fn new(id: QueueId, is_unsearched: bool) -> Self {
-        Self { id, list: if is_unsearched { ResultList::Unsearched } else { ResultList::Hits }, after: None }
+        Self {
+            id,
+            list: if is_unsearched { ResultList::Unsearched } else { ResultList::Hits },
+            after: None,
+            foreign: 0,
+        }
     }
 
     /// Reads the next results, without those of accounts that have left the caller's domains. Returns `None` at the end.
@@ -64,7 +71,9 @@ impl Results {
         }
         let accounts: BTreeSet<AccountId> = results.iter().map(|(mailbox, ..)| mailbox.account).collect();
         let holders = holders(state, caller, accounts).await?;
+        let all = results.len();
         results.retain(|(mailbox, ..)| !matches!(holders[&mailbox.account], Holder::Foreign));
+        self.foreign += (all - results.len()) as u64;
         let mut reads = Vec::new();
         for batch in
             results.chunk_by(|one, next| one.0 == next.0).flat_map(|same| same.chunks(DESCRIBED_RESULTS))
