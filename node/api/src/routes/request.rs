@@ -42,7 +42,7 @@ impl<T> Request<T> {
     }
 
     /// Adds a parameter to the query, unless its value is `None`.
-    pub(super) fn with_parameter(mut self, name: &str, value: &impl Serialize) -> Self {
+    pub fn with_parameter(mut self, name: &str, value: &impl Serialize) -> Self {
         self.untyped.add_parameter(name, &json!(value));
         self
     }
