@@ -231,7 +231,7 @@ fn count(seen: &Seen, what: &str) -> usize {
 async fn timeout_is_retried_if_host_has_answered_meanwhile() {
     let port = free_port().await;
     let (outbound, _zone) = outbound(port, &[]).await;
-    let silent = tokio::net::TcpListener::bind(at(2, port)).await.expect("a free port");
+    let silent = TcpListener::bind(at(2, port)).await.expect("a free port");
     let recovery = async {
         let connection = silent.accept().await.expect("a connection");
         drop(silent);
