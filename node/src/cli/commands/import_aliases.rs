@@ -109,7 +109,7 @@ impl ApiCommands {
             }
         }
         if self.output.json {
-            let mut result = rejected.totals(0, 0);
+            let mut result = rejected.totals(0, existed);
             result["dry_run"] = true.into();
             result["aliases"] = json!(shown);
             self.output.value(&result)?;
