@@ -12,7 +12,7 @@ use sterna_gateway_delivery::queue::WorkerConfig;
 use sterna_storage_directory::{Alias, Directory, DomainRelay, GroupSenders, NewDomain, NewGroup};
 use sterna_storage_kv::testing::intercepted::{EngineCall, InterceptedEngine};
 use sterna_storage_kv::{Database, MemoryEngine};
-use sterna_storage_types::{DomainName, Error, QueueId, Timestamp};
+use sterna_storage_types::{DomainName, Error, QueueId};
 use tokio::net::TcpListener;
 
 use crate::queue_run::{TestQueue, take_mail, until};
@@ -46,7 +46,7 @@ impl FaultyQueue {
     /// Queues a message from Ann, and waits until the queue is empty.
     async fn deliver(&self, to: &str, good_reads: i64) {
         let queue = &self.queue;
-        let now = Timestamp::now();
+        let now = queue.queue.now();
         let envelope =
             queue.envelope(Recipient::new(to.parse().expect("valid"), DeliveryTarget::Remote, now));
         self.good_reads.store(good_reads, Ordering::SeqCst);

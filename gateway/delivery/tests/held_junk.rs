@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use sterna_gateway_delivery::deliver::RecipientFailure;
 use sterna_gateway_delivery::deliver::envelope::{DeliveryTarget, Envelope, Recipient};
-use sterna_storage_types::{QueueId, Timestamp};
+use sterna_storage_types::QueueId;
 
 use crate::queue_run::{TestQueue, until};
 use crate::server::TIMEOUT;
@@ -15,7 +15,7 @@ const HOUR: Duration = Duration::from_secs(60 * 60);
 
 /// Queues a message with one failed recipient for each reason, and waits until it is on hold.
 async fn hold(queue: &TestQueue, reasons: &[&str]) -> QueueId {
-    let now = Timestamp::now();
+    let now = queue.queue.now();
     let recipient = Recipient::new("a@away.test".parse().expect("valid"), DeliveryTarget::Remote, now);
     let recipients = vec![recipient.clone(); reasons.len()];
     let mut envelope = Envelope { recipients, holds_on_failure: true, ..queue.envelope(recipient) };

@@ -142,7 +142,7 @@ impl TestQueue {
 
     /// Submits a message from Ann to the remote address `to`.
     pub(crate) async fn send(&self, to: &str, text: &str) {
-        let now = Timestamp::now();
+        let now = self.queue.now();
         let envelope =
             self.envelope(Recipient::new(to.parse().expect("an address"), DeliveryTarget::Remote, now));
         let message = Bytes::from(format!("From: ann@us.test\r\nSubject: {text}\r\n\r\n{text}\r\n"));
@@ -162,7 +162,7 @@ impl TestQueue {
 
     /// Queues a message for Ann's INBOX, as after a failed first delivery.
     async fn put_local(&self, octets: &[u8]) {
-        let now = Timestamp::now();
+        let now = self.queue.now();
         let target = DeliveryTarget::Local { account: self.ann.id, domain: self.ann.domain };
         let envelope = self.envelope(Recipient::new("ann@us.test".parse().expect("an address"), target, now));
         let staged = self.bodies.write(self.ann.domain, octets).await.expect("staged");
@@ -173,11 +173,11 @@ impl TestQueue {
     pub(crate) async fn put_as(&self, id: QueueId, envelope: &Envelope) {
         let octets = b"From: ann@us.test\r\n\r\n";
         let staged = self.bodies.write(self.ann.domain, octets).await.expect("staged");
-        self.put_entry(&Entry { id, ..Self::entry(envelope, &staged) }, &staged).await;
+        self.put_entry(&Entry { id, ..self.entry(envelope, &staged) }, &staged).await;
     }
 
     async fn put(&self, envelope: Envelope, staged: &StagedBody) {
-        self.put_entry(&Self::entry(&envelope, staged), staged).await;
+        self.put_entry(&self.entry(&envelope, staged), staged).await;
     }
 
     async fn put_entry(&self, entry: &Entry, staged: &StagedBody) {
@@ -189,8 +189,8 @@ impl TestQueue {
     }
 
     /// Returns a queue entry that is due now.
-    fn entry(envelope: &Envelope, staged: &StagedBody) -> Entry {
-        let now = Timestamp::now();
+    fn entry(&self, envelope: &Envelope, staged: &StagedBody) -> Entry {
+        let now = self.queue.now();
         Entry {
             id: QueueId::new(now),
             created: now,
@@ -200,6 +200,11 @@ impl TestQueue {
             payload: envelope.encode(),
             held: false,
         }
+    }
+
+    fn remote_recipient(&self) -> Recipient {
+        let address = "bob@away.test".parse().expect("an address");
+        Recipient::new(address, DeliveryTarget::Remote, self.queue.now())
     }
 
     pub(crate) fn envelope(&self, recipient: Recipient) -> Envelope {
@@ -282,11 +287,6 @@ async fn free_port() -> u16 {
     probe.local_addr().expect("bound").port()
 }
 
-fn remote_recipient() -> Recipient {
-    let address = "bob@away.test".parse().expect("an address");
-    Recipient::new(address, DeliveryTarget::Remote, Timestamp::now())
-}
-
 #[tokio::test]
 async fn queued_mail_reaches_second_mx() {
     require!(needs::root(), needs::file("/usr/sbin/smtp-sink"));
@@ -338,8 +338,10 @@ async fn forwarded_copy_names_address_that_forwards() {
         panic!("smtp-sink (Debian: postfix) is needed by this test");
     };
     until(async || tokio::net::TcpStream::connect(format!("127.0.2.3:{port}")).await.is_ok()).await;
-    let recipients = ["bob@away.test", "carl@away.test"]
-        .map(|address| Recipient { address: address.parse().expect("an address"), ..remote_recipient() });
+    let recipients = ["bob@away.test", "carl@away.test"].map(|address| Recipient {
+        address: address.parse().expect("an address"),
+        ..queue.remote_recipient()
+    });
     let forward = Forward { address: "team@us.test".parse().expect("an address"), recipients: vec![1] };
     let [first, _] = recipients.clone();
     let envelope =
@@ -366,8 +368,10 @@ async fn report_to_local_sender_names_only_forwarding_address() {
 
 async fn assert_report_names_only_forwarding_address(is_from_account: bool) {
     let queue = TestQueue::new(1, &["null MX 0 ."]).await;
-    let recipients = ["bob@null.test", "carl@null.test"]
-        .map(|address| Recipient { address: address.parse().expect("an address"), ..remote_recipient() });
+    let recipients = ["bob@null.test", "carl@null.test"].map(|address| Recipient {
+        address: address.parse().expect("an address"),
+        ..queue.remote_recipient()
+    });
     let forward = Forward { address: "team@us.test".parse().expect("an address"), recipients: vec![0, 1] };
     let [first, _] = recipients.clone();
     let mut envelope = queue.envelope(first);
@@ -434,7 +438,7 @@ async fn temporary_failure_keeps_mail_queued() {
         let listed = queue.queue.list(None, 10).await.expect("read");
         let entry = &listed[0].entry;
         let envelope = Envelope::decode(&entry.payload).expect("a valid envelope");
-        envelope.recipients[0].attempts == 1 && entry.due > Timestamp::now() && !listed[0].claimed
+        envelope.recipients[0].attempts == 1 && entry.due > queue.queue.now() && !listed[0].claimed
     };
     until(tried).await;
     assert_eq!(queue.in_inbox().await, 0);
@@ -444,14 +448,14 @@ async fn temporary_failure_keeps_mail_queued() {
 #[tokio::test]
 async fn report_to_dead_address_expires_after_a_day() {
     let queue = TestQueue::new(1, &["away A 127.0.2.9"]).await;
-    let yesterday = Timestamp::now().minus(Duration::from_secs(25 * 60 * 60));
+    let yesterday = queue.queue.now().minus(Duration::from_secs(25 * 60 * 60));
     for sender in ["ann@us.test", "sterna-reports@us.test"] {
-        let mut recipient = remote_recipient();
+        let mut recipient = queue.remote_recipient();
         recipient.notify = Some(Notify::NEVER);
         let sender = Some(sender.parse().expect("an address"));
         let envelope = Envelope { sender, ..queue.envelope(recipient) };
         let staged = queue.bodies.write(queue.ann.domain, b"Subject: old\r\n\r\n").await.expect("staged");
-        let entry = Entry { created: yesterday, ..TestQueue::entry(&envelope, &staged) };
+        let entry = Entry { created: yesterday, ..queue.entry(&envelope, &staged) };
         queue.put_entry(&entry, &staged).await;
     }
     until(async || queue.queued().await == 1).await;
@@ -492,7 +496,7 @@ async fn queued_mail_for_new_local_domain_is_delivered() {
     };
     let try_now = async || {
         let id = queue.queue.list(None, 10).await.expect("read")[0].entry.id;
-        queue.queue.retry_now(id, Timestamp::now()).await.expect("there");
+        queue.queue.retry_now(id, queue.queue.now()).await.expect("there");
     };
     until(async || was_tried(1).await).await;
     queue
@@ -533,7 +537,7 @@ async fn queued_local_delivery_waits_for_memory() {
 #[tokio::test]
 async fn queued_recipients_of_other_domain_share_body() {
     let queue = TestQueue::new(1, &[]).await;
-    let now = Timestamp::now();
+    let now = queue.queue.now();
     let recipient = |account: &Account| {
         let target = DeliveryTarget::Local { account: account.id, domain: account.domain };
         Recipient::new("x@us.test".parse().expect("an address"), target, now)
@@ -560,7 +564,7 @@ async fn delivery_results_are_stored_before_report_is_sent() {
     let to = Recipient::new(
         "bob@null.test".parse().expect("an address"),
         DeliveryTarget::Remote,
-        Timestamp::now(),
+        queue.queue.now(),
     );
     let objects = queue.folder.path().join("bodies");
     let away = queue.folder.path().join("away");
@@ -589,17 +593,17 @@ async fn sender_receives_report_for_missing_message() {
     let put = async |to: Recipient, created: Timestamp| {
         let envelope = queue.envelope(to);
         let staged = queue.bodies.write(queue.ann.domain, b"Subject: lost\r\n\r\n").await.expect("staged");
-        let entry = Entry { created, ..TestQueue::entry(&envelope, &staged) };
+        let entry = Entry { created, ..queue.entry(&envelope, &staged) };
         // The body is never committed.
         queue.database.run(async |tx| queue.queue.put(tx, &entry)).await.expect("put");
     };
-    put(remote_recipient(), Timestamp::from_secs(0)).await;
+    put(queue.remote_recipient(), Timestamp::from_secs(0)).await;
     until(async || queue.queued().await == 0 && queue.in_inbox().await == 1).await;
     // A missing body is not the recipient's fault. If the message was queued recently, its delivery is
     // retried instead of failing at once.
     let bob = DeliveryTarget::Local { account: queue.bob.id, domain: queue.bob.domain };
-    let bob = Recipient::new("bob@us.test".parse().expect("an address"), bob, Timestamp::now());
-    put(bob, Timestamp::now()).await;
+    let bob = Recipient::new("bob@us.test".parse().expect("an address"), bob, queue.queue.now());
+    put(bob, queue.queue.now()).await;
     until(async || queue.first_recipient().await.is_some_and(|bob| bob.attempts == 1)).await;
     assert!(!queue.first_recipient().await.expect("waits").is_final());
     assert!(queue.drain.shut_down(TIMEOUT).await);
@@ -612,9 +616,11 @@ async fn accepted_recipients_are_stored_before_report_is_created() {
     let listener = TcpListener::bind("127.0.2.4:0").await.expect("loopback");
     let port = listener.local_addr().expect("bound").port();
     let queue = TestQueue::new(port, &["away A 127.0.2.4"]).await;
-    let recipients = ["bob@away.test", "gone@away.test"]
-        .map(|address| Recipient { address: address.parse().expect("an address"), ..remote_recipient() });
-    let envelope = Envelope { recipients: recipients.into(), ..queue.envelope(remote_recipient()) };
+    let recipients = ["bob@away.test", "gone@away.test"].map(|address| Recipient {
+        address: address.parse().expect("an address"),
+        ..queue.remote_recipient()
+    });
+    let envelope = Envelope { recipients: recipients.into(), ..queue.envelope(queue.remote_recipient()) };
     let staged = queue.bodies.write(queue.ann.domain, b"Subject: x\r\n\r\nhello\r\n").await.expect("staged");
     queue.put(envelope, &staged).await;
     let (connection, _) = listener.accept().await.expect("accepts");
@@ -714,9 +720,9 @@ async fn failed_claim_check_does_not_abort_delivery() {
 #[ignore = "slow: .ci/test runs it"]
 async fn sender_receives_report_for_unreadable_message() {
     let queue = TestQueue::new(1, &[]).await;
-    let envelope = queue.envelope(remote_recipient());
+    let envelope = queue.envelope(queue.remote_recipient());
     let staged = queue.bodies.write(queue.ann.domain, b"Subject: damaged\r\n\r\n").await.expect("staged");
-    let entry = Entry { created: Timestamp::from_secs(0), ..TestQueue::entry(&envelope, &staged) };
+    let entry = Entry { created: Timestamp::from_secs(0), ..queue.entry(&envelope, &staged) };
     let put = queue.database.run(async |tx| {
         staged.commit_into(tx, Owner::Queue(entry.id)).await?;
         let pairs = tx.range(KeyRange::prefix(&[subspace::BODY]), RangeOptions::default()).collect().await?;
@@ -733,11 +739,11 @@ async fn sender_receives_report_for_unreadable_message() {
 #[tokio::test]
 async fn entry_of_newer_release_is_not_held() {
     let queue = TestQueue::new(1, &[]).await;
-    let envelope = queue.envelope(remote_recipient());
+    let envelope = queue.envelope(queue.remote_recipient());
     let staged = queue.bodies.write(queue.ann.domain, b"Subject: new\r\n\r\n").await.expect("staged");
     let mut payload = envelope.encode().to_vec();
     payload[0] = Envelope::VERSION + 1;
-    let entry = Entry { payload: payload.into(), ..TestQueue::entry(&envelope, &staged) };
+    let entry = Entry { payload: payload.into(), ..queue.entry(&envelope, &staged) };
     let put = queue.database.run(async |tx| {
         staged.commit_into(tx, Owner::Queue(entry.id)).await?;
         queue.queue.put(tx, &entry)

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use sterna_gateway_delivery::deliver::envelope::{DeliveryTarget, Recipient};
 use sterna_storage_directory::{GroupSenders, NewGroup};
-use sterna_storage_types::{Address, QueueId, Timestamp};
+use sterna_storage_types::{Address, QueueId};
 
 use crate::queue_run::{TestQueue, until};
 use crate::server::{TIMEOUT, address};
@@ -23,7 +23,7 @@ async fn copies_after_resuming(first: &str, second: &str, progress: Option<Addre
         .update_group(&address(GROUP), |group| group.senders = GroupSenders::Anyone)
         .await
         .expect("opened");
-    let now = Timestamp::now();
+    let now = queue.queue.now();
     let id = QueueId::new(now);
     let mut envelope =
         queue.envelope(Recipient::new(GROUP.parse().expect("valid"), DeliveryTarget::Remote, now));

@@ -3,7 +3,7 @@
 
 use sterna_gateway_delivery::deliver::envelope::{DeliveryTarget, Recipient};
 use sterna_storage_directory::{FilterScript, NewAccount, NewDomain};
-use sterna_storage_types::{DomainName, QueueId, Timestamp};
+use sterna_storage_types::{DomainName, QueueId};
 
 use crate::queue_run::{TestQueue, until};
 use crate::server::{TIMEOUT, address};
@@ -24,7 +24,7 @@ async fn repeated_redirect_is_archived_once() {
     });
     archived.await.expect("changed");
     let bob = directory.account_by_login("bob@us.test").await.expect("read").expect("an account");
-    let now = Timestamp::now();
+    let now = queue.queue.now();
     let target = DeliveryTarget::Local { account: bob.id, domain: bob.domain };
     let mut envelope = queue.envelope(Recipient::new("bob@us.test".parse().expect("valid"), target, now));
     envelope.origin.protocol = "ESMTP".into();
