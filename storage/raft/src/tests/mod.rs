@@ -185,7 +185,9 @@ impl Cluster {
 
     /// Asserts that all nodes have the same state.
     async fn assert_equal(&self) {
-        let last = self.groups[&self.leader().await].status().applied_entries;
+        self.leader().await;
+        // A follower can apply a committed entry before the leader does.
+        let last = self.groups.values().map(|group| group.status().applied_entries).max().expect("has nodes");
         for group in self.groups.values() {
             wait_until(|| group.status().applied_entries >= last).await;
         }
