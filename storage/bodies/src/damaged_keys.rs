@@ -5,7 +5,7 @@ use sterna_storage_kv::Database;
 use sterna_storage_kv::damage_record::Place;
 use sterna_storage_types::{DomainId, Error, Result, boxed};
 
-use crate::key_copies::sound_copy;
+use crate::domain_keys::sound_copy;
 use crate::records::object_name::ObjectName;
 use crate::records::tables::DOMAIN_KEYS;
 use crate::records::wrapped_keys::{WrappedKeys, no_key};

@@ -14,10 +14,9 @@ use sterna_storage_types::{BodyId, ClusterKey, DomainId, Error, Result, Timestam
 
 use super::encryption::keys::{BodyKey, DomainKey, WrappedKey, open_with_any};
 use super::records::object_name::ObjectName;
-use super::records::wrapped_keys::{WrappedKeys, no_key};
+use super::records::wrapped_keys::{DOMAIN_KEY_COPY_OCTETS, WrappedKeys, no_key};
 use crate::config::BODIES_BATCH;
-use crate::gc::orphans::may_have_orphans;
-use crate::key_copies::sound_copy;
+use crate::gc_state::may_have_orphans;
 use crate::objects::ObjectClient;
 use crate::records::body::Header;
 use crate::records::pending_object::PendingObject;
@@ -287,4 +286,21 @@ async fn check(db: &Database, cluster_key: &ClusterKey) -> Result<()> {
         return Ok(());
     };
     Err(Error::Invalid(format!("wrong cluster key: {reason}; check the file cluster.key").into()))
+}
+
+/// Returns the copy of a domain's keys, unless it is damaged or missing.
+pub(crate) async fn sound_copy(objects: &ObjectClient, domain: DomainId) -> Result<Option<WrappedKeys>> {
+    let name = ObjectName::DomainKey(domain);
+    let Some(octets) = objects.size(name).await? else { return Ok(None) };
+    let mut copy = None;
+    if (1..=DOMAIN_KEY_COPY_OCTETS).contains(&octets) {
+        let decoded = WrappedKeys::decode_copy(&objects.get(name, 0..octets).await?);
+        copy = decoded.ok().and_then(|(owner, keys)| (owner == domain).then_some(keys));
+    }
+    if copy.is_none() {
+        // Meaning: the scrub has found it, and writes it again from the metadata.
+        // Remedy: check the disk or the service of the bodies.
+        tracing::warn!(object = %name.path(), "damaged copy of a domain's keys");
+    }
+    Ok(copy)
 }

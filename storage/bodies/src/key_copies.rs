@@ -4,34 +4,18 @@ use futures::future::try_join_all;
 use sterna_storage_kv::Pager;
 use sterna_storage_types::{DomainId, Error, Result, boxed};
 
+use crate::domain_keys::sound_copy;
 use crate::objects::{ObjectClient, TransferRate};
 use crate::pages::PAGE;
 use crate::records::object_name::ObjectName;
 use crate::records::tables::DOMAIN_KEYS;
-use crate::records::wrapped_keys::{DOMAIN_KEY_COPY_OCTETS, WrappedKeys};
+use crate::records::wrapped_keys::WrappedKeys;
 use crate::store::BodyStore;
 
 /// What the requests for one copy count for in a rate.
 const KEY_COPY_COST_OCTETS: u64 = 64 * 1024;
 /// Copies that are checked and written at once.
 const KEY_COPIES_AT_ONCE: usize = 32;
-
-/// Returns the copy of a domain's keys, unless it is damaged or missing.
-pub(crate) async fn sound_copy(objects: &ObjectClient, domain: DomainId) -> Result<Option<WrappedKeys>> {
-    let name = ObjectName::DomainKey(domain);
-    let Some(octets) = objects.size(name).await? else { return Ok(None) };
-    let mut copy = None;
-    if (1..=DOMAIN_KEY_COPY_OCTETS).contains(&octets) {
-        let decoded = WrappedKeys::decode_copy(&objects.get(name, 0..octets).await?);
-        copy = decoded.ok().and_then(|(owner, keys)| (owner == domain).then_some(keys));
-    }
-    if copy.is_none() {
-        // Meaning: the scrub has found it, and writes it again from the metadata.
-        // Remedy: check the disk or the service of the bodies.
-        tracing::warn!(object = %name.path(), "damaged copy of a domain's keys");
-    }
-    Ok(copy)
-}
 
 #[boxed]
 impl BodyStore {

@@ -395,7 +395,7 @@ pub trait Engine: Send + Sync + 'static {
     /// Watches a key for changes after version `at`.
     fn watch(&self, key: Bytes, at: Version) -> Watch;
 
-    /// Watches for writes of keys with this [`table_prefix`](crate::watches::table_prefix), from the watch's first poll
+    /// Watches for writes of keys with this [`table_prefix`](crate::key::table_prefix), from the watch's first poll
     /// on. It needs no call to another node. Returns `None` if the engine cannot do that at present.
     fn watch_table(&self, _prefix: Bytes) -> Option<Watch> {
         None

@@ -263,3 +263,9 @@ impl<'a> KeyReader<'a> {
 fn of_another_table() -> Error {
     Error::Corrupt("key of another table".into())
 }
+
+/// Returns the first two octets of a key, which most tables have to themselves. A write of the key also completes
+/// the watches on them.
+pub fn table_prefix(key: &[u8]) -> &[u8] {
+    key.get(..2).unwrap_or(key)
+}

@@ -10,15 +10,10 @@ use sterna_storage_types::{Error, Result};
 use tokio::sync::Notify;
 
 use super::engine::{Version, WATCHED_KEYS, Watch};
+use super::key::table_prefix;
 use super::lsm::store::LsmStore;
 use super::lsm::write_batch::{WriteBatch, WriteOp};
 use super::range::KeyRange;
-
-/// Returns the first two octets of a key, which most tables have to themselves. A write of the key also completes
-/// the watches on them.
-pub fn table_prefix(key: &[u8]) -> &[u8] {
-    key.get(..2).unwrap_or(key)
-}
 
 /// The watches of an engine, by key.
 #[derive(Default)]

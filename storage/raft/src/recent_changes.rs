@@ -5,8 +5,8 @@ use std::collections::{BTreeSet, VecDeque};
 use std::ops::RangeInclusive;
 use std::time::{Duration, Instant};
 
+use sterna_storage_kv::key::table_prefix;
 use sterna_storage_kv::lsm::write_batch::WriteBatch;
-use sterna_storage_kv::watches::table_prefix;
 use sterna_storage_kv::{KeyRange, Version};
 
 use crate::codec::wire::wire_fields;

@@ -12,10 +12,11 @@ use bytes::Bytes;
 use futures::TryStreamExt;
 use object_store::path::Path;
 use sterna_storage_kv::damage_record::Place;
-use sterna_storage_kv::{Database, Pager, RangeOptions, Transaction, data_loss};
+use sterna_storage_kv::{Pager, RangeOptions, Transaction};
 use sterna_storage_types::{AccountId, BodyId, DomainId, Error, Result, Timestamp, boxed};
 
 use super::unreferenced::index;
+use crate::gc_state::last_search;
 use crate::named_objects::{is_known, owners_of};
 use crate::pages::PAGE;
 use crate::records::body::{BodyLocation, Owner, SegmentId};
@@ -161,19 +162,6 @@ impl BodyStore {
         };
         self.inner.db.run_idempotent(save).await
     }
-}
-
-/// Returns the number of data losses, and the result of the last search.
-async fn last_search(db: &Database) -> Result<(u64, OrphanSearch)> {
-    let mut tx = db.begin();
-    let losses = data_loss::count(&mut tx).await?;
-    Ok((losses, ORPHAN_SEARCH.at().get_snapshot(&mut tx).await?.unwrap_or_default()))
-}
-
-/// Returns whether orphans are listed, or the search after the last loss has not ended.
-pub(crate) async fn may_have_orphans(db: &Database) -> Result<bool> {
-    let (losses, search) = last_search(db).await?;
-    Ok(search.losses != losses || search.due.is_some())
 }
 
 impl BodyStore {
@@ -365,9 +353,10 @@ fn notice_with(number: u64) -> Bytes {
 mod tests {
     use std::fs;
 
-    use sterna_storage_kv::MemoryEngine;
+    use sterna_storage_kv::{Database, MemoryEngine, data_loss};
 
     use super::*;
+    use crate::gc_state::may_have_orphans;
     use crate::records::tables::BUCKET_OWNER;
     use crate::testing::{Fixture, config, noise, owner};
 

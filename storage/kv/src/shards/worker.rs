@@ -10,7 +10,7 @@ use tokio::sync::watch;
 
 use super::duty::Duty;
 use super::work::{RoundFn, Rounds, Work};
-use crate::watches::table_prefix;
+use crate::key::table_prefix;
 use crate::{Database, KeyRange, Watch};
 
 /// Level and message with which a failed round is logged.

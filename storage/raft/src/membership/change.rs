@@ -10,9 +10,8 @@ use openraft::{ChangeMembers, Instant as _, Raft};
 use sterna_storage_types::{Error, Result, boxed};
 
 use crate::group::Group;
-use crate::rpc::client::Target;
+use crate::rpc::client::{CALL_TIMEOUT, Target};
 use crate::rpc::message::{AdminCommand, ReplicaInfo, Request, Response, unexpected_response};
-use crate::rpc::router::CALL_TIMEOUT;
 use crate::storage::identity::has_replaced;
 use crate::storage::state_machine::StateMachine;
 use crate::transport::NodeId;

@@ -11,9 +11,8 @@ use parking_lot::Mutex;
 use sterna_storage_types::{Error, spawn_detached};
 use tokio::sync::{mpsc, oneshot};
 
-use super::client::{GroupClient, Target};
+use super::client::{CALL_TIMEOUT, GroupClient, Target};
 use super::message::{BUNDLE_REQUESTS, BundleKind, Request, Response};
-use super::router::CALL_TIMEOUT;
 use crate::transport::{CallError, CallTimeouts, NodeId};
 
 /// While fewer calls of its kind to its voter are running, a request leaves at once.

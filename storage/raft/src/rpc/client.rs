@@ -1,9 +1,13 @@
 //! Sends one request for a group and returns its response.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use super::message::{GroupRequest, Request, Response};
 use crate::transport::{CallError, CallTimeouts, NodeId, Transport};
+
+/// Timeout of a call to one node when another node could also answer it.
+pub(crate) const CALL_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Longest request or response between nodes, in octets. A longer request is not sent and fails with
 /// `Unavailable`.

@@ -16,10 +16,9 @@ use openraft::raft::{
 };
 use tokio::sync::watch;
 
-use super::client::{GroupClient, Target};
+use super::client::{CALL_TIMEOUT, GroupClient, Target};
 use super::commit_notices::{AwaitedCommits, merge_notices};
 use super::message::{LeaderTransfer, Request, Response, unexpected_response};
-use super::router::CALL_TIMEOUT;
 use super::vote_guard::{REFUSAL, VoteGuard};
 use crate::storage::entry_cache::octets_of;
 use crate::storage::snapshot::payload::SnapshotPayload;

@@ -9,12 +9,10 @@ use parking_lot::Mutex;
 use sterna_storage_types::{Backoff, Error, Result, boxed};
 
 use super::bundler::Bundler;
-use super::client::GroupClient;
+use super::client::{CALL_TIMEOUT, GroupClient};
 use super::message::{Request, Response};
 use crate::transport::{CallError, CallTimeouts, NodeId};
 
-/// Timeout of a call to one node when another node could also answer it.
-pub(crate) const CALL_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long a voter keeps another node's watch request open before it responds that nothing changed.
 pub(crate) const WATCH_POLL_TIMEOUT: Duration = Duration::from_secs(10);
 

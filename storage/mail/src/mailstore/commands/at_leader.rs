@@ -23,6 +23,7 @@ use super::copy_move::{CopyTarget, CopyUid};
 use super::expunge::{ExpungeFilter, marked};
 use super::recent::{FIRST_RECENT_UIDS, raise_marks};
 use super::store_flags::StoreFlags;
+use crate::mailstore::email_records::keys::IndexId;
 use crate::mailstore::flag_changes::{FlagChange, StoreFlagsResult};
 use crate::mailstore::records::mailbox::{MAILBOX_COUNTERS, find_id};
 use crate::mailstore::snapshots::commit_delta::CommitDeltas;
@@ -200,6 +201,16 @@ impl MailStore {
             self.inner.opened.insert((account, name), mailbox);
         }
         Ok(())
+    }
+
+    /// Calls [`Self::prepare`] for a command that opens the owner's index, if that saves round trips.
+    pub async fn prepare_email_index(&self, account: AccountId) -> Result<()> {
+        if !self.gains_by_preparing() {
+            return Ok(());
+        }
+        let revision =
+            self.inner.current_indexes.get(IndexId::owners(account)).map(|known| known.stamp.revision);
+        self.prepare(Reading::Emails(account, revision)).await
     }
 
     /// Has the leader copy or move messages within their account. Returns the target and the result, or `None` if

@@ -6,24 +6,14 @@ use sterna_storage_types::{AccountId, Error, Result, boxed};
 
 use super::survey::{Survey, first_seen_changes, read_seen_changes};
 use crate::account_objects::ACCOUNT_REVISIONS;
+use crate::mailstore::MailStore;
 use crate::mailstore::email_records::keys::IndexId;
 use crate::mailstore::email_records::remembered::{Current, Stamp};
 use crate::mailstore::email_records::tables::INDEX_HEADS;
 use crate::mailstore::records::mailbox::{MAIL_ACCOUNTS, read_account};
-use crate::mailstore::{MailStore, Reading};
 
 #[boxed]
 impl MailStore {
-    /// Calls [`Self::prepare`] for a command that opens the owner's index, if that saves round trips.
-    pub async fn prepare_email_index(&self, account: AccountId) -> Result<()> {
-        if !self.gains_by_preparing() {
-            return Ok(());
-        }
-        let revision =
-            self.inner.current_indexes.get(IndexId::owners(account)).map(|known| known.stamp.revision);
-        self.prepare(Reading::Emails(account, revision)).await
-    }
-
     /// Makes the first reads with which a node opens the owner's index, if it has last done so at this revision.
     pub(in crate::mailstore) async fn read_index_for_caller(
         &self,
